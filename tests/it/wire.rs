@@ -121,7 +121,12 @@ fn the_prober_finds_the_first_dropped_probe() {
         let overflowed = overflowed(&network, place);
         assert!(drop.lost <= overflowed, "{drop:?}; the sink lost {overflowed} to a full buffer");
     }
-    assert_eq!(first_drop_after(&sent[2], &third, tip), None, "the third host blocks nothing");
+    let missing = first_drop_after(&sent[2], &third, tip)
+        .map_or(0, |drop| sent[2].at.len() as u64 - u64::from(drop.number.0));
+    assert!(
+        missing <= overflowed(&network, Place::Host3),
+        "the third host blocks nothing, and lacks {missing}"
+    );
     let took = sent[0].at.last().unwrap().since(sent[0].at[0]);
     println!("probes: {} numbers to each of 3 hosts in {took:?}", sent[0].at.len());
 }

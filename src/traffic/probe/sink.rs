@@ -16,6 +16,8 @@ const RUNS: usize = 1_024;
 const STRETCHES: usize = 16_384;
 /// Longest datagram looked at; a probe has about 350 bytes.
 const DATAGRAM_BYTES: usize = 2_048;
+/// Datagrams that are read after the stop: more than a socket's buffer holds.
+const MOST_WAITING: usize = 65_536;
 
 /// The arrivals of many runs.
 #[derive(Debug, Default)]
@@ -102,6 +104,12 @@ pub fn run(listen: SocketAddr, stop: &Stop, mut report: impl FnMut(&[Arrived])) 
         if stop.report_wanted() {
             report(&arrivals.report(address));
         }
+    }
+    // On a busy machine the last probes still wait in the socket, and would look dropped.
+    socket.set_nonblocking(true).map_err(SinkError::Receive)?;
+    for _ in 0..MOST_WAITING {
+        let Ok(length) = socket.recv(&mut buffer) else { break };
+        arrivals.observe(buffer.get(..length).unwrap_or_default());
     }
     report(&arrivals.report(address));
     Ok(())
