@@ -136,8 +136,13 @@
   }
 
   .address {
+    white-space: nowrap;
     text-align: start;
     font-weight: 400;
+  }
+
+  .address :global(.mono) {
+    white-space: normal;
   }
 
   .country {

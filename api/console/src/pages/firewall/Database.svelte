@@ -77,8 +77,8 @@
   {:else if hosts.cluster !== null}
     <p class="warn">{text.none}</p>
   {/if}
-  {#each failing as host (host.id)}
-    <p class="dim problem">{host.name}: {sentence(host.geo?.problem ?? '')}</p>
+  {#each new Set(failing.map((host) => host.geo?.problem ?? '')) as problem (problem)}
+    <p class="dim problem">{failing.filter((host) => host.geo?.problem === problem).map((host) => host.name).join(', ')}: {sentence(problem)}</p>
   {/each}
   <div class="buttons">
     <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => replace('publisher')}>

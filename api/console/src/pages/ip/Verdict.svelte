@@ -131,6 +131,7 @@
   h2 {
     font-size: 18px;
     line-height: 26px;
+    text-wrap: balance;
   }
 
   p {
