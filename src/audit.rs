@@ -271,7 +271,7 @@ pub struct Verified {
 /// Why an export is not valid.
 #[derive(Debug, Error)]
 pub enum AuditError {
-    /// It cannot be read.
+    /// A line of the export cannot be read.
     #[error("read line {line}")]
     Read {
         /// The line.

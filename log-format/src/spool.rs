@@ -186,7 +186,9 @@ pub enum SpoolError {
     Poisoned,
     /// Only actions are left, and they fill the spool. Records up to [`Spool::last`] are spooled,
     /// the rest is not.
-    #[error("the spool holds {bytes} bytes of actions, which are never dropped; the limit is {limit}")]
+    #[error(
+        "the spool holds {bytes} bytes of reports that lead to blocks, which are never dropped; the limit is {limit}"
+    )]
     Full {
         /// Bytes of its files.
         bytes: u64,

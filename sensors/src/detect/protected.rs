@@ -31,7 +31,7 @@ const ACCOUNTS: usize = 4;
 /// phones with a wrong template retry again and again.
 const FAILURES_A_SUCCESS: u32 = 20;
 
-/// The successes of a source at a victim.
+/// What a telephone system has accepted from one source.
 #[derive(Debug, Clone, Copy, Default)]
 struct Success {
     at: Timestamp,

@@ -75,7 +75,7 @@ fn projections_that_are_far_behind_are_given_back_to_be_folded_on() {
 }
 
 impl Cluster {
-    /// What a host says to this input alone.
+    /// A host's outputs for this input; they are not carried out.
     fn outputs(&mut self, host: HostId, input: Input) -> Vec<Output> {
         let now = at(self.now);
         let mut outputs = Vec::new();
