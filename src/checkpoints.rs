@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -246,7 +247,13 @@ fn open_database(path: &Path) -> Option<sled::Db> {
         opened
     };
     match catch_unwind(AssertUnwindSafe(open)) {
-        Ok(Ok(database)) => Some(database),
+        Ok(Ok(database)) => {
+            // sled creates its files with the umask.
+            if let Err(error) = std::fs::set_permissions(path, PermissionsExt::from_mode(0o700)) {
+                tracing::warn!(%error, "cannot close the checkpoints to other users");
+            }
+            Some(database)
+        }
         Ok(Err(error)) => {
             tracing::warn!(%error, "the checkpoints cannot be opened");
             None

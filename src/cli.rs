@@ -30,6 +30,7 @@ mod recover;
 #[cfg(test)]
 mod reference;
 mod replay;
+mod secret;
 mod selftest;
 mod serve;
 mod settings;
@@ -104,7 +105,7 @@ enum Command {
     Geo(geo::Command),
     /// Recover a host whose log is damaged or whose cluster is lost
     Recover(recover::Arguments),
-    /// Create a password for the console
+    /// Create a password for the console, or list and end sessions
     #[command(subcommand)]
     User(user::Command),
     /// Measure the performance of this machine
@@ -114,7 +115,7 @@ enum Command {
     Selftest(selftest::Arguments),
     /// Stop dropping packets on this host, at once and without the cluster
     PanicOpen(panic_open::Arguments),
-    /// Check this machine: privileges, kernel features, capture, clock, disk
+    /// Check this machine: privileges, kernel features, capture, clock, disk, secret files
     Doctor(doctor::Arguments),
 }
 

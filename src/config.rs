@@ -30,6 +30,8 @@ const MAX_NAME_LENGTH: usize = 31;
 /// A host's start-up configuration, valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
+    /// The file that it was read from.
+    pub file: PathBuf,
     /// This host.
     pub host: HostId,
     /// Its name, as people see it.
@@ -156,6 +158,8 @@ pub struct ConsoleConfig {
     pub security: ConsoleSecurity,
     /// Networks from which anybody may read the addresses that this cluster publishes.
     pub subscribers: BTreeSet<IpNet>,
+    /// Names under which the console is reached, besides those that the host knows by itself.
+    pub names: Vec<String>,
 }
 
 /// How the console is protected on its way.

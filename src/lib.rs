@@ -11,4 +11,5 @@ mod exemptions;
 pub mod provision;
 pub mod recover;
 pub mod runtime;
+mod secret_files;
 pub mod shared_files;

@@ -20,6 +20,7 @@ mod api_backend;
 mod api_server;
 mod clocks;
 mod cluster_view;
+mod confinement;
 mod driver;
 mod firewall;
 mod handle;
@@ -39,6 +40,8 @@ mod state;
 pub mod storage;
 pub(crate) mod system;
 pub mod tasks;
+mod twin;
+
 use std::time::Duration;
 
 use anyhow::bail;
@@ -61,9 +64,13 @@ const HAND_OVER_LOOKS: u32 = 20;
 /// How long the API may take to end its answers when the process stops.
 const DRAIN: Duration = Duration::from_secs(3);
 
-/// Runs this host until a signal ends it. `announce` is called with the one-time password and the
-/// console's address.
-pub fn run(config: Config, announce: impl FnOnce(&str, &str)) -> anyhow::Result<()> {
+/// Runs this host until a signal ends it. `announce` is called with the console's address and
+/// its server.
+pub fn run(
+    config: Config,
+    announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    confinement::confine(&config)?;
     sensing::sensor::check(&config)?;
     let tokio = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let mut host = Host::start(&config, &tokio)?;
@@ -71,7 +78,7 @@ pub fn run(config: Config, announce: impl FnOnce(&str, &str)) -> anyhow::Result<
         ConsoleSecurity::PlainOnLoopback => "http",
         ConsoleSecurity::HostCertificate | ConsoleSecurity::Files { .. } => "https",
     };
-    announce(&host.one_time_password, &format!("{scheme}://{}", host.server.address()));
+    announce(&format!("{scheme}://{}", host.server.address()), &host.server)?;
     tracing::info!(host = %config.host, name = config.name, "serves");
     let ended = tokio.block_on(host.wait_for_end());
     host.stop(tokio)?;
@@ -132,7 +139,7 @@ impl Host {
         let _ = self.firewall.join(); // It logs its errors itself.
         tokio.shutdown_timeout(DRAIN);
         match ended {
-            Ok(Ok(result)) => Ok(result?),
+            Ok(Ok(result)) => result.map_err(|reason| twin::halted(reason, &self.handle.data)),
             Ok(Err(_)) | Err(_) => bail!("the driver's thread panicked"),
         }
     }

@@ -1,17 +1,19 @@
 //! What all requests share: ports, sessions, limits and the host's name.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Mutex, MutexGuard};
 
 use ipnet::IpNet;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use crate::auth::{Auth, Cookie, LocalToken};
+use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
 use crate::request::RequestIds;
 use crate::searches::Searches;
+use crate::sign_ins::SignIns;
 use crate::streams::Streams;
 use crate::tls::Transport;
 use crate::write::IdempotencyKeys;
@@ -31,9 +33,8 @@ pub struct Config {
     pub local_token: LocalToken,
     /// A token that opens `/metrics` and nothing else.
     pub metrics_token: LocalToken,
-    /// `Host` headers (name, with the port if it is not the usual one) that are answered; empty:
-    /// all.
-    pub allowed_hosts: Vec<String>,
+    /// Names that are answered besides IP addresses and the names in the certificate.
+    pub names: Vec<String>,
     /// Networks that may read the published blocklist without credentials.
     pub subscribers: BTreeSet<IpNet>,
     /// Bounds of connections, requests and streams.
@@ -57,7 +58,10 @@ pub(crate) struct App {
     pub(crate) host_name: String,
     pub(crate) version: String,
     pub(crate) build: String,
-    pub(crate) allowed_hosts: Vec<String>,
+    pub(crate) names: ServerNames,
+    sign_ins: Mutex<SignIns>,
+    /// Connections that were closed because no place was free.
+    pub(crate) refused_connections: AtomicU64,
     pub(crate) subscribers: BTreeSet<IpNet>,
     /// Turns true when the host stops.
     pub(crate) stop: watch::Receiver<bool>,
@@ -72,13 +76,13 @@ impl App {
         stop: watch::Receiver<bool>,
     ) -> Result<Self, NoRandomness> {
         let Config {
-            transport: _,
+            transport,
             host_name,
             version,
             build,
             local_token,
             metrics_token,
-            allowed_hosts,
+            names,
             subscribers,
             limits,
         } = config;
@@ -97,10 +101,17 @@ impl App {
             host_name,
             version,
             build,
-            allowed_hosts,
+            names: ServerNames::new(names, &transport),
+            sign_ins: Mutex::default(),
+            refused_connections: AtomicU64::new(0),
             subscribers,
             stop,
         })
+    }
+
+    /// Sign-ins that wait for the log.
+    pub(crate) fn sign_ins(&self) -> MutexGuard<'_, SignIns> {
+        lock(&self.sign_ins)
     }
 
     /// The monotonic clock of sessions and back-off.

@@ -3,7 +3,7 @@
 use crate::app::App;
 use crate::auth::{self, Principal};
 use crate::error::{ApiError, Code};
-use crate::request::Request;
+use crate::request::{Request, is_proxied};
 
 /// What a caller needs for a route. The administrator and this host's command line have every
 /// permission but [`Permission::UseHostShell`], which only the command line has.
@@ -30,14 +30,23 @@ pub(crate) fn authorize(
 ) -> Result<Option<Principal>, ApiError> {
     let is_write = !request.method.is_safe();
     if is_write {
-        auth::check_origin(&request.headers)?;
+        auth::check_origin(&request.headers, app.auth.cookie())?;
     }
     if is_open(app, permission, request) {
         return Ok(None);
     }
     let caller = app.auth.identify(&request.headers, app.clock());
     let caller = caller.ok_or_else(|| ApiError::new(Code::Unauthenticated, advice(permission)))?;
+    // Every backup of a running host holds its local token.
+    if caller == Principal::LocalToken && (!request.connection.is_local || is_proxied(&request.headers)) {
+        let advice =
+            "the local token works only on the host itself, and through no proxy; sign in at /api/v1/session";
+        return Err(ApiError::new(Code::Unauthenticated, advice));
+    }
     if let Principal::Session { key, session } = &caller {
+        if app.ports.reads.views().sessions.has_ended(session.record.session) {
+            return Err(ApiError::new(Code::Unauthenticated, "this session was ended; sign in again"));
+        }
         if is_write {
             auth::check_token(&request.headers, session)?;
         }

@@ -155,6 +155,7 @@ impl ApiError {
         }
         let error = match (code.as_str(), field) {
             ("version_conflict", _) => Self::new(Code::ChangedMeanwhile, detail),
+            ("session_ended", _) => Self::new(Code::Unauthenticated, detail),
             ("disk_low", _) => Self::new(Code::DiskLow, detail),
             (_, Some(field)) => Self::new(Code::InvalidField, detail).with("field", field),
             (_, None) => {

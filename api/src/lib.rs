@@ -30,6 +30,8 @@ mod request;
 mod routes;
 mod searches;
 mod server;
+mod sign_in_reporter;
+mod sign_ins;
 mod stall;
 mod streams;
 #[cfg(test)]
@@ -41,4 +43,5 @@ pub use app::Config;
 pub use auth::{LocalToken, NotALocalToken};
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError};
+pub use sign_in_reporter::SignInReporter;
 pub use tls::{Transport, TransportError};

@@ -5,8 +5,8 @@ use std::time::Duration;
 /// Bounds of the accept loop, of requests and of event streams.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Connections at once: each holds two buffers of at most [`Limits::header_bytes`], so 32 MiB
-    /// in all. Beyond it, new ones wait in the kernel's backlog.
+    /// Connections at once from other machines, and as many from this one: each holds two buffers
+    /// of at most [`Limits::header_bytes`], so 32 MiB for either. Beyond it, new ones are closed.
     pub connections: usize,
     /// Connections at once from one address (one /64 for IPv6): a browser opens six, an office
     /// behind one address ten times that. Beyond it, new ones are closed at once.

@@ -4,6 +4,7 @@
 //! series is bounded. Counters start with the process, as Prometheus expects.
 
 use std::fmt::{Display, Write};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use http::header::{CONTENT_TYPE, HeaderValue};
@@ -21,10 +22,25 @@ const TEXT_FORMAT: HeaderValue = HeaderValue::from_static("text/plain; version=0
 /// Answers a caller who may read metrics.
 pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
-    let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now()));
+    let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now())) + &access(app);
     let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, TEXT_FORMAT);
     response
+}
+
+/// The server's own counters.
+fn access(app: &App) -> String {
+    let (mut to, sign_ins) = (Exposition::default(), app.sign_ins());
+    to.family(Kind::Counter, "palisade_sign_ins_total", "Attempts to sign in at this host.")
+        .labelled("outcome", "accepted", sign_ins.accepted)
+        .labelled("outcome", "refused", sign_ins.refused);
+    to.family(
+        Kind::Counter,
+        "palisade_api_connections_refused_total",
+        "Connections closed because too many were open.",
+    )
+    .value(app.refused_connections.load(Ordering::Relaxed));
+    to.text
 }
 
 /// The type of a metric.
@@ -97,6 +113,8 @@ fn exposition(cluster: &ClusterView, measures: &Measures, (version, now): (&str,
     if let Some(own) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
         host(&mut to, own);
     }
+    to.family(Gauge, "palisade_alerts", "Dangers noticed about any host; cluster status names them.")
+        .value(cluster.alerts().len());
     sensor(&mut to, measures);
     firewall(&mut to, measures);
     drop_delays(&mut to, &measures.drop_delays);

@@ -17,11 +17,11 @@ use std::net::IpAddr;
 use std::sync::{Arc, RwLockReadGuard};
 
 use futures_util::future::BoxFuture;
-use log_format::event::{Actor, Country};
+use log_format::event::Country;
 use log_format::ids::{CommandId, HostId, LogIndex};
 use log_format::time::Timestamp;
 use projections::backtest::Backtest;
-use projections::decide::{CommandBody, Refusal};
+use projections::decide::{Caller, CommandBody, Refusal};
 use projections::host_status::ProtectionTest;
 use projections::read::{PanicOpened, ReadModels};
 use thiserror::Error;
@@ -41,7 +41,7 @@ pub use self::tasks::{RunsOn, TaskActivity, TaskView};
 pub trait Submit: Send + Sync + 'static {
     /// Has the leader make a new certificate authority, signed by the current one; returns the hash
     /// of its key. The key never leaves the hosts that sign.
-    fn rotate_authority(&self, by: Actor) -> BoxFuture<'_, Result<[u8; 32], SubmitError>>;
+    fn rotate_authority(&self, by: Caller) -> BoxFuture<'_, Result<[u8; 32], SubmitError>>;
 
     /// Submits a command and waits until this host has applied its events. A command id takes
     /// effect once: a repetition returns the index of the first. The implementation limits the
@@ -49,7 +49,7 @@ pub trait Submit: Send + Sync + 'static {
     fn submit(
         &self,
         command: CommandId,
-        by: Actor,
+        by: Caller,
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>>;
 
@@ -91,6 +91,9 @@ pub trait Reads: Send + Sync + 'static {
     /// Whether an address recently registered at this host's telephone systems, or exchanged calls
     /// with them.
     fn has_registered(&self, address: IpAddr) -> bool;
+
+    /// Whether an address belongs to this machine.
+    fn is_own_address(&self, address: IpAddr) -> bool;
 
     /// The hosts as this one sees them.
     fn cluster(&self) -> ClusterView;

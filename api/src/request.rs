@@ -23,8 +23,15 @@ use crate::limits::Limits;
 pub(crate) struct Connection {
     /// The other end.
     pub(crate) remote: SocketAddr,
+    /// Whether that is on this machine.
+    pub(crate) is_local: bool,
     /// Notified to close the connection at once, if its client reads an event stream too slowly.
     pub(crate) cut: Arc<Notify>,
+}
+
+/// Whether a proxy says that it passed the request on.
+pub(crate) fn is_proxied(headers: &HeaderMap) -> bool {
+    ["forwarded", "x-forwarded-for", "x-real-ip", "via"].iter().any(|name| headers.contains_key(*name))
 }
 
 /// The id of a request in this host's log and in the answer.

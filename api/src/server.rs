@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use http::Request;
@@ -26,11 +27,12 @@ use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
 use crate::auth::Cookie;
-use crate::connections::{Neighbourhood, Place, Places};
+use crate::connections::{Neighbourhood, Places};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
 use crate::request::Connection;
 use crate::routes;
+use crate::sign_in_reporter::SignInReporter;
 use crate::stall::StallGuard;
 use crate::tls::{self, Transport, TransportError};
 
@@ -109,7 +111,7 @@ impl Server {
         let acceptor = Arc::new(watch::Sender::new(acceptor));
         let accept_loop = AcceptLoop { acceptor: acceptor.subscribe(), limits: app.limits, stop };
         let service = TowerToHyperService::new(warp::service(routes::filter(Arc::clone(&app))));
-        let task = tokio::spawn(accept_loop.serve(listener, service));
+        let task = tokio::spawn(accept_loop.serve(listener, service, Arc::clone(&app)));
         Ok(Self { address, app, acceptor, task })
     }
 
@@ -128,8 +130,13 @@ impl Server {
         SessionSources { app: Arc::clone(&self.app) }
     }
 
-    /// Makes a one-time password for the administrator, which replaces the one before. Print it
-    /// only at this host's own shell. Hashing it takes some 30 ms.
+    /// The handle for recording sign-ins in the cluster's log.
+    pub fn sign_in_reporter(&self) -> SignInReporter {
+        SignInReporter { app: Arc::clone(&self.app) }
+    }
+
+    /// Makes a one-time password for the administrator, valid for 15 minutes. Print it only at this
+    /// host's own terminal. Hashing it takes some 30 ms.
     pub fn issue_one_time_password(&self) -> Result<String, NoRandomness> {
         self.app.auth.issue_password()
     }
@@ -157,49 +164,52 @@ struct AcceptLoop {
 }
 
 impl AcceptLoop {
-    async fn serve<S>(mut self, listener: tokio::net::TcpListener, service: S)
+    async fn serve<S>(mut self, listener: tokio::net::TcpListener, service: S, app: Arc<App>)
     where
         S: Service<Request<Incoming>, Response = Response> + Clone + Send + Sync + 'static,
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        let (total, places) = (Arc::new(Semaphore::new(self.limits.connections)), Places::default());
+        // This machine has places of its own, so that strangers cannot hold up its command line.
+        let [local, strangers] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
+        let places = Places::default();
         loop {
             let accepted = tokio::select! {
-                accepted = accept(&listener, &total) => accepted,
+                accepted = accept(&listener) => accepted,
                 () = stopped(&mut self.stop) => break,
             };
-            let Some((socket, remote, permit)) = accepted else { continue };
-            let Some(place) =
-                places.take(Neighbourhood::of(remote.ip()), self.limits.connections_per_address)
-            else {
-                tracing::debug!(%remote, "connection refused: too many from this address");
+            let Some((socket, remote)) = accepted else { continue };
+            let is_local = app.ports.reads.is_own_address(remote.ip().to_canonical());
+            let permit = Arc::clone(if is_local { &local } else { &strangers }).try_acquire_owned();
+            let place =
+                places.take((is_local, Neighbourhood::of(remote.ip())), self.limits.connections_per_address);
+            let Some(held) = permit.ok().zip(place) else {
+                app.refused_connections.fetch_add(1, Ordering::Relaxed);
+                tracing::debug!(%remote, "connection refused: too many connections");
                 continue;
             };
             let (accept_loop, service) = (self.clone(), service.clone());
             tokio::spawn(async move {
-                let _permit = permit;
-                accept_loop.accept_tls(socket, remote, place, service).await;
+                let _held = held;
+                let known = Connection { remote, is_local, cut: Arc::new(Notify::new()) };
+                accept_loop.accept_tls(socket, known, service).await;
             });
         }
         drop(listener);
         let all = u32::try_from(self.limits.connections).unwrap_or(u32::MAX);
-        if tokio::time::timeout(self.limits.drain_time, total.acquire_many(all)).await.is_err() {
+        let drained = async { (local.acquire_many(all).await, strangers.acquire_many(all).await) };
+        if tokio::time::timeout(self.limits.drain_time, drained).await.is_err() {
             tracing::info!("closing connections that did not end in time");
         }
     }
 
-    async fn accept_tls<S>(
-        self,
-        socket: TcpStream,
-        remote: SocketAddr,
-        _place: Place<Neighbourhood>,
-        service: S,
-    ) where
+    async fn accept_tls<S>(self, socket: TcpStream, known: Connection, service: S)
+    where
         S: Service<Request<Incoming>, Response = Response> + Send + Sync + 'static,
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
+        let remote = known.remote;
         // Answers are small and event streams must not wait for a full segment.
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "set nodelay");
@@ -207,27 +217,26 @@ impl AcceptLoop {
         let guarded = StallGuard::new(socket, self.limits.stalled_write_time);
         let acceptor = self.acceptor.borrow().clone();
         match acceptor {
-            None => self.serve_http(guarded, remote, service).await,
+            None => self.serve_http(guarded, known, service).await,
             Some(acceptor) => {
                 let handshake =
                     tokio::time::timeout(self.limits.handshake_time, acceptor.accept(guarded)).await;
                 match handshake {
-                    Ok(Ok(stream)) => self.serve_http(stream, remote, service).await,
+                    Ok(Ok(stream)) => self.serve_http(stream, known, service).await,
                     Ok(Err(_)) | Err(_) => tracing::debug!(%remote, "tls handshake failed"),
                 }
             }
         }
     }
 
-    async fn serve_http<I, S>(mut self, stream: I, remote: SocketAddr, service: S)
+    async fn serve_http<I, S>(mut self, stream: I, known: Connection, service: S)
     where
         I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         S: Service<Request<Incoming>, Response = Response> + Send + Sync + 'static,
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        let cut = Arc::new(Notify::new());
-        let known = Connection { remote, cut: Arc::clone(&cut) };
+        let (remote, cut) = (known.remote, Arc::clone(&known.cut));
         let introduced = hyper::service::service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(known.clone());
             service.call(request)
@@ -257,13 +266,9 @@ impl AcceptLoop {
     }
 }
 
-type Accepted = (TcpStream, SocketAddr, tokio::sync::OwnedSemaphorePermit);
-
-/// Waits for a free place first: further connections wait in the kernel's backlog.
-async fn accept(listener: &tokio::net::TcpListener, total: &Arc<Semaphore>) -> Option<Accepted> {
-    let permit = Arc::clone(total).acquire_owned().await.ok()?;
+async fn accept(listener: &tokio::net::TcpListener) -> Option<(TcpStream, SocketAddr)> {
     match listener.accept().await {
-        Ok((socket, remote)) => Some((socket, remote, permit)),
+        Ok(accepted) => Some(accepted),
         Err(error) => {
             tracing::warn!(error = &error as &dyn std::error::Error, "accept a connection");
             tokio::time::sleep(REST_AFTER_FAILURE).await;

@@ -4,9 +4,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::HeaderMap;
-use log_format::event::Actor;
 use log_format::ids::{CommandId, LogIndex};
-use projections::decide::CommandBody;
+use projections::decide::{Caller, CommandBody};
 
 use crate::auth::{self, digest};
 use crate::error::{ApiError, Code};
@@ -30,6 +29,11 @@ impl IdempotencyKeys {
         Ok(Self { run: auth::random_text(random)?, next: AtomicU64::new(1) })
     }
 
+    /// The id of a command that the server submits by itself.
+    pub(crate) fn own_command(&self, number: u64) -> CommandId {
+        command_id(&[self.run.as_bytes(), &number.to_be_bytes()])
+    }
+
     fn next(&self) -> String {
         format!("{}-{}", self.run, self.next.fetch_add(1, Ordering::Relaxed))
     }
@@ -42,8 +46,8 @@ pub(crate) struct IdempotentWrite {
     pub(crate) id: CommandId,
     /// The `Idempotency-Key` with which the client can repeat the request.
     key: String,
-    /// The client, as events name it.
-    by: Actor,
+    /// The client, with its credential.
+    by: Caller,
 }
 
 impl IdempotentWrite {
@@ -52,7 +56,7 @@ impl IdempotentWrite {
     pub(crate) fn new(
         headers: &HeaderMap,
         keys: &IdempotencyKeys,
-        by: Actor,
+        by: Caller,
         request: [&[u8]; 5],
     ) -> Result<Self, ApiError> {
         let key = match headers.get(IDEMPOTENCY_KEY) {

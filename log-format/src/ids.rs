@@ -105,6 +105,15 @@ number!(
     /// A chapter of the log, from 1.
     ChapterNumber(u64)
 );
+number!(
+    /// Which kinds of events a version reads; see [`crate::event::LEVEL`]. Versions that report no
+    /// level have level 0.
+    Level(u32)
+);
+bytes16!(
+    /// The public name of a session or a token. It is random, never used again, and opens nothing.
+    CredentialId
+);
 bytes16!(
     /// A cluster's identity.
     ClusterId

@@ -245,6 +245,7 @@ impl Claims<'_> {
             | Event::Denylist(_)
             | Event::Settings(_)
             | Event::Membership(_)
+            | Event::Access(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

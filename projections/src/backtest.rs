@@ -23,7 +23,7 @@ use log_format::event::{
 use log_format::ids::{CommandId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
 
-use crate::decide::{Command, CommandBody, HostState, Model, Settings, decide_again, expired_events};
+use crate::decide::{Caller, Command, CommandBody, HostState, Model, Settings, decide_again, expired_events};
 use crate::read::{ListSource, ReadModels, network_of};
 
 /// Maximum sources with penalties: as many as strike at once, and more than an administrator looks
@@ -126,7 +126,7 @@ impl Backtest {
                     self.observations = self.observations.saturating_add(1);
                     let (id, observed_at) = (*command, recorded.observed_at);
                     let body = CommandBody::Observe(event);
-                    let command = Command { id, origin: *origin, observed_at, by: Actor::System, body };
+                    let command = Command { id, origin: *origin, observed_at, by: Caller::SYSTEM, body };
                     decide_again(&self.model, &command, *at)
                         .into_iter()
                         .for_each(|event| add(recorded, event));
@@ -165,7 +165,9 @@ impl Backtest {
             | Event::Settings(SettingsEvent::Changed(_)) => Replay::Skip,
             Event::Erased(kind) if kind.class() == Class::Attack => Replay::Erased,
             Event::Denylist(_) | Event::Settings(_) => Replay::Keep,
-            Event::Host(_) | Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) => Replay::Keep,
+            Event::Host(_) | Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) => {
+                Replay::Keep
+            }
             Event::Erased(_) => Replay::Keep,
         }
     }
@@ -311,7 +313,11 @@ impl Penalties {
                     until: _,
                 })) => (*network, Sanction::Permanent, last),
                 Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => continue,
-                Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => continue,
+                Event::Membership(_)
+                | Event::Chapter(_)
+                | Event::Access(_)
+                | Event::Feed(_)
+                | Event::Erased(_) => continue,
             };
             if let BlockReason::Attack { rule, evidence, .. } = reason {
                 let (rule, evidence) = (*rule, *evidence);

@@ -13,7 +13,8 @@ use log_format::event::{
     Rule, RuleMode, Sanction, Scope, SharedFile, TestOutcome, Text,
 };
 use log_format::ids::{
-    BlockId, ChapterNumber, CommandId, HostId, Incarnation, JoinTokenId, LogIndex, OriginSequence, Position,
+    BlockId, ChapterNumber, CommandId, CredentialId, HostId, Incarnation, JoinTokenId, Level, LogIndex,
+    OriginSequence, Position,
 };
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
@@ -77,6 +78,7 @@ macro_rules! wrapped {
     )*};
 }
 wrapped!(BlockId, ChapterNumber, CommandId, HostId, Incarnation, JoinTokenId, LogIndex, OriginSequence);
+wrapped!(CredentialId, Level);
 
 impl Canonical for usize {
     fn put(&self, out: &mut CanonicalHasher) {

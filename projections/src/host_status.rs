@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use log_format::event::{Country, FileDigest, TestOutcome};
-use log_format::ids::{HostId, LogIndex};
+use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
 
 /// What a host reports about itself.
@@ -32,6 +32,26 @@ pub struct HostStatus {
     pub disk: DiskState,
     /// SHA-256 of the key of the authority that signed its certificate.
     pub authority: Option<[u8; 32]>,
+    /// Which kinds of events it reads.
+    pub level: Level,
+    /// Dangers that it has noticed.
+    pub alerts: Vec<Alert>,
+}
+
+/// A danger that needs an administrator.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Alert {
+    /// The host that it is about, which may be another than the one that noticed it.
+    pub host: HostId,
+    /// A word for programs, such as `clock`; newer hosts may send others.
+    pub kind: String,
+    /// What is wrong and what to do.
+    pub detail: String,
+}
+
+impl Alert {
+    /// Maximum alerts that one host reports: one about each other member, and its own.
+    pub const MOST: usize = 40;
 }
 
 /// What a host's firewall does.

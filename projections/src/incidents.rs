@@ -134,6 +134,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         | Event::Settings(_)
         | Event::Membership(_)
         | Event::Chapter(_)
+        | Event::Access(_)
         | Event::Feed(_)
         | Event::Erased(_) => None,
     }

@@ -34,6 +34,7 @@ pub mod plan;
 pub mod projection;
 mod ranked;
 pub mod read;
+pub mod url;
 
 pub use address::{NeverBlocked, canonical, canonical_network};
 pub use countries::{not_a_country, read_country};

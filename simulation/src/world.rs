@@ -394,7 +394,7 @@ impl World {
         let (number, command, by, body) = (wish.number, wish.id, wish.by.clone(), wish.body.clone());
         self.trace.line(self.now, format_args!("host {id}: asked {number:?} {command}"));
         let ticket = self.workload.ask(id, life, wish);
-        self.offer(id, Input::Submit { ticket, id: command, by, body });
+        self.offer(id, Input::Submit { ticket, id: command, by: by.into(), body });
     }
 
     fn ask_again(&mut self, wish: Wish) {

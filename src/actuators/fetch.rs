@@ -25,6 +25,7 @@ use hyper::http::uri::Scheme;
 use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
+use projections::url::WebUrl;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName};
@@ -33,6 +34,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+
+pub use self::address::is_own;
 
 /// Where systems keep the authorities that they trust: Debian and Alpine, Red Hat, SUSE.
 const SYSTEM_AUTHORITIES: [&str; 3] =
@@ -167,6 +170,19 @@ impl Fetcher {
     /// A fetcher for a host whose cluster has these addresses.
     pub fn new(outside: Outside, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
         Self { outside, hosts: hosts.into_iter().collect() }
+    }
+
+    /// The same fetcher with more hosts, such as those that joined since the start.
+    #[must_use]
+    pub fn with_hosts(&self, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
+        Self::new(self.outside.clone(), self.hosts.iter().copied().chain(hosts))
+    }
+
+    /// Why a URL will be refused, as far as that is known without resolving a name.
+    pub fn objection(&self, url: &str) -> Option<Reason> {
+        let Some(Target { host, .. }) = Target::parse(url) else { return Some(Reason::NoUrl) };
+        let address: IpAddr = if host == "localhost" { [127, 0, 0, 1].into() } else { host.parse().ok()? };
+        self.special_use(address.to_canonical()).map(|what| Reason::Inside { address, what })
     }
 
     /// Gets one file.
@@ -339,11 +355,7 @@ struct Target {
 
 impl Target {
     fn parse(url: &str) -> Option<Self> {
-        let uri: Uri = url.parse().ok()?;
-        let is_web = uri.scheme().is_some_and(|scheme| *scheme == Scheme::HTTPS || *scheme == Scheme::HTTP);
-        let has_name = uri.authority()?.as_str().contains('@');
-        let host = uri.host()?.trim_matches(['[', ']']).to_ascii_lowercase();
-        (is_web && !has_name && !host.is_empty()).then_some(Self { uri, host })
+        WebUrl::parse(url.as_bytes()).ok().map(|WebUrl { uri, host }| Self { uri, host })
     }
 
     fn is_secure(&self) -> bool {

@@ -9,7 +9,7 @@ use log_format::ids::{
     ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt,
 };
 use log_format::time::Timestamp;
-use projections::decide::{Command, CommandBody, Decision, decide};
+use projections::decide::{Caller, Command, CommandBody, Decision, decide};
 
 use super::*;
 
@@ -24,7 +24,7 @@ fn folded(blocks: u32) -> Folded {
         let mut id = [0; 16];
         id[..4].copy_from_slice(&number.to_be_bytes());
         let at = Timestamp::from_seconds(1_000);
-        let command = Command { id: CommandId::new(id), origin, observed_at: at, by: Actor::System, body };
+        let command = Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body };
         let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
         let envelope = command.envelope(events, folded.model.next_accepted_at(at), &mut Salt::default);
         folded.fold(folded.model.applied().next(), &envelope);

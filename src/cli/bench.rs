@@ -122,13 +122,13 @@ pub(super) struct Query {
     /// Number of generated attacks, spread over three months
     #[arg(long, value_name = "N", default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     rows: u64,
-    /// Instead, write the data directory of a host that has seen these attacks
+    /// Only write the data directory of a host that has seen these attacks
     #[arg(long, requires = "data")]
     seed_only: bool,
     /// With --seed-only: new folder to write to
     #[arg(long, value_name = "DIR", requires = "seed_only")]
     data: Option<PathBuf>,
-    /// Instead, write the attacks to a file with tab-separated columns, for other databases
+    /// Only write the attacks to a file with tab-separated columns, for other databases
     #[arg(long, value_name = "FILE", conflicts_with = "seed_only")]
     write_rows: Option<PathBuf>,
 }

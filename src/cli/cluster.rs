@@ -148,6 +148,7 @@ fn status(arguments: &Status) -> Result<(), Failure> {
     } else {
         print_cluster(&cluster, &hosts);
         print_protection(&hosts);
+        print_alerts(&hosts);
     }
     if cluster.get("removed") == Some(&Value::Bool(true)) {
         return Err(Failure::Removed);
@@ -189,6 +190,14 @@ fn print_protection(hosts: &[Value]) {
     for host in hosts {
         for line in selftest::protection(host) {
             println!("{}: {line}", text(&host["name"]));
+        }
+    }
+}
+
+fn print_alerts(hosts: &[Value]) {
+    for host in hosts {
+        for alert in host["alerts"].as_array().into_iter().flatten() {
+            println!("{}: WARNING: {}", text(&host["name"]), text(&alert["detail"]));
         }
     }
 }

@@ -16,9 +16,11 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::{Value, json};
 
+use super::print::text;
 use super::{Client, Failure, Format, block_on, checked, selftest};
 use crate::config::{self, Config, FirewallConfig};
 use crate::runtime::{firewall_layout, suited_to_bridges};
+use crate::secret_files::SecretFiles;
 
 /// The start of 2026: no correct clock is before it.
 const EARLIEST_CLOCK: u64 = 1_767_225_600;
@@ -56,16 +58,22 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let config = arguments.config.as_deref().map(config::load).transpose()?;
     let data = config.as_ref().map_or_else(std::env::temp_dir, |config| config.data.clone());
     let covered = config.as_ref().filter(|config| config.firewall.enabled).map(covered).transpose()?;
+    let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
+    let this = hosts.iter().find(|host| host["this"] == true);
     let mut findings = vec![
         firewall_finding(covered.as_ref()),
         fast_path_finding(config.as_ref().map(|config| &config.firewall), covered.as_ref()),
         capture_finding(),
         kernel_finding(),
-        clock_finding(),
+        clock_finding(this),
         space_finding(&data),
         sync_finding(&data),
     ];
-    findings.extend(config.as_ref().and_then(protection_finding));
+    findings.extend(this.map(protection_of));
+    findings.extend(config.as_ref().map(secrets_finding));
+    for kind in ["twin", "version", "webhook"] {
+        findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
+    }
     for finding in &findings {
         print(finding, arguments.format);
     }
@@ -97,11 +105,25 @@ fn covered(config: &Config) -> anyhow::Result<Preview> {
     Ok(firewall::preview(&suited_to_bridges(layout, config))?)
 }
 
-/// The last tests of this host's telephone systems; `None` if it does not run.
-fn protection_finding(config: &Config) -> Option<Finding> {
+/// The cluster's hosts as this one sees them; `None` if it does not run.
+fn hosts(config: &Config) -> Option<Vec<Value>> {
     let client = Client::new(config).ok()?;
-    let cluster = checked(block_on(client.ask("GET", "/cluster", None)).ok()?).ok()?;
-    cluster["hosts"].as_array()?.iter().find(|host| host["this"] == true).map(protection_of)
+    checked(block_on(client.ask("GET", "/cluster", None)).ok()?).ok()?["hosts"].as_array().cloned()
+}
+
+/// A host's alert of this kind.
+fn alert(host: &Value, subject: &'static str) -> Option<Finding> {
+    let alert = host["alerts"].as_array()?.iter().find(|alert| alert["kind"] == subject)?;
+    let detail = format!("{}: {}", text(&host["name"]), text(&alert["detail"]));
+    Some(Finding { subject, health: Health::Limited, detail })
+}
+
+fn secrets_finding(config: &Config) -> Finding {
+    let (health, detail) = match SecretFiles::of(config).exposed() {
+        Some(detail) => (Health::Limited, detail),
+        None => (Health::Good, "only their owner can read keys, tokens and data".to_owned()),
+    };
+    Finding { subject: "secrets", health, detail }
 }
 
 fn protection_of(host: &Value) -> Finding {
@@ -224,12 +246,15 @@ fn kernel_finding() -> Finding {
     Finding { subject, health: Health::Good, detail: release }
 }
 
-fn clock_finding() -> Finding {
+fn clock_finding(this: Option<&Value>) -> Finding {
     let subject = "clock";
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
     if seconds < EARLIEST_CLOCK {
         let detail = "the time is before 2026; set it, and keep it right with NTP".to_owned();
         return Finding { subject, health: Health::Bad, detail };
+    }
+    if let Some(behind_the_log) = this.and_then(|host| alert(host, subject)) {
+        return behind_the_log;
     }
     Finding {
         subject,

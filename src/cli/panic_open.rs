@@ -40,6 +40,11 @@ pub(super) fn run(Arguments { end, note, host }: &Arguments) -> Result<(), Failu
     let now = Timestamp::ZERO.after(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
     let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
     data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
+    // A table in the kernel is then another host's.
+    if !config.firewall.enabled {
+        println!("this host drops nothing in any case: firewall.enabled is false");
+        return Ok(());
+    }
     if *end {
         println!(
             "this host drops blocked addresses again within {} s, if it is running and not excluded from protection",

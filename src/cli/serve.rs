@@ -1,5 +1,6 @@
 //! `palisade serve`: runs this host until it gets a signal to stop.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use anyhow::Context;
@@ -25,8 +26,18 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let config = config::load(&arguments.config)?;
     start_log(arguments)?;
-    let announce = |password: &str, address: &str| {
-        try_line(format_args!("console: {address}\none-time password: {password}"));
+    let announce = |address: &str, server: &api::Server| {
+        try_line(format_args!("console: {address}"));
+        // A service's output stays in the journal, where others read it.
+        if std::io::stdout().is_terminal() {
+            try_line(format_args!("one-time password: {}", server.issue_one_time_password()?));
+        } else {
+            try_line(format_args!(
+                "to sign in, run `palisade user one-time-password --config {}`",
+                arguments.config.display()
+            ));
+        }
+        Ok(())
     };
     runtime::run(config, announce).context("run the host")?;
     Ok(())
@@ -38,7 +49,7 @@ fn start_log(arguments: &Arguments) -> Result<(), Failure> {
     })?;
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     match arguments.log_format {
-        Format::Text => log.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).init(),
+        Format::Text => log.with_ansi(std::io::stderr().is_terminal()).init(),
         Format::Jsonl => log.json().init(),
     }
     Ok(())

@@ -141,7 +141,12 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Mode(ToMode { mode, host }) => change(host, ("mode", json!(mode)), &format!("mode: {mode}")),
         Command::Webhook(ToWebhook { url, host }) => {
             let wanted = if url == "off" { "" } else { url };
-            change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))
+            change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
+            let objection = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted);
+            if let Some(reason) = objection.filter(|_| !wanted.is_empty()) {
+                eprintln!("warning: the webhook will get no incidents: {reason}");
+            }
+            Ok(())
         }
         Command::FeedQuorum(ToQuorum { count, host }) => {
             change(host, ("feed_quorum", json!(count)), &format!("feed_quorum: {count}"))

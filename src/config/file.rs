@@ -74,6 +74,8 @@ pub(super) struct ConsoleSection {
     pub(super) plain: bool,
     #[serde(default)]
     pub(super) subscribers: Vec<Spanned<String>>,
+    #[serde(default)]
+    pub(super) names: Vec<Spanned<String>>,
 }
 
 #[derive(Deserialize, Default)]

@@ -16,6 +16,7 @@ use log_format::wal::ConfState;
 use node::ChapterSettings;
 use projections::decide::MAX_MEMBERS;
 use projections::decide::chapters::ChapterLimits;
+use rustls_pki_types::ServerName;
 use toml::Spanned;
 use toml::de::DeTable;
 
@@ -60,6 +61,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
     let cluster = context.cluster(host, &file)?;
     let name = cluster.hosts.get(&host).map(|own| own.name.clone()).unwrap_or_default();
     Ok(Config {
+        file: path.to_owned(),
         host,
         name,
         data: context.resolve(&file.host.data),
@@ -229,7 +231,14 @@ impl Context<'_> {
             }
         };
         let subscribers = self.networks("console.subscribers", &section.subscribers)?;
-        Ok(ConsoleConfig { listen, security, subscribers })
+        if let Some(wrong) =
+            section.names.iter().find(|name| ServerName::try_from(name.get_ref().as_str()).is_err())
+        {
+            let reason = format!("{:?} is not a name such as \"console.example.net\"", wrong.get_ref());
+            return Err(self.refuse("console.names", wrong.span(), reason));
+        }
+        let names = section.names.iter().map(|name| name.get_ref().clone()).collect();
+        Ok(ConsoleConfig { listen, security, subscribers, names })
     }
 
     fn sensor(&self, section: &SensorSection) -> Result<SensorConfig, ConfigError> {

@@ -179,6 +179,7 @@ impl ChapterTracker {
             | Event::Settings(_)
             | Event::Host(_)
             | Event::Membership(_)
+            | Event::Access(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

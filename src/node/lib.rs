@@ -22,6 +22,7 @@
 mod apply;
 pub mod chapters;
 mod frame;
+mod level;
 mod membership;
 mod observations;
 mod outbox;
@@ -42,9 +43,9 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use consensus::core::{Core, CoreError, Effect, Halt, Input as CoreInput, PersistJob, Proposal, Ticket};
-pub use consensus::rt::transport::PeerMessage;
+pub use consensus::rt::transport::{PeerMessage, TwinSign};
 use log_format::envelope::{Envelope, EnvelopeError};
-use log_format::event::{Actor, AttackCount};
+use log_format::event::AttackCount;
 use log_format::ids::{
     ChapterNumber, ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term,
 };
@@ -53,7 +54,7 @@ use log_format::seal::{Seal, hex};
 use log_format::spool::SpoolRecord;
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
-use projections::decide::{CommandBody, Model, Refusal};
+use projections::decide::{Caller, CommandBody, Model, Refusal};
 use projections::host_status::HostStatus;
 use projections::plan::firewall::FirewallPlan;
 use projections::projection::{Folded, Progress};
@@ -142,14 +143,21 @@ pub enum Input {
         /// The peer.
         by: HostId,
     },
+    /// A peer says that another machine has this host's identity.
+    Twin {
+        /// The peer.
+        by: HostId,
+        /// How the peer knows.
+        sign: TwinSign,
+    },
     /// A person wants something. Answered by [`Output::Reply`] with the same ticket.
     Submit {
         /// The caller's name for it.
         ticket: Ticket,
         /// The command's identity; the same one never takes effect twice.
         id: CommandId,
-        /// The author.
-        by: Actor,
+        /// Who asks for it.
+        by: Caller,
         /// What.
         body: CommandBody,
     },
@@ -411,6 +419,14 @@ pub enum HaltReason {
         /// Who says so.
         by: HostId,
     },
+    /// Two machines with one id could vote twice in a term.
+    #[error("two machines have this host's identity, says host {by}: {sign}")]
+    Twin {
+        /// Who says so.
+        by: HostId,
+        /// How that host knows.
+        sign: TwinSign,
+    },
     /// Consensus says so.
     #[error("consensus")]
     Consensus(#[source] Halt),
@@ -607,6 +623,10 @@ impl Node {
             Input::Tick => self.tick(now, outputs),
             Input::Peer { from, message } => self.handle_peer_message(from, message, now, outputs),
             Input::Unreachable { host } => self.drive(CoreInput::Unreachable { host }, now, outputs),
+            // A host that only senses has no say in who belongs to the cluster.
+            Input::Removed { by } | Input::IncarnationMismatch { by } | Input::Twin { by, .. }
+                if self.model.is_sensor_only(by) => {}
+            Input::Twin { by, sign } => self.halt(HaltReason::Twin { by, sign }, outputs),
             Input::Removed { by } => self.membership.removed_by(by),
             Input::IncarnationMismatch { by } => self.halt(HaltReason::IncarnationMismatch { by }, outputs),
             Input::Submit { ticket, id, by, body } => self.outbox.submit(ticket, id, (by, body), now),
@@ -654,6 +674,8 @@ impl Node {
         outputs: &mut Vec<Output>,
     ) {
         match message {
+            // It never leads, so it must not pass for a leader or a candidate.
+            _ if message.needs_a_vote() && self.model.is_sensor_only(from) => {}
             PeerMessage::Raft(message) => {
                 self.drive(CoreInput::Peer { from, message }, now, outputs);
                 if self.core.leader() == Some(from) {

@@ -17,11 +17,11 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use consensus::core::Ticket;
-use log_format::event::{Actor, AttackEvent, Sanction, SpoolDropped, StrikesCounted};
+use log_format::event::{AttackEvent, Sanction, SpoolDropped, StrikesCounted};
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, OriginSequence};
 use log_format::spool::{Priority, SpoolItem, SpoolRecord};
 use log_format::time::Timestamp;
-use projections::decide::{Command, CommandBody};
+use projections::decide::{Caller, Command, CommandBody};
 
 use super::outbox::{Observation, Sent, Waiting};
 use super::{Identity, Now, Output, Randomness, wire};
@@ -152,7 +152,7 @@ impl Observations {
         };
         let (id, observed_at) = (randomness.command_id(), observation.observed_at);
         let body = CommandBody::Observe(observation.fact);
-        let command = Command { id, origin: self.origin, observed_at, by: Actor::System, body };
+        let command = Command { id, origin: self.origin, observed_at, by: Caller::SYSTEM, body };
         let bytes = wire::encode_command(&command);
         let sequence = self.origin.sequence;
         self.unconfirmed += 1;
@@ -261,7 +261,7 @@ impl Observations {
         let count = if numbers < count { 0 } else { count };
         let origin = Origin { sequence: to, ..self.origin };
         let dropped = SpoolDropped { host: origin.host, from, to, count };
-        let (by, body) = (Actor::System, CommandBody::DropSpool(dropped));
+        let (by, body) = (Caller::SYSTEM, CommandBody::DropSpool(dropped));
         self.push(Command { id, origin, observed_at, by, body }, fresh_ticket());
     }
 

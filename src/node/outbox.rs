@@ -9,10 +9,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use consensus::core::Ticket;
-use log_format::event::{Actor, AttackEvent};
+use log_format::event::AttackEvent;
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, OriginSequence};
 use log_format::time::Timestamp;
-use projections::decide::{Command, CommandBody};
+use projections::decide::{Caller, Command, CommandBody};
 
 use super::observations::{Observations, SEQUENCE_BITS, Spooled};
 use super::{Identity, Now, Outcome, Output, Randomness};
@@ -122,7 +122,7 @@ impl Outbox {
         &mut self,
         caller: Ticket,
         id: CommandId,
-        (by, body): (Actor, CommandBody),
+        (by, body): (Caller, CommandBody),
         now: Now,
     ) {
         if MAX_PEOPLE <= self.people.len() {
@@ -139,7 +139,7 @@ impl Outbox {
     /// Something that the host says itself, and says again later if it does not enter the log.
     pub(super) fn submit_own(&mut self, id: CommandId, body: CommandBody, now: Now) {
         let origin = Origin { sequence: OriginSequence::new(0), ..self.observations.origin() };
-        let waiting = Waiting::new(Command { id, origin, observed_at: now.wall, by: Actor::System, body });
+        let waiting = Waiting::new(Command { id, origin, observed_at: now.wall, by: Caller::SYSTEM, body });
         let ticket = self.fresh_ticket();
         self.people.insert(ticket, Person::new(None, waiting, now));
     }

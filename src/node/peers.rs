@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consensus::core::Role;
 use log_format::event::Text;
-use log_format::ids::{ClusterId, HostId, LogIndex, Term};
+use log_format::ids::{ClusterId, HostId, Level, LogIndex, Term};
 use log_format::time::Timestamp;
 use projections::decide::{CommandBody, HostState, Model};
 use projections::host_status::{DiskState, HostStatus, Presence};
@@ -129,6 +129,12 @@ impl Peers {
         let heard = self.peers.get(&host).and_then(|peer| peer.last_heard);
         let quiet = now.monotonic.saturating_sub(heard.unwrap_or(self.started));
         (heard.is_none() || QUIET_AFTER <= quiet).then_some(quiet)
+    }
+
+    /// A host's level; `None` until it has reported its version.
+    pub(super) fn level_of(&self, host: HostId) -> Option<Level> {
+        let status = if host == self.own { &self.own_status } else { &self.peers.get(&host)?.said.status };
+        (!status.version.is_empty()).then_some(status.level)
     }
 
     /// Whether this host's disk has room.

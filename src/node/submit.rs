@@ -7,11 +7,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use consensus::core::{Input as CoreInput, Proposal, Refusal, Ticket};
 use log_format::envelope::Envelope;
-use log_format::event::{Actor, Event};
+use log_format::event::{Event, Kind, LogRanAhead};
 use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
-use projections::decide::{self, Command, CommandBody, CommandPriority, Decision, HOUSEKEEPING, Model};
+use projections::decide::{
+    self, Caller, Command, CommandBody, CommandPriority, Decision, HOUSEKEEPING, Model, Times,
+};
 use projections::host_status::DiskState;
 
 use super::observations::Observations;
@@ -25,10 +27,6 @@ const KEPT_FOR_PEOPLE: usize = 4_096;
 
 /// Commands decided and kept back while the log writes; more go out at once.
 const MAX_GATHERED: usize = 4_096;
-
-/// By which factor the log's time slows down while it is ahead of its leader's clock: small, so
-/// that they meet soon, for reports of strikes count as late until then.
-const SLOWER: u32 = 2;
 
 /// Who waits for a command's outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +42,7 @@ pub(super) enum Requester {
 /// The model that the leader decides against: everything it has proposed is folded in.
 pub(super) struct Speculation {
     term: Term,
-    /// The time of the log's last entry when this host began to lead, and when that was.
+    /// The log's time when this host began to lead, and when that was.
     began: (Timestamp, Duration),
     model: Model,
     next: LogIndex,
@@ -119,7 +117,7 @@ impl Node {
         };
         // It was sent again: what is decided now holds, also if it was to be refused before.
         self.reads.withdraw(requester);
-        let now = speculation.time(now);
+        let (clock, now) = (now.wall, speculation.time(now));
         let priority = command.body.priority();
         let room = match priority {
             CommandPriority::Observation => MAX_IN_FLIGHT - KEPT_FOR_PEOPLE,
@@ -130,7 +128,7 @@ impl Node {
         }
         // The last entry that the decision rests on.
         let rests_on = speculation.model.applied();
-        let decision = match decide::decide(&speculation.model, command, now.wall) {
+        let decision = match decide::decide_at(&speculation.model, command, Times { log: now.wall, clock }) {
             // What is in the log already needs no room.
             Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events),
             decided => decided.map_err(|rejection| Outcome::Rejected((&rejection).into())),
@@ -166,6 +164,9 @@ impl Node {
             return Err(refused);
         }
         let model = self.speculation.as_ref().map(|speculation| &speculation.model);
+        if let Some(refused) = model.and_then(|model| self.too_new(model, &events)) {
+            return Err(refused);
+        }
         if model.is_some_and(|model| Self::is_false_witness(model, &command.body)) {
             let detail = "the signature is not by the key that the host announced".to_owned();
             return Err(refuse("bad_signature", detail));
@@ -296,7 +297,7 @@ impl Node {
     /// This host leads, and its log holds everything ever acknowledged.
     pub(super) fn begin_leading(&mut self, term: Term, now: Now, outputs: &mut Vec<Output>) {
         tracing::info!(%term, "leads the cluster");
-        let began = (self.model.last_accepted_at(), now.monotonic);
+        let began = (self.model.last_accepted_at().max(self.model.log_time(now.wall)), now.monotonic);
         let next = self.core.status().last.next();
         self.speculation = Some(Speculation { term, began, model: self.model.clone(), next });
         self.issue_own_commands(now, outputs);
@@ -367,8 +368,12 @@ impl Node {
     /// whose time is over.
     pub(super) fn issue_own_commands(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let Some(speculation) = &self.speculation else { return };
-        let now = speculation.time(now);
+        let (clocks, now) = (now, speculation.time(now));
         let mut bodies = self.identity.unenrolled(&speculation.model);
+        if bodies.is_empty() {
+            bodies.extend(self.level_to_raise(&speculation.model));
+        }
+        bodies.extend(speculation.clock_to_record(clocks));
         bodies.extend(self.peers.transitions(&speculation.model, now));
         // By the log's time: otherwise a leader whose clock went back would keep blocks listed that
         // have ended.
@@ -391,8 +396,8 @@ impl Node {
         let origin = Origin { host: self.identity.host, incarnation: self.identity.incarnation, sequence };
         for body in bodies {
             let command =
-                Command { id: HOUSEKEEPING, origin, observed_at: now.wall, by: Actor::System, body };
-            self.decide(&command, Requester::Nobody, now, outputs);
+                Command { id: HOUSEKEEPING, origin, observed_at: now.wall, by: Caller::SYSTEM, body };
+            self.decide(&command, Requester::Nobody, clocks, outputs);
         }
         if let Some(order) = due_count {
             self.count(order, outputs);
@@ -417,7 +422,14 @@ impl Speculation {
     fn time(&self, now: Now) -> Now {
         let (accepted_at, at) = self.began;
         let led = now.monotonic.saturating_sub(at);
-        Now { wall: now.wall.max(accepted_at.after(led / SLOWER)), ..now }
+        Now { wall: now.wall.max(Times::slowed(accepted_at, led)), ..now }
+    }
+
+    /// The command that records how far the log is ahead, unless the log says so already.
+    fn clock_to_record(&self, now: Now) -> Option<CommandBody> {
+        let unexplained = Times { log: self.time(now).wall, clock: self.model.log_time(now.wall) };
+        let is_due = unexplained.is_log_ahead() && Kind::LogRanAhead.level() <= self.model.level();
+        is_due.then_some(CommandBody::RecordClock(LogRanAhead { clock: now.wall }))
     }
 
     fn fold(&mut self, envelope: &Envelope) {

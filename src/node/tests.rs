@@ -25,6 +25,7 @@ use crate::witness::WitnessKey;
 
 mod chapters;
 mod frame;
+mod guards;
 mod membership;
 mod settings;
 
@@ -608,8 +609,8 @@ fn disk(disk: DiskState) -> Input {
     Input::Status { status, panic_open: None }
 }
 
-fn ana() -> Actor {
-    Actor::Administrator(Text::new(b"ana"))
+fn ana() -> Caller {
+    Actor::Administrator(Text::new(b"ana")).into()
 }
 
 fn block(address: &str) -> CommandBody {

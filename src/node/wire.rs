@@ -12,10 +12,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use log_format::codec;
-use log_format::event::{Actor, Event, Kind, SettingsChanged, SettingsEvent, Text};
+use log_format::event::{
+    AccessEvent, Actor, ChangeRequested, Event, Kind, SettingsChanged, SettingsEvent, Text,
+};
 use log_format::ids::{ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence};
 use log_format::time::Timestamp;
-use projections::decide::{BlockItem, Command, CommandBody, Refusal};
+use projections::decide::{BlockItem, Caller, Command, CommandBody, Refusal};
 use protobuf::{Message, SingularPtrField};
 use thiserror::Error;
 
@@ -70,10 +72,11 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     message.set_incarnation(origin.incarnation.get());
     message.set_sequence(origin.sequence.get());
     message.set_observed_at(observed_at.nanos());
-    message.by = actor_message(by);
+    message.by = actor_message(&by.actor);
+    message.requested = requested_message(by).into();
     match body.event() {
         Some(event) => fill_event(&mut message, &event),
-        None => fill_body(&mut message, body, by),
+        None => fill_body(&mut message, body, &by.actor),
     }
     bytes_of(&message)
 }
@@ -207,6 +210,7 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     let body = message.body.take().ok_or(WireError::Field("body"))?;
     let (body, by) = decode_body(body, expected_version)?;
     let by = said_by.map_or(Ok(by), |actor| read_actor(&actor))?;
+    let by = message.requested.take().map_or(Ok(by.into()), |fact| read_requested(&fact))?;
     Ok(Command { id: CommandId::new(id), origin, observed_at, by, body })
 }
 
@@ -354,6 +358,27 @@ fn read_actor(message: &proto::Actor) -> Result<Actor, WireError> {
     }
 }
 
+fn requested_message(Caller { actor, credential }: &Caller) -> Option<proto::Fact> {
+    fact_of(&ChangeRequested { credential: (*credential)?, by: actor.clone() }.into())
+}
+
+fn read_requested(fact: &proto::Fact) -> Result<Caller, WireError> {
+    let Event::Access(AccessEvent::ChangeRequested(requested)) = decode_fact(fact)? else {
+        return Err(WireError::Field("requested"));
+    };
+    Ok(Caller { actor: requested.by, credential: Some(requested.credential) })
+}
+
+/// Encodes a caller for a request that is no command; `None` without a credential.
+pub fn encode_caller(caller: &Caller) -> Option<Vec<u8>> {
+    requested_message(caller).map(|fact| bytes_of(&fact))
+}
+
+/// Reads [`encode_caller`].
+pub fn decode_caller(bytes: &[u8]) -> Result<Caller, WireError> {
+    read_requested(&proto::Fact::parse_from_bytes(bytes)?)
+}
+
 /// The actor's name, as older hosts read it; empty: the cluster itself.
 pub fn actor_bytes(by: &Actor) -> Vec<u8> {
     match by {
@@ -370,11 +395,11 @@ pub fn actor(bytes: &[u8]) -> Actor {
 #[cfg(test)]
 mod tests {
     use log_format::event::{
-        AddressList, AttackEvent, AttackKind, EndpointNamed, EndpointUnnamed, FileDigest, GeoDatabaseChosen,
-        HostKeyAnnounced, HostModeSet, HostRole, HostSwitched, NoteKind, NoteObserved, Rule, SealWitnessed,
-        SharedFile, SpoolDropped,
+        AddressList, AttackEvent, AttackKind, Credential, CredentialKind, EndpointNamed, EndpointUnnamed,
+        FileDigest, GeoDatabaseChosen, HostKeyAnnounced, HostModeSet, HostRole, HostSwitched, NoteKind,
+        NoteObserved, Rule, SealWitnessed, SharedFile, SpoolDropped,
     };
-    use log_format::ids::JoinTokenId;
+    use log_format::ids::{CredentialId, JoinTokenId};
     use projections::decide::{Expiry, ListItem};
 
     use super::*;
@@ -386,7 +411,10 @@ mod tests {
             sequence: OriginSequence::new(9),
         };
         let id = CommandId::new([5; 16]);
-        for by in [Actor::System, Actor::Administrator(Text::new(b"ana"))] {
+        let actor = Actor::Administrator(Text::new(b"ana"));
+        let (kind, address) = (CredentialKind::Session, IpAddr::from([192, 0, 2, 9]));
+        let credential = Some(Credential { kind, id: CredentialId::new([6; 16]), address });
+        for by in [Caller::SYSTEM, actor.clone().into(), Caller { actor, credential }] {
             let body = body.clone();
             let command = Command { id, origin, observed_at: Timestamp::from_seconds(8), by, body };
             let decoded = decode_command(&encode_command(&command)).expect("it decodes");
@@ -477,7 +505,7 @@ mod tests {
             sequence: OriginSequence::new(0),
         };
         let body = CommandBody::ExpireBlocks;
-        let (id, by) = (CommandId::default(), Actor::System);
+        let (id, by) = (CommandId::default(), Caller::SYSTEM);
         let command = Command { id, origin, observed_at: Timestamp::ZERO, by, body };
         assert!(matches!(decode_command(&encode_command(&command)), Err(WireError::Field("body"))));
     }
@@ -491,7 +519,7 @@ mod tests {
         message.set_id(vec![5; 16]);
         message.set_remove(remove);
         let command = decode_command(&bytes_of(&message)).expect("it decodes");
-        assert_eq!(command.by, Actor::Administrator(Text::new(b"ana")));
+        assert_eq!(command.by, Actor::Administrator(Text::new(b"ana")).into());
         // A kind of actor that only a later version knows.
         message.by = SingularPtrField::some(proto::Actor::new());
         assert!(matches!(decode_command(&bytes_of(&message)), Err(WireError::Field("by"))));

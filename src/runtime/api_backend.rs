@@ -12,13 +12,13 @@ use api::ports::{
 };
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{Actor, Country, EnforcementMode};
+use log_format::event::{Country, EnforcementMode};
 use log_format::ids::{CommandId, HostId, LogIndex};
 use log_format::time::Timestamp;
 use node::Input;
 use node::wire::TestRequest;
 use projections::backtest::Backtest;
-use projections::decide::{CommandBody, Refusal};
+use projections::decide::{Caller, CommandBody, Refusal};
 use projections::host_status::ProtectionTest;
 use projections::projection::Progress;
 use projections::read::{PanicOpened, ReadModels};
@@ -57,7 +57,7 @@ impl Submit for ApiBackend {
     fn submit(
         &self,
         id: CommandId,
-        by: Actor,
+        by: Caller,
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>> {
         self.host.submit(id, by, body).boxed()
@@ -91,7 +91,7 @@ impl Submit for ApiBackend {
         self.checkpoints.rebuild(&self.host.state)
     }
 
-    fn rotate_authority(&self, by: Actor) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
+    fn rotate_authority(&self, by: Caller) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
         async move {
             let leader = self.host.leader().ok_or(SubmitError::NoLeader { hint: None })?;
             let refused = |detail| {
@@ -128,6 +128,10 @@ impl Reads for ApiBackend {
 
     fn has_registered(&self, address: IpAddr) -> bool {
         self.host.state.registered.has(projections::canonical(address), self.now())
+    }
+
+    fn is_own_address(&self, address: IpAddr) -> bool {
+        address.is_loopback() || actuators::fetch::is_own(address)
     }
 
     fn cluster(&self) -> ClusterView {

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
 use super::storage::data_dir::{DataDirectory, LOCAL_TOKEN, METRICS_TOKEN};
+use super::system::machine_name;
 use crate::config::{Config, ConsoleSecurity};
 
 /// Starts the server; it ends when `stop` turns true. Must be called within a Tokio runtime.
@@ -35,7 +36,7 @@ pub(crate) fn start(
         version,
         local_token,
         metrics_token,
-        allowed_hosts: Vec::new(),
+        names: config.console.names.iter().cloned().chain([config.name.clone(), machine_name()]).collect(),
         subscribers: config.console.subscribers.clone(),
         limits: Limits::default(),
     };

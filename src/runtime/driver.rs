@@ -105,7 +105,7 @@ impl Driver {
         for message in self.inbox.take(until_tick, TURN) {
             match message {
                 Message::Input(input) => inputs.push(input),
-                Message::Peer(event) => inputs.extend(from_peer(event)),
+                Message::Peer(event) => inputs.extend(from_peer(event, &self.outlets.host)),
                 Message::Stop => return (inputs, true),
             }
         }
@@ -183,7 +183,7 @@ impl Driver {
     }
 }
 
-fn from_peer(event: PeerEvent) -> Option<Input> {
+fn from_peer(event: PeerEvent, host: &HostHandle) -> Option<Input> {
     let from = event.from;
     match event.input {
         PeerInput::Message(message) => Some(Input::Peer { from, message }),
@@ -193,6 +193,12 @@ fn from_peer(event: PeerEvent) -> Option<Input> {
         }
         PeerInput::Removed => Some(Input::Removed { by: from }),
         PeerInput::IncarnationMismatch => Some(Input::IncarnationMismatch { by: from }),
+        PeerInput::Twin(sign) => Some(Input::Twin { by: from, sign }),
+        PeerInput::TwinRefused { source } => {
+            let seen = (source, host.clocks.now().monotonic);
+            host.state.twins.lock().unwrap_or_else(PoisonError::into_inner).insert(from, seen);
+            None
+        }
         PeerInput::Disconnected => {
             tracing::info!(%from, "peer disconnected");
             Some(Input::Unreachable { host: from })

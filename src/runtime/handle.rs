@@ -2,7 +2,7 @@
 //! commands, and read the projections, the cluster's state and the log.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
@@ -11,12 +11,11 @@ use api::ports::{Accepted, ClusterView, SubmitError, Tail};
 use consensus::rt::bulk::BulkClient;
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
-use log_format::event::Actor;
 use log_format::history::History;
 use log_format::ids::{CommandId, HostId, LogIndex, Term};
 use log_format::wal::{EntryKind, WalIdentity, WalReader};
 use node::{ClusterPicture, Input, Outcome};
-use projections::decide::CommandBody;
+use projections::decide::{Caller, CommandBody, HostState};
 use projections::read::ReadModels;
 
 use super::clocks::Clocks;
@@ -101,7 +100,7 @@ impl HostHandle {
     pub(crate) async fn submit(
         &self,
         id: CommandId,
-        by: Actor,
+        by: Caller,
         body: CommandBody,
     ) -> Result<Accepted, SubmitError> {
         // A removed host never gets an outcome, and an unknown outcome would mislead.
@@ -152,6 +151,13 @@ impl HostHandle {
     /// The other members and their addresses.
     pub(crate) fn peers(&self) -> BTreeMap<HostId, SocketAddr> {
         self.addresses.resolve(&self.state.members.borrow())
+    }
+
+    /// The addresses of all hosts in the log, also of those that joined since the start.
+    pub(crate) fn hosts_addresses(&self) -> Vec<IpAddr> {
+        let views = self.views();
+        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        members.flat_map(|row| row.addresses.clone()).collect()
     }
 
     /// Where a member is reached.

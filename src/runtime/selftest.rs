@@ -25,14 +25,14 @@ use std::time::Duration;
 use anyhow::Context;
 use bytes::Bytes;
 use consensus::rt::bulk::BulkClient;
-use log_format::event::{Actor, PortRange, ProtectionTested, TestOutcome, Text};
+use log_format::event::{PortRange, ProtectionTested, TestOutcome, Text};
 use log_format::ids::{CommandId, HostId};
 use node::HostPicture;
 use node::wire::{
     MAX_ASKED, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
     encode_report,
 };
-use projections::decide::{CommandBody, Refusal};
+use projections::decide::{Caller, CommandBody, Refusal};
 use projections::host_status::{Presence, ProtectionTest, TestedSystem};
 use tokio::time::Instant;
 
@@ -225,7 +225,7 @@ impl SelfTest {
             let fact = ProtectionTested { host, tester, system, outcome, detail };
             match system::random().map(CommandId::new) {
                 Ok(id)
-                    if self.host.submit(id, Actor::System, CommandBody::RecordTest(fact)).await.is_ok() => {}
+                    if self.host.submit(id, Caller::SYSTEM, CommandBody::RecordTest(fact)).await.is_ok() => {}
                 Ok(_) | Err(_) => {
                     tracing::warn!(%system, outcome = outcome.name(), "a test is not in the log")
                 }

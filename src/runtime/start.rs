@@ -2,7 +2,7 @@
 //! peers, the API, and last the sensors, since an attack can only be stopped once the firewall
 //! runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, TcpListener};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
@@ -13,7 +13,7 @@ use actuators::firewall::Layout;
 use actuators::geo::Geo;
 use anyhow::Context;
 use api::Server;
-use consensus::rt::transport::{PeerMessage, Services, Transport, TransportConfig};
+use consensus::rt::transport::{Instance, PeerMessage, Services, Transport, TransportConfig};
 use consensus::rt::writer::Writer;
 use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
@@ -23,7 +23,6 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
-use super::api_server;
 use super::clocks::Clocks;
 use super::driver::{self, Outlets};
 use super::firewall::commands::FirewallHandle;
@@ -58,16 +57,20 @@ use super::storage::history;
 use super::storage::log_search::LogSearch;
 use super::storage::spool;
 use super::system::{StopSignals, kernel_release, random};
+use super::tasks::alerts::AlertTask;
 use super::tasks::country_blocks::CountryBlocks;
 use super::tasks::feeds::{FeedDownloadTask, FeedTask};
 use super::tasks::geoip::{Examiner, GeoIpTask};
 use super::tasks::host_status::StatusReporter;
 use super::tasks::members::MemberList;
 use super::tasks::sensor_policy::SensorPolicy;
+use super::tasks::sign_ins::SignInTask;
 use super::tasks::webhook::Webhook;
+use super::{api_server, twin};
 use crate::config::{Config, HostConfig};
 use crate::exemptions::networks;
 use crate::runtime::sensing::policy::{policy_of, ports_beside_sip};
+use crate::secret_files::SecretFiles;
 use crate::shared_files::SharedFiles;
 
 /// How long the sensors wait until the kernel drops what the log has blocked: ten times what a
@@ -86,7 +89,6 @@ pub(crate) struct Host {
     /// Ends the server when it turns true.
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) signals: StopSignals,
-    pub(crate) one_time_password: String,
 }
 
 impl Host {
@@ -95,6 +97,7 @@ impl Host {
         let layout = layout(&config.firewall).context("firewall configuration")?;
         let restored = RestoredHost::open(config, &clocks, tokio)?;
         let RestoredHost { identity, wal, spool, node, checkpoints, saved } = restored;
+        let instance = twin::instance(config)?;
         let (inbox, messages) = Inbox::new();
         let host = Arc::new(HostHandle {
             identity,
@@ -112,7 +115,7 @@ impl Host {
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
         let orders = firewall.orders.clone();
         let services = startup.start_services(&orders);
-        let transport = startup.start_transport(peers, &services, &orders)?;
+        let transport = startup.start_transport(peers, instance, &services, &orders)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
         let durable = writer.durable_commit();
         let (checkpoint_desk, checkpoint_orders) = checkpoints::channel();
@@ -140,20 +143,8 @@ impl Host {
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
         startup.start_reports(firewall, services, &sensors, &server)?;
-        let one_time_password = server.issue_one_time_password()?;
         let (handle, firewall) = (host, firewall_thread);
-        Ok(Self {
-            handle,
-            driver,
-            firewall,
-            orders,
-            sensors,
-            transport,
-            server,
-            stop,
-            signals,
-            one_time_password,
-        })
+        Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals })
     }
 }
 
@@ -223,6 +214,7 @@ impl Startup<'_> {
     fn start_transport(
         &self,
         listener: TcpListener,
+        instance: Instance,
         services: &HostServices,
         orders: &FirewallHandle,
     ) -> anyhow::Result<Transport> {
@@ -240,6 +232,7 @@ impl Startup<'_> {
         self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
         let setup = TransportConfig {
             identity: self.host.identity,
+            instance,
             peers: self.host.addresses.peers(&self.host.state.members.borrow()),
             tls: self.host.certificate.tls()?,
             build: env!("CARGO_PKG_VERSION").to_owned(),
@@ -396,6 +389,13 @@ impl Startup<'_> {
             geo,
             spared,
             signed_in: server.session_sources(),
+        });
+        self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
+        self.start_task(AlertTask {
+            host: host(),
+            secrets: SecretFiles::of(self.config),
+            fetcher: self.fetcher(),
+            logged: BTreeSet::new(),
         });
         selftest.use_sensors(Arc::clone(sensors));
         if self.config.selftest.is_daily {

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
 
 use api::ports::{NamedBy, TaskView};
 use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
-use log_format::ids::LogIndex;
+use log_format::ids::{HostId, LogIndex};
 use node::{ClusterPicture, Members, Node, Outcome, Trust};
 use projections::feeds::Named;
+use projections::host_status::Alert;
 use projections::projection::Progress;
 use tokio::sync::{oneshot, watch};
 
@@ -49,6 +51,10 @@ pub(crate) struct SharedState {
     pub(crate) frame: Mutex<CheckpointStatus>,
     /// How background tasks are doing, by name.
     pub(crate) tasks: Mutex<BTreeMap<&'static str, TaskView>>,
+    /// Dangers that this host has noticed.
+    pub(crate) alerts: watch::Sender<Vec<Alert>>,
+    /// For each member, from where and when a copy of it was last refused.
+    pub(crate) twins: Mutex<BTreeMap<HostId, (IpAddr, Duration)>>,
     pub(crate) replies: Expected<Outcome>,
     pub(crate) hashes: Expected<(LogIndex, [u8; 32])>,
     pub(crate) progress: Expected<[Progress; 2]>,
@@ -74,6 +80,8 @@ impl SharedState {
             registered_from: watch::Sender::default(),
             frame: Mutex::default(),
             tasks: Mutex::default(),
+            alerts: watch::Sender::default(),
+            twins: Mutex::default(),
             replies: Mutex::default(),
             hashes: Mutex::default(),
             progress: Mutex::default(),

@@ -1,9 +1,11 @@
 //! Background work: each file is one job that follows the log or a timer.
 
+pub(crate) mod alerts;
 pub(crate) mod country_blocks;
 pub(crate) mod feeds;
 pub(crate) mod geoip;
 pub(crate) mod host_status;
 pub(crate) mod members;
 pub(crate) mod sensor_policy;
+pub(crate) mod sign_ins;
 pub mod webhook;

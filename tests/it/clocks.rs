@@ -66,6 +66,28 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
     println!("clocks: {number} steps, {} blocks, none ended early, none stuck", 2 * number + 1);
 }
 
+#[test]
+fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
+    if !Path::new(FAKETIME).exists() {
+        return not_run("clocks", "libfaketime is not installed");
+    }
+    let mut cluster = Cluster::make(1);
+    let mut serve = cluster.serve(0);
+    serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME", "+1d").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    cluster.restart_as(0, serve);
+    cluster.wait_until_whole();
+    block(&cluster, "20.1.0.1", 3_600);
+    let warning = "ahead of the system's clock";
+    for start in 1..=2 {
+        assert!(cluster.term(0).success());
+        cluster.restart(0);
+        wait_until("the host says so", || cluster.log(0).matches(warning).count() == start);
+    }
+    wait_until("the status says so", || cluster.says(0, &["cluster", "status"]).contains(warning));
+    assert!(cluster.says(0, &["doctor"]).contains("limited  clock"));
+    wait_until("the log says so", || cluster.dump(0).contains("LogRanAhead"));
+}
+
 fn set(clock: &PathBuf, offset: &str) {
     // Replaced atomically: the host reads the file each time it reads the clock.
     let new = clock.with_extension("new");

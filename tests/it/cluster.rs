@@ -9,9 +9,12 @@
 
 mod api_client;
 mod authority;
+mod guards;
 mod lost_data;
 pub(crate) mod membership;
 mod operation;
+mod sessions;
+mod twins;
 
 use std::fs::{self, OpenOptions};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -254,6 +257,17 @@ impl Cluster {
     /// Runs `palisade log` on this host's data directory.
     pub(crate) fn log_command(&self, host: usize, words: &[&str]) -> Output {
         Command::new(binary()).arg("log").args(words).arg("--data").arg(self.data(host)).output().unwrap()
+    }
+
+    /// What a command prints on both outputs, whether it succeeds or not.
+    pub(crate) fn says(&self, host: usize, words: &[&str]) -> String {
+        let Output { stdout, stderr, .. } = self.palisade(host, words);
+        String::from_utf8([stdout, stderr].concat()).unwrap()
+    }
+
+    /// The events in a host's log, as text.
+    pub(crate) fn dump(&self, host: usize) -> String {
+        String::from_utf8(self.log_command(host, &["dump"]).stdout).unwrap()
     }
 
     /// Runs a `palisade` command with this host's configuration.

@@ -127,6 +127,19 @@ fn messages_in_troubleshooting_are_in_the_source() {
 }
 
 #[test]
+fn the_threat_table_names_files_and_tests_that_exist() {
+    let (root, mut paths) = (workspace_root(), Vec::new());
+    files(&root, &["rs"], &mut paths);
+    let source: String =
+        paths.iter().map(|path| fs::read_to_string(path).expect("read a source file")).collect();
+    let page = fs::read_to_string(root.join("docs/internals/threats.md")).expect("read the page");
+    assert_eq!(page.lines().filter(|line| line.starts_with("| T")).count(), 32);
+    for name in page.split('`').skip(1).step_by(2) {
+        assert!(root.join(name).exists() || source.contains(&format!("fn {name}(")), "{name}");
+    }
+}
+
+#[test]
 fn headings_links_and_messages_are_recognised() {
     assert_eq!(anchor("## Who's `exempt`, and why?"), "whos-exempt-and-why");
     assert_eq!(links("see [a](b.md#c)\n```\n[d](e)\n```\n[f](https://g)"), ["b.md#c"]);

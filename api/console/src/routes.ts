@@ -3,6 +3,7 @@
 import type { Component } from 'svelte';
 import Activity from '@lucide/svelte/icons/activity';
 import History from '@lucide/svelte/icons/history';
+import KeyRound from '@lucide/svelte/icons/key-round';
 import LayoutDashboard from '@lucide/svelte/icons/layout-dashboard';
 import ListChecks from '@lucide/svelte/icons/list-checks';
 import PhoneCall from '@lucide/svelte/icons/phone';
@@ -58,6 +59,7 @@ export const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
       { path: '/settings/firewall', name: words.titles.firewall, Icon: SlidersHorizontal, load: withWords(['firewall'], () => import('./pages/firewall/Firewall.svelte')), key: 's' },
       { path: '/settings/endpoints', name: words.titles.endpoints, Icon: PhoneCall, load: withWords(['endpoints'], () => import('./pages/endpoints/Endpoints.svelte')), key: 't' },
       { path: '/settings/feeds', name: words.titles.feeds, Icon: Rss, load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')), key: 'f' },
+      { path: '/settings/sessions', name: words.titles.sessions, Icon: KeyRound, load: withWords(['sessions'], () => import('./pages/Sessions.svelte')), key: 'i' },
     ],
   },
 ];

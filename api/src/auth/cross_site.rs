@@ -5,7 +5,7 @@ use http::HeaderMap;
 use http::header::{HOST, HeaderName, ORIGIN};
 use subtle::ConstantTimeEq;
 
-use super::LoginSession;
+use super::{Cookie, LoginSession};
 use crate::error::{ApiError, Code};
 
 /// The header in which the console repeats the session's token.
@@ -13,13 +13,13 @@ pub(crate) const CSRF_HEADER: HeaderName = HeaderName::from_static("x-csrf-token
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Refuses a write whose headers name another site. Programs send neither header.
-pub(crate) fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
+pub(crate) fn check_origin(headers: &HeaderMap, cookie: Cookie) -> Result<(), ApiError> {
     if let Some(site) = text(headers, &SEC_FETCH_SITE)
         && !matches!(site, "same-origin" | "none")
     {
         return Err(cross_site("the browser reports that another site sent this request"));
     }
-    if headers.contains_key(ORIGIN) && !has_own_origin(headers) {
+    if headers.contains_key(ORIGIN) && !has_own_origin(headers, cookie) {
         return Err(cross_site("the Origin header names another server"));
     }
     Ok(())
@@ -34,26 +34,18 @@ pub(crate) fn check_token(headers: &HeaderMap, session: &LoginSession) -> Result
     Err(cross_site("send the session's csrf_token in the header x-csrf-token"))
 }
 
-/// Refuses unknown `Host` headers. Without this an attacker could point a name of his own at this
-/// address and be of the same origin (DNS rebinding). An empty list allows every name.
-pub(crate) fn check_host(headers: &HeaderMap, allowed: &[String]) -> Result<(), ApiError> {
-    let host = text(headers, &HOST).unwrap_or_default();
-    if allowed.is_empty() || allowed.iter().any(|name| name.eq_ignore_ascii_case(host)) {
-        return Ok(());
-    }
-    Err(ApiError::new(Code::UnknownHost, "use one of the names in this host's configuration"))
-}
-
-fn has_own_origin(headers: &HeaderMap) -> bool {
-    let authority =
-        text(headers, &ORIGIN).and_then(|origin| origin.split_once("://")).map(|(_, authority)| authority);
+fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
+    let origin = text(headers, &ORIGIN).unwrap_or_default();
+    // A plain server may stand behind a proxy that adds TLS.
+    let in_clear = || origin.strip_prefix("http://").filter(|_| cookie == Cookie::Loopback);
+    let authority = origin.strip_prefix("https://").or_else(in_clear);
     match (authority, text(headers, &HOST)) {
         (Some(authority), Some(host)) => authority.eq_ignore_ascii_case(host),
         (_, None) | (None, _) => false,
     }
 }
 
-fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     let mut values = headers.get_all(name).iter();
     let first = values.next()?;
     // With two values a proxy and this server could each use a different one.
@@ -62,4 +54,21 @@ fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
 
 fn cross_site(why: &str) -> ApiError {
     ApiError::new(Code::CrossSite, why)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_without_tls_is_another_site_than_a_console_with_tls() {
+        let passes = |origin: &str, cookie| {
+            let headers =
+                [(ORIGIN, origin), (HOST, "pbx:8443")].map(|(name, value)| (name, value.parse().unwrap()));
+            check_origin(&HeaderMap::from_iter(headers), cookie).is_ok()
+        };
+        assert!(passes("https://pbx:8443", Cookie::Secure));
+        assert!(!passes("http://pbx:8443", Cookie::Secure));
+        assert!(passes("http://pbx:8443", Cookie::Loopback) && passes("https://pbx:8443", Cookie::Loopback));
+    }
 }

@@ -5,6 +5,7 @@
 
 mod back_off;
 mod cross_site;
+mod names;
 mod one_time;
 mod secret;
 mod sessions;
@@ -18,14 +19,19 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use http::header::{AUTHORIZATION, COOKIE};
+use log_format::event::{Actor, Credential, CredentialKind, SignedIn, Text};
+use log_format::ids::{CredentialId, HostId};
+use log_format::time::Timestamp;
+use projections::decide::Caller;
 use tokio::time::Instant;
 
 use self::back_off::BackOff;
-pub(crate) use self::cross_site::{check_host, check_origin, check_token};
+pub(crate) use self::cross_site::{check_origin, check_token};
+pub(crate) use self::names::ServerNames;
 use self::one_time::OneTimePasswords;
 pub use self::secret::{LocalToken, NotALocalToken};
 pub(crate) use self::secret::{digest, random_text};
-pub(crate) use self::sessions::{LoginSession, SessionKey, Sessions};
+pub(crate) use self::sessions::{LONGEST, LoginSession, SessionKey, Sessions};
 use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Random};
 
@@ -50,9 +56,9 @@ pub(crate) enum Principal {
 
 impl Principal {
     /// The name in the log.
-    pub(crate) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &'static str {
         match self {
-            Self::Session { session, .. } => &session.name,
+            Self::Session { .. } => ADMINISTRATOR,
             Self::LocalToken => LOCAL,
         }
     }
@@ -64,6 +70,8 @@ pub(crate) struct Auth {
     back_off: Mutex<BackOff>,
     passwords: OneTimePasswords,
     token: LocalToken,
+    /// The public name of `token`.
+    token_id: CredentialId,
     /// Opens `/metrics` alone.
     metrics_token: LocalToken,
     cookie: Cookie,
@@ -82,6 +90,7 @@ impl Auth {
             back_off: Mutex::new(BackOff::default()),
             passwords: OneTimePasswords::new(&random)?,
             token,
+            token_id: draw_id(&random)?,
             metrics_token,
             cookie,
             random,
@@ -96,6 +105,20 @@ impl Auth {
         let key = SessionKey::of(self.cookie.find(headers)?);
         let session = lock(&self.sessions).touch(&key, now)?;
         Some(Principal::Session { key, session })
+    }
+
+    /// The caller as commands name it.
+    pub(crate) fn caller(&self, principal: &Principal, address: IpAddr) -> Caller {
+        let (kind, id) = match principal {
+            Principal::Session { session, .. } => (CredentialKind::Session, session.record.session),
+            Principal::LocalToken => (CredentialKind::LocalToken, self.token_id),
+        };
+        Caller { actor: actor(principal.name()), credential: Some(Credential { kind, id, address }) }
+    }
+
+    /// The kind of cookie, which follows the transport.
+    pub(crate) const fn cookie(&self) -> Cookie {
+        self.cookie
     }
 
     /// Whether the request has the token of monitoring.
@@ -118,11 +141,17 @@ impl Auth {
         lock(&self.sessions).is_live(key, now)
     }
 
-    /// Opens a session for the pending password. A wrong password takes as long as the right one.
-    pub(crate) async fn sign_in(&self, password: String, from: IpAddr) -> Result<SignedIn, ApiError> {
+    /// Opens a session for a pending password. A wrong password takes as long as the right one.
+    pub(crate) async fn sign_in(
+        &self,
+        password: String,
+        from: IpAddr,
+        host: HostId,
+        at: Timestamp,
+    ) -> Result<Opened, ApiError> {
         let now = Instant::now();
         lock(&self.back_off).admit(from, now).map_err(too_many)?;
-        if !self.passwords.spend(password).await? {
+        if !self.passwords.spend(password, now).await? {
             return Err(ApiError::new(
                 Code::WrongPassword,
                 "ask this host for a new one-time password: palisade user one-time-password",
@@ -131,30 +160,36 @@ impl Auth {
         lock(&self.back_off).forgive(from);
         let id = secret::random_text(&self.random).map_err(no_randomness)?;
         let csrf_token = secret::random_text(&self.random).map_err(no_randomness)?;
-        let session = LoginSession::new(ADMINISTRATOR.to_owned(), csrf_token, now);
+        let session = draw_id(&self.random).map_err(no_randomness)?;
+        let record = SignedIn { session, host, address: from, at, by: actor(ADMINISTRATOR) };
+        let session = LoginSession::new(record, csrf_token, now);
         let key = SessionKey::of(&id);
         let mut sessions = lock(&self.sessions);
         sessions.open(key.clone(), session.clone(), now);
         sessions.used_from(&key, from);
         drop(sessions);
-        Ok(SignedIn { cookie: self.cookie.set(&id), session })
+        Ok(Opened { cookie: self.cookie.set(&id), session })
     }
 
-    /// Ends a session; the returned header makes the browser forget the cookie.
-    pub(crate) fn sign_out(&self, key: &SessionKey) -> String {
-        lock(&self.sessions).close(key);
-        self.cookie.clear()
+    /// The live sessions of this host.
+    pub(crate) fn live(&self, now: Instant) -> Vec<SignedIn> {
+        lock(&self.sessions).live(now)
     }
 
-    /// Makes a new pending password, which replaces the one before.
+    /// Ends the chosen sessions.
+    pub(crate) fn close(&self, is_chosen: impl Fn(CredentialId) -> bool) {
+        lock(&self.sessions).close(is_chosen);
+    }
+
+    /// Makes a new pending password.
     pub(crate) fn issue_password(&self) -> Result<String, NoRandomness> {
-        self.passwords.issue(&self.random)
+        self.passwords.issue(&self.random, Instant::now())
     }
 }
 
 /// A session just opened.
 #[derive(Debug)]
-pub(crate) struct SignedIn {
+pub(crate) struct Opened {
     /// The `Set-Cookie` header.
     pub(crate) cookie: String,
     /// The session.
@@ -193,13 +228,24 @@ impl Cookie {
     }
 
     fn set(self, id: &str) -> String {
-        let seconds = sessions::LONGEST.as_secs();
+        let seconds = LONGEST.as_secs();
         format!("{}={id}; {}; Max-Age={seconds}", self.name(), self.attributes())
     }
 
-    fn clear(self) -> String {
+    /// The header that makes a browser forget the cookie.
+    pub(crate) fn clear(self) -> String {
         format!("{}=; {}; Max-Age=0", self.name(), self.attributes())
     }
+}
+
+fn actor(name: &str) -> Actor {
+    Actor::Administrator(Text::new(name.as_bytes()))
+}
+
+fn draw_id(random: &Random) -> Result<CredentialId, NoRandomness> {
+    let mut id = [0; 16];
+    random(&mut id)?;
+    Ok(CredentialId::new(id))
 }
 
 /// The token of an `Authorization` header.
@@ -218,6 +264,6 @@ pub(crate) fn no_randomness(error: NoRandomness) -> ApiError {
 }
 
 /// Ignores poisoning: no critical section here leaves its state half changed.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

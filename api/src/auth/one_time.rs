@@ -1,11 +1,13 @@
 //! The one-time password: the host prints it at its own shell, and it is valid for one sign-in.
 
+use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use argon2::Argon2;
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use super::lock;
 use crate::error::{ApiError, Code};
@@ -23,67 +25,70 @@ const LONGEST_INPUT: usize = 128;
 const HASHES_AT_ONCE: usize = 2;
 /// How long an attempt waits for its turn to be hashed before the host answers that it is busy.
 const LONGEST_QUEUE: Duration = Duration::from_secs(5);
+/// How long a password waits for its use.
+pub(super) const VALID_FOR: Duration = Duration::from_secs(15 * 60);
+/// Passwords that are pending at once; another one replaces the oldest.
+pub(super) const MOST_PENDING: usize = 8;
 
 type Hash = [u8; 32];
 type Salt = [u8; 16];
 
 /// What is kept of an issued password.
-#[derive(Clone, Copy)]
 struct Pending {
-    salt: Salt,
     hash: Hash,
+    expires: Instant,
 }
 
-/// At most one password is pending; a new one replaces it.
+/// The passwords that were issued and not used yet, the oldest first.
 pub(super) struct OneTimePasswords {
-    pending: Mutex<Option<Pending>>,
-    /// Compared when no password is pending, so that this takes as long. Its hash is random.
-    decoy: Pending,
+    pending: Mutex<VecDeque<Pending>>,
+    /// One for all, so that an attempt costs one hash however many are pending.
+    salt: Salt,
     turns: Semaphore,
 }
 
 impl OneTimePasswords {
     /// Starts without a pending password.
     pub(super) fn new(random: &Random) -> Result<Self, NoRandomness> {
-        let mut decoy = Pending { salt: [0; 16], hash: [0; 32] };
-        random(&mut decoy.salt)?;
-        random(&mut decoy.hash)?;
-        Ok(Self { pending: Mutex::new(None), decoy, turns: Semaphore::new(HASHES_AT_ONCE) })
+        let mut salt = Salt::default();
+        random(&mut salt)?;
+        Ok(Self { pending: Mutex::default(), salt, turns: Semaphore::new(HASHES_AT_ONCE) })
     }
 
     /// Makes a password. Only its hash is kept.
-    pub(super) fn issue(&self, random: &Random) -> Result<String, NoRandomness> {
-        let (mut draw, mut salt) = ([0; CHARACTERS], Salt::default());
+    pub(super) fn issue(&self, random: &Random, now: Instant) -> Result<String, NoRandomness> {
+        let mut draw = [0; CHARACTERS];
         random(&mut draw)?;
-        random(&mut salt)?;
         let characters =
             draw.map(|byte| char::from(ALPHABET.get(usize::from(byte % 32)).copied().unwrap_or(b'0')));
         let groups: Vec<String> = characters.chunks(GROUP).map(|group| group.iter().collect()).collect();
         let password = groups.join("-");
-        let hash = hash(&normalised(&password), &salt);
-        *lock(&self.pending) = hash.map(|hash| Pending { salt, hash });
+        let hash = hash(&normalised(&password), &self.salt);
+        let mut pending = lock(&self.pending);
+        if MOST_PENDING <= pending.len() {
+            pending.pop_front();
+        }
+        pending.extend(hash.map(|hash| Pending { hash, expires: now + VALID_FOR }));
         Ok(password)
     }
 
-    /// Whether this is the pending password, which is then used up: of two callers at the same time
+    /// Whether this is a pending password, which is then used up: of two callers at the same time
     /// one gets in.
-    pub(super) async fn spend(&self, password: String) -> Result<bool, ApiError> {
+    pub(super) async fn spend(&self, password: String, now: Instant) -> Result<bool, ApiError> {
         let turn = tokio::time::timeout(LONGEST_QUEUE, self.turns.acquire()).await;
         let Ok(Ok(_turn)) = turn else {
             return Err(ApiError::new(Code::Busy, "too many attempts are waiting; try again")
                 .retry_after(LONGEST_QUEUE));
         };
-        let asked = *lock(&self.pending);
-        let Pending { salt, hash: expected } = asked.unwrap_or(self.decoy);
-        let input = normalised(&password);
+        let (input, salt) = (normalised(&password), self.salt);
         let computed = tokio::task::spawn_blocking(move || hash(&input, &salt)).await.ok().flatten();
-        let is_right = computed.is_some_and(|computed| bool::from(computed.ct_eq(&expected)));
-        Ok(is_right && self.take(&expected))
+        Ok(computed.and_then(|computed| self.take(&computed)).is_some_and(|taken| now < taken.expires))
     }
 
-    /// Removes the pending password if it is still the one that was compared.
-    fn take(&self, expected: &Hash) -> bool {
-        lock(&self.pending).take_if(|pending| bool::from(pending.hash.ct_eq(expected))).is_some()
+    fn take(&self, hash: &Hash) -> Option<Pending> {
+        let mut pending = lock(&self.pending);
+        let place = pending.iter().position(|pending| bool::from(pending.hash.ct_eq(hash)))?;
+        pending.remove(place)
     }
 }
 

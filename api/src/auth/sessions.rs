@@ -5,6 +5,9 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use log_format::event::SignedIn;
+use log_format::ids::CredentialId;
+use projections::decide::MAX_SESSIONS;
 use tokio::time::Instant;
 
 use super::secret::digest;
@@ -13,8 +16,6 @@ use super::secret::digest;
 pub(crate) const LONGEST: Duration = Duration::from_secs(12 * 60 * 60);
 /// A session ends when unused for this long.
 pub(crate) const LONGEST_IDLE: Duration = Duration::from_secs(60 * 60);
-/// Sessions of one host: far more than it has administrators.
-const MOST: usize = 256;
 
 /// The key of a session: the hash of the id in its cookie. Only the browser has the id itself.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,8 +37,8 @@ impl fmt::Debug for SessionKey {
 /// A user's session.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct LoginSession {
-    /// The user.
-    pub(crate) name: String,
+    /// Its public name, user and beginning, as the log gets them.
+    pub(crate) record: SignedIn,
     /// Every write must repeat it in a header, so that other sites cannot write.
     pub(crate) csrf_token: String,
     began: Instant,
@@ -48,8 +49,8 @@ pub(crate) struct LoginSession {
 
 impl LoginSession {
     /// A session that begins now.
-    pub(crate) const fn new(name: String, csrf_token: String, now: Instant) -> Self {
-        Self { name, csrf_token, began: now, used: now, source: None }
+    pub(crate) const fn new(record: SignedIn, csrf_token: String, now: Instant) -> Self {
+        Self { record, csrf_token, began: now, used: now, source: None }
     }
 
     /// How long it lasts from `now` on if it is used.
@@ -64,7 +65,7 @@ impl LoginSession {
 
 impl fmt::Debug for LoginSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LoginSession").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("LoginSession").field("record", &self.record).finish_non_exhaustive()
     }
 }
 
@@ -78,7 +79,7 @@ impl Sessions {
     /// Adds a session. If there are too many, the one unused for longest ends.
     pub(crate) fn open(&mut self, key: SessionKey, session: LoginSession, now: Instant) {
         self.by_key.retain(|_, session| session.is_live(now));
-        if MOST <= self.by_key.len() {
+        if MAX_SESSIONS <= self.by_key.len() {
             let stalest =
                 self.by_key.iter().min_by_key(|(_, session)| session.used).map(|(key, _)| key.clone());
             stalest.map(|key| self.by_key.remove(&key));
@@ -115,9 +116,15 @@ impl Sessions {
         live.filter_map(|session| session.source).collect()
     }
 
-    /// Ends a session.
-    pub(crate) fn close(&mut self, key: &SessionKey) {
-        self.by_key.remove(key);
+    /// The live sessions.
+    pub(crate) fn live(&self, now: Instant) -> Vec<SignedIn> {
+        let live = self.by_key.values().filter(|session| session.is_live(now));
+        live.map(|session| session.record.clone()).collect()
+    }
+
+    /// Ends the chosen sessions.
+    pub(crate) fn close(&mut self, is_chosen: impl Fn(CredentialId) -> bool) {
+        self.by_key.retain(|_, session| !is_chosen(session.record.session));
     }
 }
 
@@ -126,7 +133,10 @@ mod tests {
     use super::*;
 
     fn session(now: Instant) -> LoginSession {
-        LoginSession::new("ana".to_owned(), "token".to_owned(), now)
+        let (session, host, at) = Default::default();
+        let record =
+            SignedIn { session, host, address: [192, 0, 2, 1].into(), at, by: crate::auth::actor("ana") };
+        LoginSession::new(record, "token".to_owned(), now)
     }
 
     #[test]
@@ -169,11 +179,11 @@ mod tests {
     fn the_session_unused_for_longest_makes_room() {
         let (mut sessions, start) = (Sessions::default(), Instant::now());
         let key = |number: u32| SessionKey::of(&number.to_string());
-        for number in 0..=u32::try_from(MOST).unwrap() {
+        for number in 0..=u32::try_from(MAX_SESSIONS).unwrap() {
             let now = start + Duration::from_secs(u64::from(number));
             sessions.open(key(number), session(now), now);
         }
-        assert_eq!(sessions.by_key.len(), MOST);
+        assert_eq!(sessions.by_key.len(), MAX_SESSIONS);
         let now = start + Duration::from_secs(300);
         assert!(!sessions.is_live(&key(0), now));
         assert!(sessions.is_live(&key(1), now));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::one_time::OneTimePasswords;
+use super::one_time::{MOST_PENDING, OneTimePasswords, VALID_FOR};
 use super::*;
 use crate::tests::random;
 
@@ -13,8 +13,8 @@ async fn a_one_time_password_works_for_one_of_many_attempts() {
     let random = random();
     let passwords = OneTimePasswords::new(&random).unwrap();
     for _ in 0..3 {
-        let password = passwords.issue(&random).unwrap();
-        let spent = join_all((0..8).map(|_| passwords.spend(password.clone()))).await;
+        let password = passwords.issue(&random, Instant::now()).unwrap();
+        let spent = join_all((0..8).map(|_| passwords.spend(password.clone(), Instant::now()))).await;
         assert_eq!(spent.into_iter().filter(|spent| *spent.as_ref().unwrap()).count(), 1);
     }
 }
@@ -22,17 +22,20 @@ async fn a_one_time_password_works_for_one_of_many_attempts() {
 #[tokio::test]
 async fn no_password_works_unless_one_is_pending() {
     let passwords = OneTimePasswords::new(&random()).unwrap();
-    assert!(!passwords.spend(String::new()).await.unwrap());
+    assert!(!passwords.spend(String::new(), Instant::now()).await.unwrap());
 }
 
 #[tokio::test]
 async fn a_password_has_a_hundred_and_twenty_five_bits_in_five_groups() {
     let random = random();
     let passwords = OneTimePasswords::new(&random).unwrap();
-    let (one, two) = (passwords.issue(&random).unwrap(), passwords.issue(&random).unwrap());
+    let (one, two) = (
+        passwords.issue(&random, Instant::now()).unwrap(),
+        passwords.issue(&random, Instant::now()).unwrap(),
+    );
     assert_ne!(one, two);
     assert_eq!(one.split('-').map(str::len).collect::<Vec<_>>(), [5; 5]);
-    assert!(passwords.spend(two).await.unwrap());
+    assert!(passwords.spend(two, Instant::now()).await.unwrap());
 }
 
 #[test]
@@ -52,4 +55,15 @@ fn without_random_bytes_there_is_no_password() {
     let broken: Random = Arc::new(|_| Err(NoRandomness));
     assert!(OneTimePasswords::new(&broken).is_err());
     assert_eq!(LocalToken::draw(&broken), Err(NoRandomness));
+}
+
+#[tokio::test]
+async fn a_password_ends_after_fifteen_minutes_or_eight_newer_ones() {
+    let (random, start) = (random(), Instant::now());
+    let passwords = OneTimePasswords::new(&random).unwrap();
+    let issued: Vec<_> = (0..=MOST_PENDING).map(|_| passwords.issue(&random, start).unwrap()).collect();
+    let last_second = start + VALID_FOR - Duration::from_secs(1);
+    assert!(!passwords.spend(issued[0].clone(), start).await.unwrap());
+    assert!(passwords.spend(issued[1].clone(), last_second).await.unwrap());
+    assert!(!passwords.spend(issued[2].clone(), start + Duration::from_secs(900)).await.unwrap());
 }

@@ -43,8 +43,17 @@ pub(crate) struct Host {
     pub(crate) authority: Option<String>,
     /// The telephone systems that it protects, as tests found.
     pub(crate) protection: Vec<Protection>,
+    /// Dangers that it or other hosts have noticed about it.
+    pub(crate) alerts: Vec<Alert>,
     /// Whether it is the host that answers.
     pub(crate) this: bool,
+}
+
+/// A danger that needs an administrator.
+#[derive(Debug, Serialize)]
+pub(crate) struct Alert {
+    kind: String,
+    detail: String,
 }
 
 /// An administrator's order that a host drops nothing.
@@ -187,6 +196,7 @@ impl From<host_status::DropDelay> for DropDelay {
 
 /// Every host of the view, in its order.
 pub(crate) fn hosts(view: ClusterView) -> Vec<Host> {
+    let alerts = view.alerts();
     let ClusterView {
         is_from_log: _,
         cluster: _,
@@ -201,7 +211,7 @@ pub(crate) fn hosts(view: ClusterView) -> Vec<Host> {
         provisional_blocks: _,
         hosts,
     } = view;
-    hosts.into_iter().map(|host| convert(host, this, commit)).collect()
+    hosts.into_iter().map(|host| convert(host, this, commit, &alerts)).collect()
 }
 
 fn protection((system, test): (&SocketAddr, &SystemTest)) -> Protection {
@@ -216,7 +226,7 @@ fn protection((system, test): (&SocketAddr, &SystemTest)) -> Protection {
     }
 }
 
-fn convert(host: HostView, this: HostId, committed: LogIndex) -> Host {
+fn convert(host: HostView, this: HostId, committed: LogIndex, alerts: &[host_status::Alert]) -> Host {
     let HostView {
         id,
         name,
@@ -243,6 +253,8 @@ fn convert(host: HostView, this: HostId, committed: LogIndex) -> Host {
         geo,
         notified: _,
         disk: _,
+        level: _,
+        alerts: _,
         authority,
     } = status.unwrap_or_default();
     Host {
@@ -270,6 +282,11 @@ fn convert(host: HostView, this: HostId, committed: LogIndex) -> Host {
         geo: has_reported.then(|| geo.into()),
         authority: authority.as_ref().map(hex),
         protection: tests.iter().map(protection).collect(),
+        alerts: alerts
+            .iter()
+            .filter(|alert| alert.host == id)
+            .map(|alert| Alert { kind: alert.kind.clone(), detail: alert.detail.clone() })
+            .collect(),
         this: id == this,
     }
 }

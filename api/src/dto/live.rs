@@ -92,7 +92,11 @@ pub(crate) fn messages<'a>(
             }
             // Strikes are too many, and the `hosts` messages show hosts.
             Event::Attack(AttackEvent::StrikesCounted(_) | AttackEvent::Noted(_)) | Event::Host(_) => None,
-            Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => None,
+            Event::Membership(_)
+            | Event::Chapter(_)
+            | Event::Access(_)
+            | Event::Feed(_)
+            | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),
             Event::Settings(event) => {
                 Some(Message::Settings(Settings { by: actor_name(event.by()), log_index: index.get() }))

@@ -49,7 +49,7 @@ pub(crate) struct Transferred {
 
 impl JoinToken {
     pub(crate) fn new(token: JoinTokenId, open: decide::JoinToken) -> Self {
-        let decide::JoinToken { verifier: _, role, expires, state: _ } = open;
+        let decide::JoinToken { verifier: _, role, expires, .. } = open;
         Self { id: token.to_string(), role: role.name(), expires: expires.to_string() }
     }
 }

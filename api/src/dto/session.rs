@@ -1,6 +1,13 @@
 //! Signing in.
 
+use log_format::event::SignedIn;
+use log_format::ids::CredentialId;
+use projections::read::HostsView;
 use serde::{Deserialize, Serialize};
+
+use super::attack::HostName;
+use super::block::actor_name;
+use super::shown;
 
 /// `POST /session`.
 #[derive(Deserialize)]
@@ -30,4 +37,38 @@ pub(crate) struct Session {
 pub(crate) struct OneTimePassword {
     /// Good for one sign-in on this host.
     pub(crate) password: String,
+}
+
+/// A row of `GET /sessions`.
+#[derive(Serialize)]
+pub(crate) struct OpenSession {
+    id: String,
+    name: String,
+    host: HostName,
+    address: String,
+    since: String,
+    /// Whether it is the caller's own.
+    this: bool,
+}
+
+impl OpenSession {
+    pub(crate) fn new(began: &SignedIn, own: Option<CredentialId>, hosts: &HostsView) -> Self {
+        let SignedIn { session, host, address, at, by } = began;
+        let name = hosts.get(*host).map(|row| shown(&row.name)).unwrap_or_default();
+        Self {
+            id: session.to_string(),
+            name: actor_name(by),
+            host: HostName { id: host.to_string(), name },
+            address: address.to_string(),
+            since: at.to_string(),
+            this: Some(*session) == own,
+        }
+    }
+}
+
+/// `DELETE /sessions`.
+#[derive(Serialize)]
+pub(crate) struct Ended {
+    /// How many sessions were ended.
+    pub(crate) ended: usize,
 }

@@ -8,6 +8,7 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 use projections::decide::{Preset, Settings};
+use projections::url::WebUrl;
 use serde::{Deserialize, Serialize};
 
 use crate::error::ApiError;
@@ -312,8 +313,9 @@ fn parse_geo(PutGeo { enabled, policy, countries, .. }: PutGeo) -> Result<GeoPro
 }
 
 fn parse_webhook(url: &str) -> Result<Text, ApiError> {
-    let is_web = |uri: http::Uri| matches!(uri.scheme_str(), Some("https" | "http")) && uri.host().is_some();
-    if url.is_empty() || url.parse().is_ok_and(is_web) {
+    // The leader refuses a new URL with a password, without quoting it. One that the settings have
+    // already must not keep others from being changed.
+    if url.is_empty() || url.contains('@') || WebUrl::parse(url.as_bytes()).is_ok() {
         return text("webhook", url);
     }
     let reason =

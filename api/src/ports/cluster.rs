@@ -10,7 +10,7 @@ use log_format::event::{RuleMode, Text};
 use log_format::ids::{ClusterId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 use projections::decide::Exclusion;
-use projections::host_status::{FirewallMode, HostStatus, Presence};
+use projections::host_status::{Alert, FirewallMode, HostStatus, Presence};
 use projections::projection::Progress;
 use projections::read::SystemTest;
 
@@ -145,6 +145,18 @@ pub struct ClusterView {
     pub provisional_blocks: u32,
     /// Every enrolled host, in order of its id.
     pub hosts: Vec<HostView>,
+}
+
+impl ClusterView {
+    /// The alerts of all hosts that answer, one for each host and kind.
+    pub fn alerts(&self) -> Vec<Alert> {
+        let heard = self.hosts.iter().filter(|host| host.unknown_since.is_none());
+        let mut alerts: Vec<Alert> =
+            heard.flat_map(|host| &host.status).flat_map(|status| status.alerts.clone()).collect();
+        alerts.sort();
+        alerts.dedup_by(|one, other| (one.host, &one.kind) == (other.host, &other.kind));
+        alerts
+    }
 }
 
 /// One host's soft state.

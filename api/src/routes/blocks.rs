@@ -122,7 +122,9 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         Event::Denylist(DenylistEvent::AddressReleased(released)) => Some(released.source.into()),
         Event::Denylist(DenylistEvent::AddressDelisted(delisted)) => Some(delisted.network),
         Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => None,
-        Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => None,
+        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) | Event::Erased(_) => {
+            None
+        }
     });
     Ok(released.collect())
 }

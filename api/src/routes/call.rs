@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use log_format::event::{Actor, Text};
+use log_format::event::Actor;
 use log_format::ids::LogIndex;
-use projections::decide::CommandBody;
+use projections::decide::{Caller, CommandBody};
 use serde::de::DeserializeOwned;
 
 use crate::app::App;
@@ -44,7 +44,12 @@ impl Call {
 
     /// The caller as events name him.
     pub(super) fn actor(&self) -> Result<Actor, ApiError> {
-        Ok(Actor::Administrator(Text::new(self.caller()?.name().as_bytes())))
+        Ok(self.by()?.actor)
+    }
+
+    /// The caller with the credential, for the leader's check and the log.
+    pub(super) fn by(&self) -> Result<Caller, ApiError> {
+        Ok(self.app.auth.caller(self.caller()?, self.request.address()))
     }
 
     /// The value of `{name}` in the route's path.
@@ -74,7 +79,7 @@ impl Call {
         let Request { method, path, query, headers, .. } = &self.request;
         let (caller, method) = (self.caller()?.name(), method.as_str());
         let request = [caller.as_bytes(), method.as_bytes(), path.as_bytes(), query.as_bytes(), &self.body];
-        IdempotentWrite::new(headers, &self.app.keys, self.actor()?, request)
+        IdempotentWrite::new(headers, &self.app.keys, self.by()?, request)
     }
 
     /// Submits the one command that this request asks for; returns the entry with its events.

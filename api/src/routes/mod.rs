@@ -29,6 +29,7 @@ mod respond;
 mod route;
 mod selftest;
 mod session;
+mod sessions;
 mod settings;
 mod setup;
 mod stats;
@@ -36,6 +37,7 @@ mod summary;
 mod table;
 mod tasks;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue};
@@ -49,15 +51,16 @@ pub(crate) use self::route::Route;
 #[cfg(test)]
 pub(crate) use self::table::{PREFIX, routes};
 use crate::app::App;
-use crate::auth::{self, Principal};
+use crate::auth::Principal;
 use crate::authorize::{Permission, authorize};
 use crate::error::{ApiError, Code};
 use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 23] = [
+const RESOURCES: [&[Route]; 24] = [
     session::ROUTES,
+    sessions::ROUTES,
     summary::ROUTES,
     block_list::ROUTES,
     blocks::ROUTES,
@@ -108,7 +111,10 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     let id = request.id.clone();
     let is_api = request.path == "/api" || request.path.starts_with("/api/");
     let is_metrics = request.path == metrics::PATH;
-    let result = match auth::check_host(&request.headers, &app.allowed_hosts) {
+    // Monitoring uses names of its own, and a page has no way to get its token.
+    let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
+    let named = if is_monitoring { Ok(()) } else { app.names.check(&request.headers) };
+    let result = match named {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,
         Ok(()) if !matches!(request.method, Method::GET | Method::HEAD) => {
@@ -147,20 +153,29 @@ fn seal(headers: &mut HeaderMap) {
 
 async fn dispatch(app: Arc<App>, request: Request) -> Result<Response, ApiError> {
     let (route, path_values) = table::find(&request.method, &request.path)?;
-    let caller = authorize(&app, route.permission, &request)?;
-    record(route, &request, caller.as_ref());
-    (route.handler)(Call::new(app, request, caller, path_values)).await
+    let (request_id, from) = (request.id.clone(), request.address());
+    let caller = authorize(&app, route.permission, &request);
+    let name = caller.as_ref().ok().and_then(Option::as_ref).map_or("anonymous", Principal::name);
+    let answer = match caller {
+        Ok(caller) => (route.handler)(Call::new(app, request, caller, path_values)).await,
+        Err(error) => Err(error),
+    };
+    record(route, &request_id, name, from, answer.as_ref().map_or_else(ApiError::code, |_| "accepted"));
+    answer
 }
 
-fn record(route: &Route, request: &Request, caller: Option<&Principal>) {
-    let (request_id, method) = (&request.id, request.method.as_str());
-    let (path, caller) = (route.path, caller.map_or("anonymous", Principal::name));
-    match route.audit {
-        Audit::Nothing => tracing::trace!(%request_id, method, route = path, caller, "read"),
-        Audit::HostLog => {
-            let from = request.address();
-            tracing::info!(%request_id, method, route = path, caller, %from, "access to this host");
+fn record(row: &Route, request_id: &RequestId, caller: &str, from: IpAddr, outcome: &str) {
+    let (method, route) = (row.method.as_str(), row.path);
+    // A stranger can repeat other refusals without limit, and would fill the disk with them.
+    let is_bounded = caller != "anonymous"
+        || ["accepted", Code::WrongPassword.text(), Code::LocalOnly.text()].contains(&outcome);
+    match row.audit {
+        Audit::Nothing => tracing::trace!(%request_id, method, route, caller, outcome, "read"),
+        Audit::HostLog if is_bounded => {
+            tracing::info!(%request_id, method, route, caller, %from, outcome, "access to this host");
         }
-        Audit::Event => tracing::debug!(%request_id, method, route = path, caller, "write"),
+        Audit::HostLog | Audit::Event => {
+            tracing::debug!(%request_id, method, route, caller, outcome, "write")
+        }
     }
 }

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use http::header::{HeaderValue, SET_COOKIE};
+use log_format::event::SessionEnd;
 use warp::reply::Response;
 
 use super::call::Call;
 use super::respond;
 use super::route::{Audit, Route};
+use super::sessions::end_here;
 use crate::app::App;
 use crate::auth::{self, LoginSession, Principal};
 use crate::authorize::Permission;
@@ -26,7 +28,11 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
     let PostSession { password } = call.json().await?;
-    let opened = call.app.auth.sign_in(password, call.request.address()).await?;
+    let (app, from) = (&call.app, call.request.address());
+    let (host, at) = (app.ports.reads.cluster().this, app.ports.reads.now());
+    let opened = app.auth.sign_in(password, from, host, at).await;
+    let opened = opened.inspect_err(|_| app.sign_ins().fail(host, from, at))?;
+    app.sign_ins().accept(opened.session.record.clone());
     let response = respond::json(StatusCode::OK, &describe(&call.app, Some(&opened.session)))?;
     with_cookie(response, &opened.cookie)
 }
@@ -43,7 +49,10 @@ async fn sign_out(call: Call) -> Result<Response, ApiError> {
     let mut response = Response::new(Vec::new().into());
     *response.status_mut() = StatusCode::NO_CONTENT;
     match call.caller()? {
-        Principal::Session { key, .. } => with_cookie(response, &call.app.auth.sign_out(key)),
+        Principal::Session { session, .. } => {
+            end_here(&call, &[session.record.session], SessionEnd::SignedOut)?;
+            with_cookie(response, &call.app.auth.cookie().clear())
+        }
         Principal::LocalToken => Ok(response),
     }
 }
@@ -61,7 +70,7 @@ async fn issue_password(call: Call) -> Result<Response, ApiError> {
 fn describe(app: &App, session: Option<&LoginSession>) -> Session {
     let expires = |session: &LoginSession| app.ports.reads.now().after(session.remaining(app.clock()));
     Session {
-        name: session.map_or(auth::LOCAL, |session| &session.name).to_owned(),
+        name: session.map_or(auth::LOCAL, |_| auth::ADMINISTRATOR).to_owned(),
         csrf_token: session.map(|session| session.csrf_token.clone()),
         expires_at: session.map(|session| expires(session).to_string()),
         host: app.host_name.clone(),

@@ -13,11 +13,9 @@ use super::route::Route;
 use crate::dto::setup::{Device, Listener, Setup};
 use crate::error::ApiError;
 use crate::ports::{DeviceView, ExemptBecause, MachineView};
+use crate::request::is_proxied;
 
 pub(super) const ROUTES: &[Route] = &[Route::get("/setup", |call| Box::pin(show(call)))];
-
-/// Headers with which a proxy names the client behind it.
-const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "via"];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the machine as it is now";
@@ -37,9 +35,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// The address that a block would lock out; `None` for one of this machine, one that the rules
 /// never block, and a proxy's.
 fn caller(remote: IpAddr, held: &Held, headers: &HeaderMap, devices: &[DeviceView]) -> Option<IpAddr> {
-    let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
     let is_local = devices.iter().any(|device| device.addresses.contains(&remote));
-    (held.never.is_none() && !is_proxied && !is_local).then_some(remote)
+    (held.never.is_none() && !is_proxied(headers) && !is_local).then_some(remote)
 }
 
 /// Whether an address stays open. A signed-in caller's is exempt only until the session ends.

@@ -113,7 +113,7 @@ async fn only_the_local_command_line_makes_one_time_passwords() {
         let client = host.client();
         async move { client.post("/api/v1/session", &json!({ "password": password })).await.status }
     };
-    assert_eq!(sign_in(older).await, StatusCode::UNAUTHORIZED, "the newer one replaces it");
+    assert_eq!(sign_in(older).await, StatusCode::OK, "a colleague's password does not replace it");
     assert_eq!(sign_in(newer.clone()).await, StatusCode::OK);
     assert_eq!(sign_in(newer).await, StatusCode::UNAUTHORIZED, "it is spent");
 }
@@ -199,13 +199,74 @@ async fn the_cookie_has_strict_attributes() {
 
 #[tokio::test]
 async fn only_configured_host_names_are_answered() {
-    let names = vec!["pbx.example:8443".to_owned()];
+    let names = vec!["pbx.example".to_owned()];
     let host = Host::start_with(crate::Transport::PlainOnLoopback, crate::Limits::default(), names);
-    let answer = host.local().get("/api/v1/summary").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::MISDIRECTED_REQUEST, "unknown_host"));
-    assert_eq!(host.client().get("/").await.code(), "unknown_host");
-    let named = host.local().with("host", "PBX.example:8443");
-    assert_eq!(named.get("/api/v1/summary").await.status, StatusCode::OK);
+    for name in ["PBX.example:8443", "pbx.example.", "localhost:9", "192.0.2.1", "[2001:db8::1]:8443"] {
+        assert_eq!(
+            host.local().with("host", name).get("/api/v1/summary").await.status,
+            StatusCode::OK,
+            "{name}"
+        );
+    }
+    for host in [host, Host::start()] {
+        for name in ["evil.example", "pbx.example.evil.example", ""] {
+            let answer = host.local().with("host", name).get("/api/v1/summary").await;
+            assert_eq!(
+                (answer.status, answer.code().as_str()),
+                (StatusCode::MISDIRECTED_REQUEST, "unknown_host")
+            );
+        }
+        let twice = host.client().with("host", "localhost").with("host", "localhost");
+        assert_eq!(twice.get("/").await.code(), "unknown_host");
+    }
+}
+
+#[tokio::test]
+async fn the_local_token_opens_nothing_from_another_machine() {
+    let host = Host::start();
+    for thief in [host.local().elsewhere(2), host.local().with("x-forwarded-for", "192.0.2.1")] {
+        for route in routes().filter(|route| route.permission != Permission::Public) {
+            assert_eq!(call(&thief, route).await.code(), "unauthenticated", "{route:?}");
+        }
+    }
+    assert_eq!(host.signed_in().await.elsewhere(2).get("/api/v1/summary").await.status, StatusCode::OK);
+}
+
+#[tokio::test]
+async fn strangers_who_take_every_place_do_not_hold_up_the_command_line() {
+    let header_time = std::time::Duration::from_secs(3_600);
+    let limits = crate::Limits { connections: 4, header_time, ..crate::Limits::default() };
+    let host = Host::start_with(crate::Transport::PlainOnLoopback, limits, vec![]);
+    let mut silent = Vec::new();
+    for machine in 2..8 {
+        silent.push(host.client().elsewhere(machine).connect().await);
+    }
+    let answered = tokio::time::timeout(header_time / 60, host.local().get("/metrics")).await;
+    assert!(answered.unwrap().body.contains(
+        "
+palisade_api_connections_refused_total 2
+"
+    ));
+}
+
+#[tokio::test]
+async fn a_sign_in_without_a_leader_reaches_the_log_later() {
+    let host = Host::start();
+    let (reporter, this) = (host.server.sign_in_reporter(), log_format::ids::HostId::new(1));
+    host.world.fail(crate::ports::SubmitError::NoLeader { hint: None });
+    let (one, other) = (host.signed_in().await, host.signed_in().await);
+    assert_eq!(one.delete("/api/v1/sessions").await.json()["ended"], 1);
+    assert_eq!(other.get("/api/v1/session").await.code(), "unauthenticated");
+    assert_eq!(one.get("/api/v1/sessions").await.json()["items"][0]["this"], true);
+    reporter.run_once(this).await.unwrap_err();
+    host.world.recover();
+    reporter.run_once(this).await.unwrap();
+    let log = one.get("/api/v1/log").await.body;
+    assert_eq!(
+        ["from 127.0.0.1.", "ended 1 session."].map(|text| log.matches(text).count()),
+        [2, 1],
+        "{log}"
+    );
 }
 
 #[tokio::test]

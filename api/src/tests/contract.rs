@@ -90,8 +90,9 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 26] = [
+const READS: [(&str, &str); 27] = [
     ("/session", "Session"),
+    ("/sessions", "OpenSessionList"),
     ("/summary", "Summary"),
     ("/blocks", "BlockList"),
     ("/blocks/countries", "BlockedCountryList"),

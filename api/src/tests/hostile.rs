@@ -41,9 +41,9 @@ fn impatient() -> Host {
 async fn silent_and_slow_connections_are_closed() {
     let host = impatient();
     assert_eq!(exchange(&host, b"").await, "", "silent");
-    assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: x\r\nX-A: ").await, "", "inside a header");
+    assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\nX-A: ").await, "", "inside a header");
     let mut stream = TcpStream::connect(host.server.address()).await.unwrap();
-    stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
+    stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
     let answer = read_to_end(&mut stream).await;
     assert!(answer.starts_with("HTTP/1.1 200 "), "answered once, then closed for idling: {answer}");
 }
@@ -51,7 +51,7 @@ async fn silent_and_slow_connections_are_closed() {
 #[tokio::test]
 async fn a_body_that_never_arrives_times_out() {
     let host = impatient();
-    let head = "POST /api/v1/session HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n";
+    let head = "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
     let answer = exchange(&host, format!("{head}Content-Length: 20\r\n\r\n{{").as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
     assert!(answer.contains("incomplete_body"), "{answer}");
@@ -63,7 +63,8 @@ async fn too_many_and_too_large_headers_are_refused() {
     let many = "X-A: b\r\n".repeat(65);
     let large = format!("X-A: {}\r\n", "b".repeat(20_000));
     for headers in [many, large] {
-        let answer = exchange(&host, format!("GET / HTTP/1.1\r\nHost: x\r\n{headers}\r\n").as_bytes()).await;
+        let answer =
+            exchange(&host, format!("GET / HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n").as_bytes()).await;
         assert!(answer.starts_with("HTTP/1.1 431 "), "{answer}");
     }
 }
@@ -74,7 +75,7 @@ async fn large_bodies_are_refused_by_their_length_and_by_their_bytes() {
     let large = json!({ "password": "x".repeat(70_000) });
     let answer = host.client().post("/api/v1/session", &large).await;
     assert_eq!((answer.status, answer.code().as_str()), (StatusCode::PAYLOAD_TOO_LARGE, "body_too_large"));
-    let head = "POST /api/v1/session HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n";
+    let head = "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
     let chunk = format!("8000\r\n{}\r\n", "x".repeat(0x8000));
     let chunked = format!("{head}Transfer-Encoding: chunked\r\n\r\n{}", chunk.repeat(3));
     let answer = exchange(&host, chunked.as_bytes()).await;
@@ -84,8 +85,7 @@ async fn large_bodies_are_refused_by_their_length_and_by_their_bytes() {
 #[tokio::test]
 async fn a_body_without_credentials_is_not_read() {
     let host = Host::start();
-    let head =
-        "POST /api/v1/blocks HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nConnection: close\r\n";
+    let head = "POST /api/v1/blocks HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nConnection: close\r\n";
     let answer = exchange(&host, format!("{head}Content-Length: 1000000\r\n\r\n").as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 401 "), "{answer}");
 }
@@ -107,7 +107,7 @@ async fn http_2_is_refused() {
     let host = Host::start();
     let answer = exchange(&host, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
     assert!(!answer.contains("HTTP/2"), "{answer}");
-    let upgrade = "GET / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, HTTP2-Settings, close\r\nUpgrade: h2c\r\n\
+    let upgrade = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade, HTTP2-Settings, close\r\nUpgrade: h2c\r\n\
                    HTTP2-Settings: AAMAAABkAAQCAAAAAAIAAAAA\r\n\r\n";
     let answer = exchange(&host, upgrade.as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
@@ -182,11 +182,11 @@ async fn one_address_cannot_take_every_connection() {
     let mut held = Vec::new();
     for _ in 0..2 {
         let mut stream = TcpStream::connect(host.server.address()).await.unwrap();
-        stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
+        stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
         assert_ne!(stream.read_u8().await.unwrap(), 0, "served");
         held.push(stream);
     }
-    assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await, "", "closed at once");
+    assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await, "", "closed at once");
 }
 
 #[tokio::test]
@@ -261,7 +261,7 @@ mod tls {
     #[tokio::test]
     async fn who_does_not_speak_tls_is_closed() {
         let (host, _) = secure(Limits { handshake_time: Duration::from_millis(100), ..Limits::default() });
-        let answer = exchange(&host, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await;
+        let answer = exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
         assert!(!answer.contains("HTTP"), "{answer}");
         assert_eq!(exchange(&host, b"").await, "", "a silent one too");
     }

@@ -271,7 +271,7 @@ async fn a_client_that_reads_nothing_is_disconnected() {
     socket.set_recv_buffer_size(4_096).unwrap();
     let mut stream = socket.connect(host.server.address()).await.unwrap();
     let request = format!(
-        "GET /api/v1/events?topics=attack HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {}\r\nLast-Event-ID: {seen}\r\n\r\n",
+        "GET /api/v1/events?topics=attack HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\nLast-Event-ID: {seen}\r\n\r\n",
         host.local_token
     );
     stream.write_all(request.as_bytes()).await.unwrap();

@@ -254,7 +254,7 @@ async fn hosts_and_cluster_show_reported_state() {
         json!({
             "id": "1", "name": "pbx-a", "address": "198.51.100.7:7400", "role": "leader", "status": "active",
             "last_heard_ms": 120, "unknown_since": null, "applied": 2, "commit": 2, "lag": 0, "enforced": 0,
-            "firewall": { "mode": "enforcing", "reason": "" }, "excluded": null,
+            "firewall": { "mode": "enforcing", "reason": "" }, "excluded": null, "alerts": [],
             "sensor": { "source": "eth0", "packets": 12, "sip_messages": 11, "malformed": 1, "dropped": 0 },
             "drop_delay": { "p50_us": 500, "p99_us": 2_000 },
             "version": "0.1.0", "kernel": "6.1.0", "clock_offset_ms": -2, "authority": "01".repeat(32), "this": true,

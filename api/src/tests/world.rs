@@ -22,7 +22,7 @@ use log_format::ids::{
 };
 use log_format::time::Timestamp;
 use projections::backtest::Backtest;
-use projections::decide::{Command, CommandBody, Decision, Model, Refusal, decide};
+use projections::decide::{Caller, Command, CommandBody, Decision, Model, Refusal, decide};
 use projections::host_status::{
     DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest, SensorStatus,
     TestedSystem,
@@ -109,7 +109,7 @@ impl World {
             world
                 .decide(
                     CommandId::new([id as u8; 16]),
-                    Actor::System,
+                    Caller::SYSTEM,
                     CommandBody::EnrolHost { host, name, addresses: vec![], peer: None },
                     0,
                 )
@@ -125,7 +125,7 @@ impl World {
     fn decide(
         &self,
         id: CommandId,
-        by: Actor,
+        by: Caller,
         body: CommandBody,
         sequence: u64,
     ) -> Result<LogIndex, SubmitError> {
@@ -183,13 +183,13 @@ impl World {
         };
         let mut id = [9; 16];
         id[..8].copy_from_slice(&sequence.to_be_bytes());
-        self.decide(CommandId::new(id), Actor::System, body, sequence).unwrap()
+        self.decide(CommandId::new(id), Caller::SYSTEM, body, sequence).unwrap()
     }
 
     /// Submits a command by another way than this API.
     pub(super) fn submit_command(&self, body: CommandBody) -> LogIndex {
         let id = u128::from(self.applied().get()) | (8 << 120);
-        self.decide(CommandId::new(id.to_be_bytes()), administrator(), body, 0).unwrap()
+        self.decide(CommandId::new(id.to_be_bytes()), administrator().into(), body, 0).unwrap()
     }
 
     /// The kernel of host 1 or 2 enforces the log up to `index`.
@@ -230,6 +230,10 @@ impl World {
         self.state().outage = Some(error);
     }
 
+    pub(super) fn recover(&self) {
+        self.state().outage = None;
+    }
+
     /// Waits until no event stream is open.
     pub(super) async fn until_no_reader(&self) {
         self.applied.closed().await;
@@ -246,14 +250,14 @@ impl World {
 }
 
 impl Submit for World {
-    fn rotate_authority(&self, _: Actor) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
+    fn rotate_authority(&self, _: Caller) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
         std::future::ready(Ok([2; 32])).boxed()
     }
 
     fn submit(
         &self,
         command: CommandId,
-        by: Actor,
+        by: Caller,
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>> {
         let outage = self.state().outage.clone();
@@ -385,6 +389,11 @@ impl Reads for World {
         let (since, until) = (times.first().copied(), times.last().copied());
         let (since, until) = (since.unwrap_or(state.now), until.unwrap_or(state.now));
         std::future::ready(Ok(Backtested { tests, since, until })).boxed()
+    }
+
+    /// Other loopback addresses stand for other machines.
+    fn is_own_address(&self, address: IpAddr) -> bool {
+        address == Ipv4Addr::LOCALHOST
     }
 
     fn has_registered(&self, address: IpAddr) -> bool {
@@ -620,15 +629,15 @@ impl Host {
         Self::start_for("127.0.0.0/8".parse().ok(), transport, limits, vec![])
     }
 
-    pub(super) fn start_with(transport: Transport, limits: Limits, allowed_hosts: Vec<String>) -> Self {
-        Self::start_for(None, transport, limits, allowed_hosts)
+    pub(super) fn start_with(transport: Transport, limits: Limits, names: Vec<String>) -> Self {
+        Self::start_for(None, transport, limits, names)
     }
 
     fn start_for(
         subscriber: Option<IpNet>,
         transport: Transport,
         limits: Limits,
-        allowed_hosts: Vec<String>,
+        names: Vec<String>,
     ) -> Self {
         let (world, random) = (World::new(), random());
         let (token, local_token) = LocalToken::draw(&random).unwrap();
@@ -639,7 +648,7 @@ impl Host {
             build: "b1".to_owned(),
             local_token: token,
             metrics_token: LocalToken::from_text(METRICS_TOKEN).unwrap(),
-            allowed_hosts,
+            names,
             subscribers: subscriber.into_iter().collect(),
             limits,
         };
@@ -655,7 +664,7 @@ impl Host {
     }
 
     pub(super) fn client(&self) -> Client {
-        Client { address: self.server.address(), headers: vec![] }
+        Client { address: self.server.address(), source: Ipv4Addr::LOCALHOST, headers: vec![] }
     }
 
     /// A client with this host's local token.
@@ -679,6 +688,7 @@ impl Host {
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) address: SocketAddr,
+    source: Ipv4Addr,
     headers: Vec<(String, String)>,
 }
 
@@ -719,6 +729,17 @@ impl Client {
         self
     }
 
+    /// The same client on another machine, numbered from 2.
+    pub(super) fn elsewhere(self, machine: u8) -> Self {
+        Self { source: Ipv4Addr::new(127, 0, 0, machine), ..self }
+    }
+
+    pub(super) async fn connect(&self) -> TcpStream {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind((self.source, 0).into()).unwrap();
+        socket.connect(self.address).await.unwrap()
+    }
+
     pub(super) fn without(mut self, name: &str) -> Self {
         self.headers.retain(|(held, _)| held != name);
         self
@@ -753,7 +774,7 @@ impl Client {
     /// Sends a request and leaves the answer's body to the caller.
     #[expect(clippy::disallowed_methods, reason = "a connection needs a task that drives it")]
     pub(super) async fn open(&self, method: Method, path: &str, body: &str) -> http::Response<Incoming> {
-        let stream = TcpStream::connect(self.address).await.unwrap();
+        let stream = self.connect().await;
         let (mut sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
         tokio::spawn(connection);

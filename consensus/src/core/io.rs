@@ -225,7 +225,7 @@ pub enum Halt {
     /// directory was wiped or restored from an older copy. The host must be removed and join under
     /// a new id.
     #[error(
-        "leader {leader} has an acknowledgement of entry {acknowledged} by this host, but its log ends at {last}: acknowledged entries were lost"
+        "leader {leader} has an acknowledgement of entry {acknowledged} by this host, but its log ends at {last}: this data directory is an older copy, or a second machine ran with this host's identity. The leader has these entries; remove this host from the cluster and let it join again"
     )]
     ForgotEntries {
         /// The leader.

@@ -22,6 +22,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::frame::{self, Channel, Extra, Frame, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
+use super::message::Instance;
 use super::proto::peer;
 use super::tls::{self, PeerTls, TlsSetup, TlsSetupError};
 use crate::core::entry;
@@ -183,6 +184,7 @@ impl BulkClient {
 
     async fn greet(&mut self, identity: WalIdentity) -> Result<(), BulkError> {
         let hello = Hello {
+            instance: Instance::default(),
             identity,
             protocol_min: PROTOCOL,
             protocol_max: PROTOCOL,
@@ -198,7 +200,8 @@ impl BulkClient {
                 | Frame::Idle
                 | Frame::Extra(_)
                 | Frame::Removed
-                | Frame::IncarnationMismatch,
+                | Frame::IncarnationMismatch
+                | Frame::Twin(_),
             )
             | Err(_) => Err(self.broken()),
         }

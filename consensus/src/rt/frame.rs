@@ -9,7 +9,7 @@ use protobuf::{Message as _, ProtobufError};
 use raft::eraftpb;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use super::message::PeerMessage;
+use super::message::{Instance, PeerMessage, TwinSign};
 use super::proto::peer;
 
 /// The largest message. Appends are limited to 1 MiB or one entry, and commands are smaller.
@@ -38,6 +38,7 @@ enum Kind {
     Certified = 12,
     Removed = 13,
     IncarnationMismatch = 14,
+    Twin = 15,
 }
 
 impl Kind {
@@ -57,6 +58,7 @@ impl Kind {
             Self::Certified,
             Self::Removed,
             Self::IncarnationMismatch,
+            Self::Twin,
         ]
         .into_iter()
         .find(|kind| *kind as u8 == code)
@@ -73,6 +75,8 @@ pub(super) enum Frame {
     Removed,
     /// The receiver's data directory was recreated.
     IncarnationMismatch,
+    /// Another machine has the receiver's identity.
+    Twin(TwinSign),
     /// Messages on connections of their own.
     Extra(Extra),
 }
@@ -95,6 +99,7 @@ pub(super) struct Hello {
     pub(super) protocol_max: u32,
     pub(super) build: String,
     pub(super) channel: Channel,
+    pub(super) instance: Instance,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,6 +125,8 @@ pub(super) enum FrameError {
     },
     #[error("hello names no cluster")]
     NoCluster,
+    #[error("frame names no address")]
+    NoAddress,
 }
 
 /// Reads one frame. Checks its length before allocating memory.
@@ -144,6 +151,12 @@ fn decode(kind: Kind, body: &Bytes) -> Result<Frame, FrameError> {
         Kind::Idle => return Ok(Frame::Idle),
         Kind::Removed => return Ok(Frame::Removed),
         Kind::IncarnationMismatch => return Ok(Frame::IncarnationMismatch),
+        Kind::Twin => {
+            let twin: peer::Twin = parse(body, "twin")?;
+            let connected = |_| twin.connected_from.parse().map(TwinSign::ConnectedFrom);
+            let sign = twin.known_at.parse().map(TwinSign::KnownAt).or_else(connected);
+            return sign.map(Frame::Twin).map_err(|_| FrameError::NoAddress);
+        }
         Kind::BulkRequest => {
             return parse(body, "bulk request").map(Extra::BulkRequest).map(Frame::Extra);
         }
@@ -216,7 +229,7 @@ pub(super) fn encode(message: &PeerMessage) -> Option<Bytes> {
 }
 
 pub(super) fn encode_hello(hello: &Hello) -> Option<Bytes> {
-    let Hello { identity, protocol_min, protocol_max, build, channel } = hello;
+    let Hello { identity, protocol_min, protocol_max, build, channel, instance } = hello;
     let mut wire = peer::Hello::new();
     wire.cluster_id = Bytes::copy_from_slice(&identity.cluster.get());
     wire.host_id = identity.host.get();
@@ -224,6 +237,8 @@ pub(super) fn encode_hello(hello: &Hello) -> Option<Bytes> {
     wire.protocol_min = *protocol_min;
     wire.protocol_max = *protocol_max;
     wire.build.clone_from(build);
+    wire.run = instance.run;
+    wire.moved_to = instance.moved_to.map(|address| address.to_string()).unwrap_or_default();
     wire.channel = match channel {
         Channel::Raft => peer::Channel::RAFT,
         Channel::Bulk => peer::Channel::BULK,
@@ -253,6 +268,15 @@ pub(super) fn encode_incarnation_mismatch() -> Option<Bytes> {
     frame(Kind::IncarnationMismatch, &peer::IncarnationMismatch::new())
 }
 
+pub(super) fn encode_twin(sign: TwinSign) -> Option<Bytes> {
+    let mut wire = peer::Twin::new();
+    match sign {
+        TwinSign::KnownAt(address) => wire.known_at = address.to_string(),
+        TwinSign::ConnectedFrom(address) => wire.connected_from = address.to_string(),
+    }
+    frame(Kind::Twin, &wire)
+}
+
 fn frame(kind: Kind, message: &impl protobuf::Message) -> Option<Bytes> {
     let length = usize::try_from(message.compute_size()).ok()?;
     if MAX_FRAME < length {
@@ -277,6 +301,7 @@ fn hello_from_wire(wire: peer::Hello) -> Result<Hello, FrameError> {
         protocol_min: wire.protocol_min,
         protocol_max: wire.protocol_max,
         build: wire.build,
+        instance: Instance { run: wire.run, moved_to: wire.moved_to.parse().ok() },
         channel: match wire.channel {
             peer::Channel::RAFT => Channel::Raft,
             peer::Channel::BULK => Channel::Bulk,

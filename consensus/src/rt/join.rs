@@ -15,7 +15,7 @@
 //! public half, with which no host can join. The secret itself is never sent.
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ use ring::signature::{
 use rustls::AlertDescription;
 use rustls_pki_types::ServerName;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -171,6 +171,8 @@ pub struct JoinRequest {
     pub public_key: Bytes,
     /// Opaque details about the joining host.
     pub details: Bytes,
+    /// The address that the connection came from.
+    pub source: IpAddr,
     text: Vec<u8>,
     signature: Bytes,
 }
@@ -299,7 +301,18 @@ pub async fn join(
     key: &HostKey,
     details: Bytes,
 ) -> Result<Certified, JoinError> {
-    let connected = connect(tls::pinned_client(token.authority)?, address).await;
+    join_from(None, token, address, key, details).await
+}
+
+/// The same from one of this machine's addresses, which shows the other host that it has it.
+pub async fn join_from(
+    source: Option<IpAddr>,
+    token: &JoinToken,
+    address: SocketAddr,
+    key: &HostKey,
+    details: Bytes,
+) -> Result<Certified, JoinError> {
+    let connected = connect(tls::pinned_client(token.authority)?, source, address).await;
     let mut stream = connected.map_err(JoinError::explained_to_joiner)?;
     let text = text(&exporter(stream.get_ref().1, address)?, &[&token.id, &key.public_key(), &details]);
     let mut request = peer::Join::new();
@@ -320,7 +333,7 @@ pub async fn renew(
     key: &HostKey,
 ) -> Result<Certified, JoinError> {
     let setup = TlsSetup::new(tls, cluster, host)?;
-    let mut stream = connect((*setup.renew_client).clone(), address).await?;
+    let mut stream = connect((*setup.renew_client).clone(), None, address).await?;
     let text = text(&exporter(stream.get_ref().1, address)?, &[&key.public_key()]);
     let mut request = peer::Renew::new();
     request.public_key = key.public_key();
@@ -330,10 +343,15 @@ pub async fn renew(
 
 async fn connect(
     config: rustls::ClientConfig,
+    source: Option<IpAddr>,
     address: SocketAddr,
 ) -> Result<TlsStream<TcpStream>, JoinError> {
     let connecting = async {
-        let stream = TcpStream::connect(address).await?;
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        if let Some(source) = source {
+            socket.bind(SocketAddr::new(source, 0))?;
+        }
+        let stream = socket.connect(address).await?;
         let name = ServerName::IpAddress(address.ip().into());
         TlsConnector::from(Arc::new(config)).connect(name, stream).await
     };
@@ -356,9 +374,12 @@ async fn ask(
     match timeout(ANSWER_TIME, asking).await.map_err(|_| JoinError::Silent { address })?? {
         Frame::Extra(Extra::Certified(answer)) => from_wire(answer).ok_or_else(broken),
         Frame::Removed => Ok(Certified::Refused { reason: REMOVED.to_owned() }),
-        Frame::Extra(_) | Frame::Hello(_) | Frame::Message(_) | Frame::Idle | Frame::IncarnationMismatch => {
-            Err(broken())
-        }
+        Frame::Extra(_)
+        | Frame::Hello(_)
+        | Frame::Message(_)
+        | Frame::Idle
+        | Frame::IncarnationMismatch
+        | Frame::Twin(_) => Err(broken()),
     }
 }
 
@@ -383,13 +404,14 @@ fn text(exporter: &[u8; 32], parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// Checks a request as far as possible without knowing the token.
-pub(super) fn check_join(request: peer::Join, exporter: &[u8; 32]) -> Option<JoinRequest> {
+pub(super) fn check_join(request: peer::Join, exporter: &[u8; 32], source: IpAddr) -> Option<JoinRequest> {
     let token = request.token_id.as_ref().try_into().ok()?;
     let text = text(exporter, &[&request.token_id, &request.public_key, &request.details]);
     is_own_key(&request.public_key, &text, &request.key_signature).then(|| JoinRequest {
         token,
         public_key: request.public_key,
         details: request.details,
+        source: source.to_canonical(),
         text,
         signature: request.token_signature,
     })

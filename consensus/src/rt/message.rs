@@ -1,5 +1,7 @@
 //! The messages between hosts.
 
+use std::net::{IpAddr, SocketAddr};
+
 use bytes::Bytes;
 use log_format::time::Timestamp;
 use raft::eraftpb::Message;
@@ -37,4 +39,40 @@ pub enum PeerMessage {
         /// The outcome.
         outcome: Bytes,
     },
+}
+
+impl PeerMessage {
+    /// Whether only a leader or a candidate sends this.
+    pub fn needs_a_vote(&self) -> bool {
+        use raft::eraftpb::MessageType::{MsgAppendResponse, MsgHeartbeatResponse, MsgReadIndex};
+        match self {
+            Self::Raft(message) => {
+                !matches!(message.msg_type, MsgAppendResponse | MsgHeartbeatResponse | MsgReadIndex)
+            }
+            Self::Forwarded { .. } => true,
+            Self::Ping { .. } | Self::Pong { .. } | Self::Forward { .. } => false,
+        }
+    }
+}
+
+/// What tells a host's process from that of a copy with the same certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Instance {
+    /// Random at each start; 0 from versions that draw none.
+    pub run: u64,
+    /// The host's address, if its data directory first ran at another one.
+    pub moved_to: Option<SocketAddr>,
+}
+
+/// Why a machine is taken for the copy of a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum TwinSign {
+    /// Its data directory has moved, and the cluster knows the host at another address.
+    #[error(
+        "the cluster knows the host at {0}, and this data directory was copied or moved to another address"
+    )]
+    KnownAt(SocketAddr),
+    /// Another process of the host is connected, and goes on sending.
+    #[error("the host is connected already, from {0}")]
+    ConnectedFrom(IpAddr),
 }

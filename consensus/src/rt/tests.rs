@@ -128,6 +128,7 @@ impl Cluster {
         let mut peers = self.addresses.clone();
         peers.remove(&host);
         let config = TransportConfig {
+            instance: Default::default(),
             identity: identity(host),
             peers: peers
                 .into_iter()
@@ -313,6 +314,8 @@ fn peer_input(from: HostId, input: PeerInput) -> Option<Input> {
         PeerInput::Disconnected => Some(Input::Unreachable { host: from }),
         PeerInput::Connected { .. }
         | PeerInput::Removed
+        | PeerInput::Twin(_)
+        | PeerInput::TwinRefused { .. }
         | PeerInput::IncarnationMismatch
         | PeerInput::Message(
             PeerMessage::Ping { .. }

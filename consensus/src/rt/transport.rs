@@ -13,6 +13,7 @@ mod places;
 mod serve;
 #[cfg(test)]
 mod tests;
+mod twins;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
@@ -26,13 +27,12 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use self::datagrams::Seals;
 pub use self::datagrams::{MAX_DATAGRAM, TakeDatagrams};
 use self::link::Link;
 use self::places::{Origin, Places};
 use super::bulk::BulkSource;
 use super::join::JoinDesk;
-pub use super::message::PeerMessage;
+pub use super::message::{Instance, PeerMessage, TwinSign};
 use super::tls::{PeerTls, TlsSetup, TlsSetupError};
 
 /// Maximum number of connections for each of bulk transfers, joins and renewals, which cost disk
@@ -48,6 +48,8 @@ const SHUTDOWN_TIME: Duration = Duration::from_secs(2);
 pub struct TransportConfig {
     /// This host.
     pub identity: WalIdentity,
+    /// This process.
+    pub instance: Instance,
     /// The other members. Hosts that are not listed are rejected.
     pub peers: Peers,
     /// The certificates of this host.
@@ -101,6 +103,13 @@ pub enum PeerInput {
     Removed,
     /// The peer reports that the cluster has another incarnation of this host, and rejects it.
     IncarnationMismatch,
+    /// The peer reports that another machine has this host's identity, and rejects this one.
+    Twin(TwinSign),
+    /// A second machine showed the peer's identity, and was rejected.
+    TwinRefused {
+        /// Where its connection came from.
+        source: IpAddr,
+    },
 }
 
 /// An input from a peer whose certificate names `from`.
@@ -160,6 +169,7 @@ pub struct PeerSender {
 
 struct Shared {
     identity: WalIdentity,
+    instance: Instance,
     build: String,
     tls: RwLock<TlsSetup>,
     services: Services,
@@ -183,7 +193,7 @@ impl Transport {
         listener: TcpListener,
         inbox: impl Inbox,
     ) -> Result<Self, TransportError> {
-        let TransportConfig { identity, peers, tls, build, services } = config;
+        let TransportConfig { identity, instance, peers, tls, build, services } = config;
         let tls = TlsSetup::new(&tls, identity.cluster, identity.host)?;
         let listen = |source| TransportError::Listen { source };
         listener.set_nonblocking(true).map_err(listen)?;
@@ -195,6 +205,7 @@ impl Transport {
         let datagrams = services.datagrams.as_ref().and_then(|_| bind_datagrams(address));
         let shared = Arc::new(Shared {
             identity,
+            instance,
             build,
             tls: RwLock::new(tls),
             services,
@@ -343,8 +354,8 @@ impl Shared {
     }
 
     /// Makes this the host's connection and closes an older one.
-    fn register(&self, host: HostId, seals: Option<Seals>) -> Arc<Link> {
-        let link = Arc::new(Link::new(seals));
+    fn register(&self, host: HostId, link: Link) -> Arc<Link> {
+        let link = Arc::new(link);
         let old = self.lock_links().insert(host, Arc::clone(&link));
         if let Some(old) = old {
             old.close();
@@ -420,7 +431,7 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener) {
             Some(_) = tasks.join_next() => {}
             accepted = listener.accept() => match accepted {
                 Ok((stream, address)) => match places.take(address.ip(), shared.origin(address.ip())) {
-                    Some(place) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, place))),
+                    Some(place) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, address.ip(), place))),
                     None => tracing::debug!(%address, "too many unauthenticated connections; closing one"),
                 },
                 Err(error) => {

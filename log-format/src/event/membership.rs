@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Actor, Fields, HostRole};
-use crate::ids::{ClusterId, HostId, JoinTokenId, LogIndex};
+use crate::ids::{ClusterId, HostId, JoinTokenId, Level, LogIndex};
 use crate::time::Timestamp;
 
 /// A join token admits one host until it expires.
@@ -128,5 +128,31 @@ impl TailLossAccepted {
         out.word("last", last);
         out.word("bytes", bytes);
         out.actor(by);
+    }
+}
+
+/// Every member reads the events of this level, so the leader may write them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LevelRaised {
+    /// The cluster's level from now on.
+    pub level: Level,
+}
+
+impl LevelRaised {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("level", self.level);
+    }
+}
+
+/// The log's time is minutes ahead of the leader's clock.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRanAhead {
+    /// What the leader's clock showed at the time of this entry.
+    pub clock: Timestamp,
+}
+
+impl LogRanAhead {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("clock", self.clock);
     }
 }

@@ -5,6 +5,7 @@
 //! its schema and its retention [`Class`]. A changed struct needs a new schema number, and the old
 //! struct stays in `upcast.rs`.
 
+mod access;
 mod attack;
 mod chapter;
 mod country;
@@ -20,6 +21,7 @@ mod table;
 mod text;
 
 // Whole modules, so that a new event needs no line here.
+pub use access::*;
 pub use attack::*;
 pub use chapter::*;
 pub use country::{Country, NoCountry};

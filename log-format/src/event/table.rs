@@ -1,11 +1,16 @@
-//! The table of events: one row for each, with its number on disk, its type, its newest schema
-//! and its class.
+//! The table of events: one row for each, with its number on disk, its type, its newest schema,
+//! its class, and the level that a cluster needs for it.
 //!
 //! A new event is a struct in its family's file and a row here. The compiler then names every
 //! projection that has to answer it.
 
 use super::*;
 use crate::codec::{self, CodecError};
+use crate::ids::Level;
+
+/// The level of this version. A host stops at an event that it cannot read, so the leader writes a
+/// kind only once all members have reported its level. A release with new kinds has the next level.
+pub const LEVEL: Level = Level::new(1);
 
 macro_rules! events {
     ($(
@@ -13,7 +18,7 @@ macro_rules! events {
         $family:ident($events:ident) {
             $(
                 $(#[$about:meta])*
-                $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident;
+                $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident $(, level $level:literal)?;
             )+
         }
     )+) => {
@@ -67,6 +72,11 @@ macro_rules! events {
             /// How long events of this kind are kept.
             pub const fn class(self) -> Class {
                 match self { $($( Self::$payload => Class::$class, )+)+ }
+            }
+
+            /// The level that a cluster needs before this kind is written.
+            pub const fn level(self) -> Level {
+                match self { $($( Self::$payload => Level::new(0 $(+ $level)?), )+)+ }
             }
 
             /// Decodes a payload of the newest schema.
@@ -145,9 +155,9 @@ events! {
         /// The cluster uses another GeoIP database.
         0x0302 GeoDatabaseChosen(GeoDatabaseChosen), schema 1, Audit;
         /// A telephone system has a name, or another one than before.
-        0x0303 EndpointNamed(EndpointNamed), schema 1, Audit;
+        0x0303 EndpointNamed(EndpointNamed), schema 1, Audit, level 1;
         /// A telephone system has no name any more.
-        0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit;
+        0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit, level 1;
     }
     /// Hosts of the cluster.
     Host(HostEvent) {
@@ -168,7 +178,7 @@ events! {
         /// Another host tested whether this one's firewall protects a system.
         0x0408 ProtectionTested(ProtectionTested), schema 1, Control;
         /// An administrator excluded a host from protection, or ended that.
-        0x0409 ModeSet(HostModeSet), schema 1, Audit;
+        0x0409 ModeSet(HostModeSet), schema 1, Audit, level 1;
     }
     /// Join tokens, certificate authorities, and forced repairs of the cluster.
     Membership(MembershipEvent) {
@@ -184,6 +194,10 @@ events! {
         0x0505 ClusterForced(ClusterForced), schema 1, Audit;
         /// The damaged end of a host's log was cut off, on an operator's order.
         0x0506 TailLossAccepted(TailLossAccepted), schema 1, Audit;
+        /// Every member reads newer kinds of events.
+        0x0507 LevelRaised(LevelRaised), schema 1, Audit, level 1;
+        /// The log's time is ahead of the leader's clock.
+        0x0508 LogRanAhead(LogRanAhead), schema 1, Control, level 1;
     }
     /// The log's own bookkeeping.
     Chapter(ChapterEvent) {
@@ -197,6 +211,17 @@ events! {
         0x0604 Erased(RetentionCut), schema 1, Audit;
         /// Counts that remain of attack data that is about to be erased.
         0x0605 RolledUp(AttackRolledUp), schema 1, Control;
+    }
+    /// Sign-ins, sessions and credentials.
+    Access(AccessEvent) {
+        /// A user signed in.
+        0x0701 SignedIn(SignedIn), schema 1, Audit, level 1;
+        /// Sign-ins failed.
+        0x0702 SignInsFailed(SignInsFailed), schema 1, Audit, level 1;
+        /// Sessions ended.
+        0x0703 SessionsEnded(SessionsEnded), schema 1, Audit, level 1;
+        /// The caller and credential behind the other events of the entry.
+        0x0704 ChangeRequested(ChangeRequested), schema 1, Audit, level 1;
     }
     /// Blocklists of other publishers.
     Feed(FeedEvent) {

@@ -5,16 +5,19 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use log_format::event::{
     Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
     AttackCount, AttackEvent, AttackKind, AttackObserved, AttackRolledUp, AuthorityAdded, AuthorityRetired,
-    BlockReason, BlockScope, ChapterCut, ChapterEvent, ChapterSealed, ClusterForced, Country, DenyReason,
-    DenylistEvent, EndpointNamed, EndpointUnnamed, EnforcementMode, Event, Evidence, FeedEvent, FeedFailed,
-    FeedRefreshed, FeedSubscribed, FeedUnsubscribed, FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection,
-    HostActive, HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole,
-    HostSwitched, JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind, NoteObserved, PortRange,
-    ProtectionTested, ReleaseCause, RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed,
-    SettingChange, SettingsChanged, SettingsEvent, SharedFile, SpoolDropped, StrikeDelta, StrikesCounted,
-    TailLossAccepted, TestOutcome, Text,
+    BlockReason, BlockScope, ChangeRequested, ChapterCut, ChapterEvent, ChapterSealed, ClusterForced,
+    Country, Credential, CredentialKind, DenyReason, DenylistEvent, EndpointNamed, EndpointUnnamed,
+    EnforcementMode, Event, Evidence, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed,
+    FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection, HostActive, HostEnrolled, HostEvent,
+    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched, JoinTokenIssued,
+    JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent, NoteKind, NoteObserved, PortRange,
+    ProtectionTested, ReleaseCause, RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd,
+    SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn,
+    SpoolDropped, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text,
 };
-use log_format::ids::{BlockId, ChapterNumber, ClusterId, HostId, JoinTokenId, LogIndex, OriginSequence};
+use log_format::ids::{
+    BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
+};
 use log_format::time::Timestamp;
 
 /// Events that came after the golden chapter, which holds [`events`] and is never written again.
@@ -24,12 +27,35 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     let excluded = HostModeSet { host, mode, by: administrator(), note };
     let named = endpoint("203.0.113.18/32", "City Bank");
     let unnamed = EndpointUnnamed { network: named.network, by: administrator() };
-    vec![
+    let mut events = vec![
         (String::new(), named.into()),
         ("-network".to_owned(), endpoint("2001:db8::/48", "").into()),
         (String::new(), unnamed.into()),
         (String::new(), excluded.into()),
-    ]
+        (String::new(), LevelRaised { level: Level::new(1) }.into()),
+        (String::new(), LogRanAhead { clock: at(5) }.into()),
+    ];
+    events.extend(access());
+    events
+}
+
+fn access() -> Vec<(String, Event)> {
+    let (id, host, address) = (CredentialId::new([0x5e; 16]), HostId::new(2), v4(9));
+    let signed_in = SignedIn { session: id, host, address, at: at(5), by: administrator() };
+    let failed = SignInsFailed { host, since: at(5), count: 300, addresses: vec![address, v6(9)] };
+    let ended = |cause| SessionsEnded { sessions: vec![id], cause, by: administrator() }.into();
+    let requested =
+        |kind| ChangeRequested { by: administrator(), credential: Credential { kind, id, address } }.into();
+    let cases = [
+        ("", signed_in.into()),
+        ("", failed.into()),
+        ("", ended(SessionEnd::SignedOut)),
+        ("-revoked", ended(SessionEnd::Revoked)),
+        ("-expired", ended(SessionEnd::Expired)),
+        ("", requested(CredentialKind::Session)),
+        ("-local-token", requested(CredentialKind::LocalToken)),
+    ];
+    cases.map(|(case, event)| (case.to_owned(), event)).into()
 }
 
 /// Events by case; a kind's first has no case.

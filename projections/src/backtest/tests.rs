@@ -5,7 +5,7 @@ use log_format::event::{AttackEvent, AttackKind, SettingChange, StrikeDelta, Str
 use log_format::ids::{HostId, Incarnation, OriginSequence};
 
 use super::*;
-use crate::decide::{Decision, Expiry, ListItem, decide};
+use crate::decide::{Caller, Decision, Expiry, ListItem, decide};
 
 const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
 
@@ -26,7 +26,7 @@ impl Log {
         let sequence = OriginSequence::new(if is_observed { number } else { 0 });
         let origin = Origin { host: HostId::new(1), incarnation: Incarnation::new(1), sequence };
         let id = CommandId::new((u128::from(number) << 64).to_be_bytes());
-        let command = Command { id, origin, observed_at: now, by: Actor::System, body };
+        let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
         let Ok(Decision::Events(events)) = decide(&self.model, &command, now) else { panic!("refused") };
         let at = self.model.next_accepted_at(now);
         let envelope = command.envelope(events, at, &mut || Salt::new([7; 16]));

@@ -5,18 +5,20 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired, ChapterEvent,
+    AccessEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired, ChapterEvent,
     ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen, HostEvent,
     HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched, JoinTokenRevoked,
-    ProtectionTested, SealWitnessed, SettingChange, SettingsChanged, SettingsEvent, SpoolDropped, Text,
+    LevelRaised, LogRanAhead, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
+    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
+use super::access::sessions;
 use super::cluster::{authorities, chapters, hosts, join_tokens};
 use super::protection::{denylist, endpoints, feeds, lists, release, settings};
-use super::{Model, Rejection};
+use super::{Caller, Model, Rejection, Times};
 
 /// The id of commands that the leader issues by itself. They are repeated while they are due and
 /// decided against the current state, so their ids are not remembered: under an attack they would
@@ -33,8 +35,8 @@ pub struct Command {
     pub origin: Origin,
     /// When the host of origin created it, by its own clock.
     pub observed_at: Timestamp,
-    /// The author.
-    pub by: Actor,
+    /// Who asks for it.
+    pub by: Caller,
     /// The request.
     pub body: CommandBody,
 }
@@ -257,6 +259,16 @@ pub enum CommandBody {
     /// Record which blocks and list entries have ended. The leader submits it at
     /// [`super::Model::next_expiry`].
     ExpireBlocks,
+    /// Record a sign-in. Only for the host itself.
+    RecordSignIn(SignedIn),
+    /// Record failed sign-ins. Only for the host itself.
+    RecordFailedSignIns(SignInsFailed),
+    /// End sessions, of any host.
+    EndSessions(SessionsEnded),
+    /// Allow newer kinds of events. Only the leader does so, once all members read them.
+    RaiseLevel(LevelRaised),
+    /// Record that the log is ahead of the clock. Only for the leader.
+    RecordClock(LogRanAhead),
 }
 
 /// What happens to a command when the leader's disk is nearly full or too many commands are
@@ -291,6 +303,9 @@ impl CommandBody {
             Self::DropSpool(dropped) => Event::Host(HostEvent::SpoolDropped(dropped.clone())),
             Self::WitnessSeal(witnessed) => Event::Chapter(ChapterEvent::Witnessed(witnessed.clone())),
             Self::Feed(event) => Event::Feed(event.clone()),
+            Self::RecordSignIn(began) => began.clone().into(),
+            Self::RecordFailedSignIns(failed) => failed.clone().into(),
+            Self::EndSessions(ended) => ended.clone().into(),
             Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }
             | Self::ListNetworks { .. }
@@ -312,6 +327,8 @@ impl CommandBody {
             | Self::SealChapter(_)
             | Self::RollUpAttacks { .. }
             | Self::CutRetention { .. }
+            | Self::RaiseLevel(_)
+            | Self::RecordClock(_)
             | Self::ExpireBlocks => return None,
         })
     }
@@ -331,6 +348,9 @@ impl CommandBody {
             Event::Host(HostEvent::SpoolDropped(dropped)) => Self::DropSpool(dropped),
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => Self::WitnessSeal(witnessed),
             Event::Feed(event) => Self::Feed(event),
+            Event::Access(AccessEvent::SignedIn(began)) => Self::RecordSignIn(began),
+            Event::Access(AccessEvent::SignInsFailed(failed)) => Self::RecordFailedSignIns(failed),
+            Event::Access(AccessEvent::SessionsEnded(ended)) => Self::EndSessions(ended),
             _ => return None,
         })
     }
@@ -347,6 +367,7 @@ impl CommandBody {
             | Self::NameEndpoint(_)
             | Self::IssueJoinToken { .. }
             | Self::Feed(FeedEvent::Subscribed(_) | FeedEvent::Refreshed(_) | FeedEvent::Failed(_))
+            | Self::RecordFailedSignIns(_)
             | Self::AddAuthority { .. } => CommandPriority::Ordinary,
             Self::UnblockAddress { .. }
             | Self::UnblockAddresses { .. }
@@ -370,6 +391,10 @@ impl CommandBody {
             | Self::SealChapter(_)
             | Self::WitnessSeal(_)
             | Self::RollUpAttacks { .. }
+            | Self::RecordSignIn(_)
+            | Self::EndSessions(_)
+            | Self::RaiseLevel(_)
+            | Self::RecordClock(_)
             | Self::CutRetention { .. } => CommandPriority::Necessary,
         }
     }
@@ -392,11 +417,12 @@ impl Command {
         block_id(self.id, 0)
     }
 
-    /// The events that follow from the command at log time `at`, or why it is refused.
-    pub(super) fn decide(&self, model: &Model, at: Timestamp) -> Result<Vec<Event>, Rejection> {
+    /// The events that follow from the command, or why it is refused.
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
+    pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
         let seen = denylist::Sighting { host: self.origin.host, at: self.observed_at };
-        let by = self.by.clone();
+        let (by, at) = (self.by.actor.clone(), now.log);
         match self.body.clone() {
             CommandBody::Observe(event) => Ok(denylist::observe(model, event, (id, seen), at)),
             CommandBody::BlockAddress { source, seconds, note } => {
@@ -423,7 +449,7 @@ impl Command {
                 hosts::enrol(model, (host, name), addresses, peer, at)
             }
             CommandBody::JoinHost { token, name, addresses, peer } => {
-                hosts::join(model, hosts::Joining { token, name, addresses, peer }, at)
+                hosts::join(model, hosts::Joining { token, name, addresses, peer }, now)
             }
             CommandBody::MarkHostActive { host } => hosts::mark_active(model, host),
             CommandBody::MarkHostInactive { host, last_heard } => {
@@ -432,7 +458,7 @@ impl Command {
             CommandBody::RemoveHost { host } => hosts::remove(model, HostRemoved { host, by }),
             CommandBody::TransferLeadership { to } => hosts::transfer(model, to),
             CommandBody::IssueJoinToken { token, verifier, role, seconds } => {
-                join_tokens::issue(model, (token, verifier, role), seconds, by, at)
+                join_tokens::issue(model, (token, verifier, role), seconds, by, now)
             }
             CommandBody::RevokeJoinToken { token } => {
                 join_tokens::revoke(model, JoinTokenRevoked { token, by })
@@ -460,6 +486,11 @@ impl Command {
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
             CommandBody::Feed(wished) => feeds::judge(&model.feeds, wished),
             CommandBody::ExpireBlocks => Ok(denylist::expire(model, at)),
+            CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
+            CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),
+            CommandBody::EndSessions(ended) => sessions::end(model, self.origin.host, ended),
+            CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
+            CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
         }
     }
 

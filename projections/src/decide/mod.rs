@@ -22,6 +22,7 @@
 //! Rules do not end each other: a block stays behind a denial or an allowance, and applies again
 //! when that is removed or ends.
 
+mod access;
 mod cluster;
 mod command;
 mod dedupe;
@@ -31,14 +32,18 @@ mod rejection;
 #[cfg(test)]
 mod tests;
 
-use log_format::event::Event;
+use log_format::envelope::MAX_EVENTS;
+use log_format::event::{ChangeRequested, Event, Kind};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 
+pub use access::rights::Caller;
+pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use cluster::authorities::{Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES};
 pub use cluster::chapters::{self, Chapter, ChapterLimits, Chapters, LogStats, MAX_CHAPTERS};
 pub use cluster::hosts::{Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member};
 pub use cluster::join_tokens::{JoinToken, JoinTokenState, MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS};
+pub use cluster::log_time::{CLOCK_TOLERANCE, Times};
 pub use command::{
     BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH, MAX_LISTED,
     MAX_UNBLOCKED, block_id,
@@ -49,6 +54,7 @@ pub use protection::*;
 pub use rejection::{Refusal, Rejection};
 
 pub(crate) use cluster::join_tokens::JoinTokens;
+pub(crate) use cluster::log_time::LogTime;
 pub(crate) use protection::addresses::DeniedBy;
 
 use self::protection::denylist;
@@ -70,16 +76,30 @@ pub enum Decision {
 /// `now` is the leader's clock. The events use [`Model::next_accepted_at`] of it, and so must the
 /// entry's envelope.
 pub fn decide(model: &Model, command: &Command, now: Timestamp) -> Result<Decision, Rejection> {
+    decide_at(model, command, Times { log: now, clock: now })
+}
+
+/// The same for a leader whose log may be ahead of its clock.
+pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decision, Rejection> {
     if let Some(index) = model.dedupe.applied_at(command.id, &command.origin) {
         return Ok(Decision::AlreadyApplied { index });
     }
-    let at = model.next_accepted_at(now);
-    command.decide(model, at).map(Decision::Events)
+    access::rights::check(model, command)?;
+    let now = Times { log: model.next_accepted_at(now.log), ..now };
+    let mut events = command.decide(model, now)?;
+    model.log_time.fit(&mut events, &command.body, now);
+    if let Some(credential) = command.by.credential
+        && (1..MAX_EVENTS).contains(&events.len())
+        && Kind::ChangeRequested.level() <= model.level()
+    {
+        events.push(ChangeRequested { by: command.by.actor.clone(), credential }.into());
+    }
+    Ok(Decision::Events(events))
 }
 
 /// Decides on an observation again, with other settings. It is a fact and cannot be refused.
 pub(crate) fn decide_again(model: &Model, observation: &Command, at: Timestamp) -> Vec<Event> {
-    observation.decide(model, at).unwrap_or_default()
+    observation.decide(model, Times { log: at, clock: at }).unwrap_or_default()
 }
 
 /// The expiries that the leader would record now.

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, ChapterEvent, DenylistEvent, EnforcementMode, Event, HostEnrolled, HostEvent,
+    AttackEvent, ChapterEvent, DenylistEvent, EnforcementMode, Event, HostEnrolled, HostEvent, HostRole,
     MembershipEvent, StrikesCounted,
 };
-use log_format::ids::{HostId, Incarnation, JoinTokenId, LogIndex, OriginSequence};
+use log_format::ids::{HostId, Incarnation, JoinTokenId, Level, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
+use super::{LogTime, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -41,6 +42,9 @@ pub struct Model {
     pub(crate) dedupe: Dedupe,
     pub(crate) feeds: Feeds,
     pub(crate) endpoints: Endpoints,
+    pub(crate) sessions: Sessions,
+    pub(crate) log_time: LogTime,
+    level: Level,
     applied: LogIndex,
     last_accepted_at: Timestamp,
 }
@@ -100,7 +104,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 9;
+    pub(crate) const STATE_VERSION: u32 = 10;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -127,6 +131,7 @@ impl Model {
                 Event::Membership(event) => self.evolve_membership(event, at),
                 Event::Chapter(event) => self.evolve_chapter(event, at),
                 Event::Feed(event) => self.feeds.evolve(event, at),
+                Event::Access(event) => self.sessions.evolve(event, index),
             }
         }
         self.dedupe.evolve(index, envelope);
@@ -152,6 +157,7 @@ impl Model {
 
     fn evolve_host(&mut self, event: &HostEvent, circumstances: Circumstances) {
         self.hosts.evolve(event, circumstances);
+        self.sessions.evolve_host(event);
         if let HostEvent::Enrolled(HostEnrolled { host, token: Some(token), .. }) = event {
             self.join_tokens.consume(*token, *host);
         }
@@ -172,7 +178,12 @@ impl Model {
             MembershipEvent::AuthorityAdded(event) => self.authorities.add(event),
             MembershipEvent::AuthorityRetired(event) => self.authorities.retire(event),
             // The new cluster has an authority of its own, which is in no event.
-            MembershipEvent::ClusterForced(_) => self.authorities = Authorities::default(),
+            MembershipEvent::ClusterForced(forced) => {
+                self.authorities = Authorities::default();
+                self.hosts.promote(forced.host);
+            }
+            MembershipEvent::LevelRaised(raised) => self.level = raised.level,
+            MembershipEvent::LogRanAhead(_) => self.log_time.evolve(event, at),
             // The loss only concerns read models.
             MembershipEvent::TailLossAccepted(_) => {}
         }
@@ -221,6 +232,21 @@ impl Model {
     /// [`super::CommandBody::ExpireBlocks`] then.
     pub fn next_expiry(&self) -> Option<Timestamp> {
         self.addresses.next_end()
+    }
+
+    /// The cluster's level: which kinds of events may be written.
+    pub fn level(&self) -> Level {
+        self.level
+    }
+
+    /// The log's time when a host's clock shows `clock`: the same, unless the log is ahead.
+    pub fn log_time(&self, clock: Timestamp) -> Timestamp {
+        self.log_time.now(Times { log: self.last_accepted_at, clock })
+    }
+
+    /// Whether a host may only report on itself, and change nothing.
+    pub fn is_sensor_only(&self, host: HostId) -> bool {
+        self.hosts.role(host) == Some(HostRole::SensorOnly)
     }
 
     /// The settings in force.
@@ -353,6 +379,9 @@ impl Model {
             dedupe,
             feeds,
             endpoints,
+            sessions,
+            log_time,
+            level,
             applied,
             last_accepted_at,
         } = self;
@@ -366,6 +395,9 @@ impl Model {
         dedupe.put(out);
         feeds.put(out);
         endpoints.put(out);
+        sessions.put(out);
+        log_time.put(out);
+        level.put(out);
         applied.put(out);
         last_accepted_at.put(out);
     }

@@ -11,6 +11,7 @@ use thiserror::Error;
 
 use super::protection::feeds::MAX_FEED_NAME;
 use crate::address::{NeverBlocked, shown};
+use crate::url::UrlError;
 
 /// Why a command was refused.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -236,6 +237,15 @@ pub enum Rejection {
         /// The host that sent it.
         speaker: HostId,
     },
+    /// The host that took the command may not change the cluster.
+    #[error("host {host} is sensor-only and may not change the cluster; use a voter-capable host")]
+    SensorOnly {
+        /// The host.
+        host: HostId,
+    },
+    /// The caller's session has ended.
+    #[error("this session has ended; sign in again")]
+    SessionEnded,
     /// Another host has this name.
     #[error("name: {name} is the name of host {host}; choose another")]
     NameTaken {
@@ -272,10 +282,11 @@ pub enum Rejection {
     )]
     FeedName,
     /// The URL of a feed is invalid.
-    #[error(
-        "url: not the URL of a feed; use one of fewer than 256 bytes that begins with https:// or http://"
-    )]
-    FeedUrl,
+    #[error("url: {0}")]
+    FeedUrl(UrlError),
+    /// The URL of the webhook is invalid.
+    #[error("webhook: {0}")]
+    WebhookUrl(UrlError),
     /// No such join token.
     #[error("token: {token} is unknown; issue a new one")]
     UnknownJoinToken {
@@ -406,11 +417,14 @@ impl Rejection {
             Self::IncarnationMismatch { .. } => "host_made_anew",
             Self::LastHost { .. } => "last_host",
             Self::SpeaksForAnother { .. } => "speaks_for_another",
+            Self::SensorOnly { .. } => "sensor_only",
+            Self::SessionEnded => "session_ended",
             Self::NameTaken { .. } => "name_taken",
             Self::AddressTaken { .. } => "address_taken",
             Self::PeerTaken { .. } => "peer_taken",
             Self::UnknownFeed { .. } => "unknown_feed",
-            Self::FeedName | Self::FeedUrl => "invalid_feed",
+            Self::FeedName | Self::FeedUrl(_) => "invalid_feed",
+            Self::WebhookUrl(_) => "invalid_webhook",
             Self::UnknownJoinToken { .. } => "unknown_token",
             Self::JoinTokenExists { .. } => "token_exists",
             Self::JoinTokenExpired { .. } => "token_expired",
@@ -434,7 +448,8 @@ impl Rejection {
     pub fn field(&self) -> Option<&'static str> {
         match self {
             Self::FeedName => Some("feed"),
-            Self::FeedUrl => Some("url"),
+            Self::FeedUrl(_) => Some("url"),
+            Self::WebhookUrl(_) => Some("webhook"),
             Self::OutOfRange { field, .. }
             | Self::Repeated { field }
             | Self::EmptyList { field }
@@ -466,6 +481,8 @@ impl Rejection {
             | Self::IncarnationMismatch { .. }
             | Self::LastHost { .. }
             | Self::SpeaksForAnother { .. }
+            | Self::SensorOnly { .. }
+            | Self::SessionEnded
             | Self::NameTaken { .. }
             | Self::AddressTaken { .. }
             | Self::PeerTaken { .. }

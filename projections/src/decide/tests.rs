@@ -22,7 +22,7 @@ fn command(number: u8, body: CommandBody) -> Command {
     let (host, incarnation) = (HostId::new(1), Incarnation::new(1));
     let origin = Origin { host, incarnation, sequence: OriginSequence::new(0) };
     let (id, observed_at) = (CommandId::new([number; 16]), Timestamp::from_seconds(1_000));
-    Command { id, origin, observed_at, by: Actor::System, body }
+    Command { id, origin, observed_at, by: Caller::SYSTEM, body }
 }
 
 fn attack(last: u8, evidence: Evidence) -> CommandBody {

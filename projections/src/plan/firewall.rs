@@ -286,7 +286,11 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
                 | HostEvent::ProtectionTested(_)
                 | HostEvent::SpoolDropped(_),
             ) => {}
-            Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => {}
+            Event::Membership(_)
+            | Event::Chapter(_)
+            | Event::Access(_)
+            | Event::Feed(_)
+            | Event::Erased(_) => {}
         }
     }
     change

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AttackEvent, ChapterEvent, DenylistEvent, Event, Kind, MembershipEvent, StrikesCounted,
+    AccessEvent, AttackEvent, ChapterEvent, DenylistEvent, Event, Kind, MembershipEvent, StrikesCounted,
 };
 use log_format::ids::{CommandId, HostId};
 
@@ -56,6 +56,11 @@ fn is_about(event: &Event, asked: IpNet) -> bool {
         Event::Denylist(DenylistEvent::AddressAllowed(event)) => meets(event.network),
         Event::Denylist(DenylistEvent::AddressDelisted(event)) => meets(event.network),
         Event::Settings(_) | Event::Host(_) | Event::Membership(_) | Event::Chapter(_) => false,
+        Event::Access(AccessEvent::SignedIn(event)) => asked.contains(&event.address),
+        Event::Access(AccessEvent::SignInsFailed(event)) => {
+            event.addresses.iter().any(|address| asked.contains(address))
+        }
+        Event::Access(AccessEvent::SessionsEnded(_) | AccessEvent::ChangeRequested(_)) => false,
         Event::Feed(_) | Event::Erased(_) => false,
     }
 }
@@ -69,7 +74,9 @@ fn host_of(event: &Event) -> Option<HostId> {
             MembershipEvent::JoinTokenIssued(_)
             | MembershipEvent::JoinTokenRevoked(_)
             | MembershipEvent::AuthorityAdded(_)
-            | MembershipEvent::AuthorityRetired(_),
+            | MembershipEvent::AuthorityRetired(_)
+            | MembershipEvent::LevelRaised(_)
+            | MembershipEvent::LogRanAhead(_),
         ) => None,
         Event::Chapter(ChapterEvent::Witnessed(event)) => Some(event.host),
         Event::Chapter(
@@ -79,7 +86,7 @@ fn host_of(event: &Event) -> Option<HostId> {
             | ChapterEvent::RolledUp(_),
         ) => None,
         Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) => None,
-        Event::Feed(_) | Event::Erased(_) => None,
+        Event::Access(_) | Event::Feed(_) | Event::Erased(_) => None,
     }
 }
 

@@ -2,15 +2,16 @@
 //! control characters escaped.
 
 use log_format::event::{
-    Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    AttackEvent, AttackObserved, AttackRolledUp, AuthorityAdded, AuthorityRetired, BlockReason, ChapterCut,
-    ChapterEvent, ChapterSealed, ClusterForced, DenyReason, DenylistEvent, EndpointNamed, EndpointUnnamed,
-    EnforcementMode, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed,
-    GeoDatabaseChosen, GeoProtection, HostActive, HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced,
-    HostModeSet, HostRemoved, HostSwitched, JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind,
-    NoteObserved, ProtectionTested, ReleaseCause, RetentionCut, Rule, Sanction, Scope, SealWitnessed,
-    SettingChange, SettingsChanged, SettingsEvent, SpoolDropped, StrikesCounted, TailLossAccepted,
-    TestOutcome,
+    AccessEvent, Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
+    AddressReleased, AttackEvent, AttackObserved, AttackRolledUp, AuthorityAdded, AuthorityRetired,
+    BlockReason, ChangeRequested, ChapterCut, ChapterEvent, ChapterSealed, ClusterForced, CredentialKind,
+    DenyReason, DenylistEvent, EndpointNamed, EndpointUnnamed, EnforcementMode, Event, FeedEvent, FeedFailed,
+    FeedRefreshed, FeedSubscribed, FeedUnsubscribed, GeoDatabaseChosen, GeoProtection, HostActive,
+    HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostSwitched,
+    JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind, NoteObserved, ProtectionTested,
+    ReleaseCause, RetentionCut, Rule, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded,
+    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StrikesCounted,
+    TailLossAccepted, TestOutcome,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -29,6 +30,7 @@ impl HostsView {
             Event::Host(event) => self.host(event),
             Event::Membership(event) => self.membership(event),
             Event::Chapter(event) => self.chapter(event),
+            Event::Access(event) => self.access(event),
             Event::Feed(event) => feed(event),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
@@ -38,6 +40,30 @@ impl HostsView {
     fn name(&self, host: HostId) -> String {
         let name = self.get(host).map(|row| &row.name).filter(|name| !name.is_empty());
         name.map_or_else(|| format!("host {host}"), |name| format!("host {}", quoted(name)))
+    }
+
+    fn access(&self, event: &AccessEvent) -> String {
+        match event {
+            AccessEvent::SignedIn(SignedIn { host, address, by, .. }) => {
+                did(by, &format!("signed in at {} from {address}", self.name(*host)))
+            }
+            AccessEvent::SignInsFailed(SignInsFailed { host, count, addresses, .. }) => {
+                let from = join(addresses.iter().map(ToString::to_string));
+                format!("{} failed at {}, from {from}.", counted(*count, "sign-in"), self.name(*host))
+            }
+            AccessEvent::SessionsEnded(SessionsEnded { sessions, cause, by }) => {
+                let sessions = counted(sessions.len() as u64, "session");
+                match cause {
+                    SessionEnd::SignedOut => did(by, "signed out"),
+                    SessionEnd::Revoked => did(by, &format!("ended {sessions}")),
+                    SessionEnd::Expired => format!("{sessions} expired."),
+                }
+            }
+            AccessEvent::ChangeRequested(ChangeRequested { credential, .. }) => match credential.kind {
+                CredentialKind::Session => format!("Requested in a session from {}.", credential.address),
+                CredentialKind::LocalToken => "Requested at the host's command line.".to_owned(),
+            },
+        }
     }
 
     fn host(&self, event: &HostEvent) -> String {
@@ -123,6 +149,12 @@ impl HostsView {
             }
             MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => {
                 did(by, "retired an authority: its certificates are no longer trusted")
+            }
+            MembershipEvent::LevelRaised(raised) => {
+                format!("Every host reads the events of level {}; older versions cannot join.", raised.level)
+            }
+            MembershipEvent::LogRanAhead(ahead) => {
+                format!("The log is ahead of the leader's clock, which shows {}.", moment(ahead.clock))
             }
             MembershipEvent::ClusterForced(ClusterForced { host, previous: _, members: _, last, by }) => did(
                 by,

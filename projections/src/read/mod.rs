@@ -13,8 +13,10 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::codec::{self, StateError};
 use log_format::envelope::{Envelope, Recorded};
-use log_format::event::{AttackEvent, DenylistEvent, Event, FileDigest, HostEnrolled, HostEvent, Text};
-use log_format::ids::{BlockId, LogIndex, Position};
+use log_format::event::{
+    AttackEvent, DenylistEvent, Event, FileDigest, HostEnrolled, HostEvent, MembershipEvent, Text,
+};
+use log_format::ids::{BlockId, Level, LogIndex, Position};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +49,7 @@ use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Endpoints, Feeds, Model};
+use crate::decide::{Endpoints, Feeds, LogTime, Model, Sessions, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -72,6 +74,10 @@ pub struct ReadModels {
     pub feeds: Feeds,
     /// The names of telephone systems.
     pub endpoints: Endpoints,
+    /// The sessions of all hosts.
+    pub sessions: Sessions,
+    log_time: LogTime,
+    level: Level,
     summary: SummaryView,
     applied: LogIndex,
     last_accepted_at: Timestamp,
@@ -79,7 +85,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 8;
+    pub(crate) const STATE_VERSION: u32 = 9;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -130,6 +136,7 @@ impl ReadModels {
             }
             Event::Host(event) => {
                 self.hosts.evolve(index, at, event);
+                self.sessions.evolve_host(event);
                 if let HostEvent::Enrolled(HostEnrolled { host, token: Some(token), .. }) = event {
                     self.join_tokens.used(*token, *host);
                 }
@@ -142,8 +149,18 @@ impl ReadModels {
                     self.summary.erase_upto(until);
                 }
             }
-            Event::Membership(event) => self.join_tokens.evolve(event, at),
+            Event::Membership(event) => {
+                self.join_tokens.evolve(event, at);
+                self.log_time.evolve(event, at);
+                if let MembershipEvent::LevelRaised(raised) = event {
+                    self.level = raised.level;
+                }
+                if let MembershipEvent::ClusterForced(forced) = event {
+                    self.hosts.promote(forced.host);
+                }
+            }
             Event::Feed(event) => self.feeds.evolve(event, at),
+            Event::Access(event) => self.sessions.evolve(event, index),
             Event::Erased(_) => {}
         }
     }
@@ -178,6 +195,16 @@ impl ReadModels {
     /// The figures at `now`, with at most `latest` of the newest blocks.
     pub fn summary(&self, now: Timestamp, latest: usize) -> Summary<'_> {
         self.summary.figures(&self.denylist, &self.attacks, now, latest)
+    }
+
+    /// The cluster's level: which kinds of events may be written.
+    pub fn level(&self) -> Level {
+        self.level
+    }
+
+    /// The log's time when a host's clock shows `clock`: the same, unless the log is ahead.
+    pub fn log_time(&self, clock: Timestamp) -> Timestamp {
+        self.log_time.now(Times { log: self.last_accepted_at, clock })
     }
 
     /// The last entry folded.
@@ -217,6 +244,9 @@ impl ReadModels {
             join_tokens,
             feeds,
             endpoints,
+            sessions,
+            log_time,
+            level,
             summary,
             applied,
             last_accepted_at,
@@ -230,6 +260,9 @@ impl ReadModels {
         join_tokens.put(out);
         feeds.put(out);
         endpoints.put(out);
+        sessions.put(out);
+        log_time.put(out);
+        level.put(out);
         summary.put(out);
         applied.put(out);
         last_accepted_at.put(out);
@@ -244,7 +277,9 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
             Some(observed)
         }
         Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
-        Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => None,
+        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) | Event::Erased(_) => {
+            None
+        }
     });
     attacks.next().map(|observed| &observed.user_agent)
 }

@@ -324,6 +324,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         | Event::Settings(_)
         | Event::Membership(_)
         | Event::Chapter(_)
+        | Event::Access(_)
         | Event::Feed(_)
         | Event::Erased(_) => log_format::render::event_text(fact),
     }

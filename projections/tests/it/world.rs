@@ -71,7 +71,7 @@ impl World {
                 sequence: OriginSequence::new(sequence),
             },
             observed_at: self.now,
-            by: administrator(),
+            by: administrator().into(),
             body,
         }
     }

@@ -30,7 +30,11 @@ impl Batches {
         let blocks = envelope.events.iter().filter_map(|recorded| match &recorded.event {
             Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => Some((blocked.source, blocked.block)),
             Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => None,
-            Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => None,
+            Event::Membership(_)
+            | Event::Chapter(_)
+            | Event::Access(_)
+            | Event::Feed(_)
+            | Event::Erased(_) => None,
         });
         let (sources, ids): (Vec<IpAddr>, BTreeSet<_>) = blocks.unzip();
         let is_all = sources == *asked && ids.len() == asked.len() && envelope.events.len() == asked.len();

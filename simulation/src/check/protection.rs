@@ -37,7 +37,11 @@ impl Protection {
                 }
                 Event::Host(HostEvent::Removed(removed)) => drop(self.own.remove(&removed.host)),
                 Event::Host(_) | Event::Attack(_) | Event::Settings(_) => {}
-                Event::Membership(_) | Event::Chapter(_) | Event::Feed(_) | Event::Erased(_) => {}
+                Event::Membership(_)
+                | Event::Chapter(_)
+                | Event::Access(_)
+                | Event::Feed(_)
+                | Event::Erased(_) => {}
             }
         }
     }

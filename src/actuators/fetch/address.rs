@@ -39,7 +39,7 @@ pub(super) fn special(address: IpAddr) -> Option<&'static str> {
 
 /// Whether an address is this machine's. The kernel tells without sending a packet: to itself a
 /// machine speaks from the same address.
-pub(super) fn is_own(address: IpAddr) -> bool {
+pub fn is_own(address: IpAddr) -> bool {
     let any = match address {
         IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),

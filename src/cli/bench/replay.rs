@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::Context;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope, StrikeDelta,
-    StrikesCounted, Text,
+    AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope, StrikeDelta, StrikesCounted,
+    Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::{self, Command, CommandBody, Decision, Model};
+use projections::decide::{self, Caller, Command, CommandBody, Decision, Model};
 use projections::read::ReadModels;
 
 use super::figure::{self, median, processor_time, rounded};
@@ -94,7 +94,7 @@ fn command(number: u32, at: Timestamp) -> Command {
     };
     let mut id = [0; 16];
     id.iter_mut().zip(number.to_le_bytes()).for_each(|(to, from)| *to = from);
-    Command { id: CommandId::new(id), origin, observed_at: at, by: Actor::System, body }
+    Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body }
 }
 
 fn attack(source: IpAddr) -> AttackObserved {

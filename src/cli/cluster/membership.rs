@@ -8,11 +8,12 @@ use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand, ValueEnum};
 use consensus::rt::join::{self, Certified, HostKey, JoinToken};
 use consensus::rt::tls::authority_hash;
+use log_format::event::LEVEL;
 use log_format::ids::JoinTokenId;
 use node::wire::{JoinAnswer, JoinDetails};
 use serde_json::{Value, json};
 
-use crate::cli::{Failure, Format, Host, ask, block_on};
+use crate::cli::{Failure, Format, Host, ask, block_on, secret};
 use crate::provision::{self, Credentials, FirewallSwitch, Joined, NewHost};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
@@ -42,9 +43,9 @@ pub(in crate::cli) struct Issue {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Role {
-    /// Gets a vote if that makes the number of votes odd
+    /// May change the cluster, and gets a vote if that makes the number of votes odd
     VoterCapable,
-    /// Detects and blocks, and never votes
+    /// Detects and blocks; never votes, and may not change the cluster
     SensorOnly,
 }
 
@@ -67,9 +68,13 @@ pub(in crate::cli) struct Revoke {
 
 #[derive(Args)]
 pub(in crate::cli) struct Join {
-    /// Token from `palisade cluster token issue`
-    #[arg(long)]
-    token: String,
+    /// File with the token from `palisade cluster token issue`. Without it, the token is read from
+    /// the terminal or standard input
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// The token itself. Avoid this: other users of the machine can see it
+    #[arg(long, conflicts_with = "token_file")]
+    token: Option<String>,
     /// Address of any host of the cluster, such as 10.0.0.1:7100
     #[arg(long, value_name = "ADDRESS:PORT")]
     via: SocketAddr,
@@ -79,7 +84,8 @@ pub(in crate::cli) struct Join {
     /// Address on which the other hosts will reach this host, such as 10.0.0.4:7100
     #[arg(long, value_name = "ADDRESS:PORT")]
     address: SocketAddr,
-    /// Another address of this host. The cluster never blocks it. Repeat for more
+    /// Another address of this host. The cluster never blocks it, if this host can reach the leader
+    /// from it. Repeat for more
     #[arg(long = "own-address", value_name = "ADDRESS")]
     own_addresses: Vec<IpAddr>,
     /// New folder for configuration, certificate and data
@@ -229,7 +235,6 @@ fn host_id(host: &Host, named: &str) -> Result<String, Failure> {
 }
 
 pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
-    let token = JoinToken::parse(&arguments.token).map_err(|error| Failure::Usage(error.to_string()))?;
     let host = NewHost {
         name: arguments.name.clone(),
         address: arguments.address,
@@ -242,15 +247,43 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
     // Checked first, because the token can be used only once.
     provision::check_hosts(std::slice::from_ref(&host))?;
     provision::check_unused(&arguments.data)?;
+    let token = read_token(arguments)?;
     let key = HostKey::generate().map_err(anyhow::Error::from)?;
     let (credentials, answer) = block_on(certified(arguments, &token, &key))?;
-    let JoinAnswer { cluster, host: id, members, first_members } = answer;
+    let JoinAnswer { cluster, host: id, members, first_members, unproven } = answer;
     let joined = Joined { cluster, host: id, members, first_members: Some(first_members) };
     let configuration = provision::provision_joined(&joined, &host, &credentials, &arguments.data)
         .context("set up this host; its token is used, so remove the host's id and issue a new token")?;
+    for address in unproven {
+        eprintln!(
+            "warning: this host could not show that {address} is its address, so its certificate lacks it and it can be blocked; \
+             `palisade allow {address}` on a voter-capable host prevents that"
+        );
+    }
     println!("host {id}: {}", configuration.display());
     println!("Run `palisade serve --config {}`.", configuration.display());
     Ok(())
+}
+
+fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
+    let text = match arguments.token.as_deref() {
+        None | Some("-") => secret::read("join token", arguments.token_file.as_deref())?,
+        Some(text) => {
+            eprintln!(
+                "warning: other users can see --token; leave it out to be asked for the token, or use --token-file"
+            );
+            text.to_owned()
+        }
+    };
+    JoinToken::parse(&text).map_err(|error| Failure::Usage(error.to_string()))
+}
+
+/// Connects from each of this host's addresses: the leader believes only those. These requests have
+/// no details, so they admit no host. The answer to the real one names the addresses that failed.
+async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAddr, key: &HostKey) {
+    for source in details.own_addresses.iter().copied().chain([details.address.ip()]) {
+        drop(join::join_from(Some(source), token, via, key, Vec::new().into()).await);
+    }
 }
 
 async fn certified(
@@ -259,9 +292,10 @@ async fn certified(
     key: &HostKey,
 ) -> Result<(Credentials, JoinAnswer), Failure> {
     let (name, address) = (arguments.name.clone(), arguments.address);
-    let details = JoinDetails { name, address, own_addresses: arguments.own_addresses.clone() };
+    let details = JoinDetails { name, address, own_addresses: arguments.own_addresses.clone(), level: LEVEL };
     let mut via = arguments.via;
     for _ in 0..MAX_HOPS {
+        show_addresses(&details, token, via, key).await;
         let answer = join::join(token, via, key, details.encode().into()).await;
         match answer.map_err(anyhow::Error::from)? {
             Certified::Elsewhere { address } => via = address,

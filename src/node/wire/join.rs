@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::ids::{ClusterId, HostId};
+use log_format::ids::{ClusterId, HostId, Level};
 use log_format::wal::ConfState;
 use protobuf::Message;
 
@@ -17,6 +17,8 @@ pub struct JoinDetails {
     pub address: SocketAddr,
     /// More addresses of its own.
     pub own_addresses: Vec<IpAddr>,
+    /// Which kinds of events it reads.
+    pub level: Level,
 }
 
 /// What a host has to know that was let in.
@@ -30,14 +32,17 @@ pub struct JoinAnswer {
     pub members: Vec<(HostId, String, SocketAddr)>,
     /// The members before the first entry of the log.
     pub first_members: ConfState,
+    /// Addresses that the cluster left out, because no request came from them.
+    pub unproven: Vec<IpAddr>,
 }
 
 impl JoinDetails {
     /// As it travels.
     pub fn encode(&self) -> Vec<u8> {
-        let Self { name, address, own_addresses } = self;
+        let Self { name, address, own_addresses, level } = self;
         let mut message = proto::JoinDetails::new();
         message.set_name(name.clone());
+        message.set_level(level.get());
         message.set_address(address.to_string());
         message.set_own_addresses(own_addresses.iter().map(ToString::to_string).collect());
         bytes_of(&message)
@@ -48,6 +53,7 @@ impl JoinDetails {
         let message = proto::JoinDetails::parse_from_bytes(bytes).ok()?;
         Some(Self {
             name: message.get_name().to_owned(),
+            level: Level::new(message.get_level()),
             address: message.get_address().parse().ok()?,
             own_addresses: message
                 .get_own_addresses()
@@ -61,11 +67,12 @@ impl JoinDetails {
 impl JoinAnswer {
     /// As it travels.
     pub fn encode(&self) -> Vec<u8> {
-        let Self { cluster, host, members, first_members } = self;
+        let Self { cluster, host, members, first_members, unproven } = self;
         let ids = |hosts: &[HostId]| hosts.iter().map(|host| host.get()).collect::<Vec<_>>();
         let mut message = proto::JoinAnswer::new();
         message.set_cluster(cluster.get().to_vec());
         message.set_host(host.get());
+        message.set_unproven(unproven.iter().map(ToString::to_string).collect());
         message.set_first_voters(ids(&first_members.voters));
         message.set_first_learners(ids(&first_members.learners));
         for (host, name, address) in members {
@@ -89,6 +96,7 @@ impl JoinAnswer {
         Some(Self {
             cluster: ClusterId::new(message.get_cluster().try_into().ok()?),
             host: HostId::new(message.get_host()),
+            unproven: message.get_unproven().iter().filter_map(|text| text.parse().ok()).collect(),
             members: message.get_members().iter().map(member).collect::<Option<_>>()?,
             first_members: ConfState::new(
                 hosts(message.get_first_voters()),
@@ -106,11 +114,17 @@ mod tests {
     fn what_a_joiner_and_the_cluster_say_arrives_as_it_was_sent() {
         let address: SocketAddr = "[2001:db8::1]:7100".parse().unwrap();
         let name = "host4".to_owned();
-        let details = JoinDetails { name: name.clone(), address, own_addresses: vec![address.ip()] };
+        let details = JoinDetails {
+            name: name.clone(),
+            address,
+            own_addresses: vec![address.ip()],
+            level: Level::new(1),
+        };
         assert_eq!(JoinDetails::decode(&details.encode()), Some(details));
         let answer = JoinAnswer {
             cluster: ClusterId::new([7; 16]),
             host: HostId::new(4),
+            unproven: vec![address.ip()],
             members: vec![(HostId::new(4), name, address)],
             first_members: ConfState::new([1, 2, 3].map(HostId::new), []),
         };

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use log_format::event::{Country, FileDigest};
-use log_format::ids::LogIndex;
+use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
 use projections::host_status::{
-    DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, SensorStatus,
+    Alert, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, SensorStatus,
 };
 use protobuf::Message;
 
@@ -38,6 +38,8 @@ impl Ping {
             notified,
             disk,
             authority,
+            level,
+            alerts,
         } = status;
         let mut message = proto::HostStatus::new();
         message.set_applied(applied.get());
@@ -72,6 +74,8 @@ impl Ping {
         message.set_told(notified.get());
         message.set_is_disk_low(disk == DiskState::Low);
         message.set_authority(authority.map(|authority| authority.to_vec()).unwrap_or_default());
+        message.set_level(level.get());
+        message.set_alerts(alerts.into_iter().map(alert_message).collect());
         bytes_of(&message)
     }
 
@@ -104,10 +108,23 @@ impl Ping {
             notified: LogIndex::new(message.get_told()),
             disk: if message.get_is_disk_low() { DiskState::Low } else { DiskState::Ample },
             authority: message.get_authority().try_into().ok(),
+            level: Level::new(message.get_level()),
+            alerts: message.take_alerts().into_iter().take(Alert::MOST).map(alert).collect(),
         };
         let (applied, commit) = (LogIndex::new(message.get_applied()), LogIndex::new(message.get_commit()));
         Some(Self { applied, commit, status })
     }
+}
+
+fn alert_message(Alert { host, kind, detail }: Alert) -> proto::Alert {
+    proto::Alert { host: host.get(), kind, detail, ..proto::Alert::new() }
+}
+
+/// Another host's text reaches terminals and logs, so it is cut and has no control characters.
+fn alert(message: proto::Alert) -> Alert {
+    const LONGEST: usize = 1_000;
+    let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
+    Alert { host: HostId::new(message.host), kind: plain(&message.kind), detail: plain(&message.detail) }
 }
 
 fn drop_delay(message: &proto::HostStatus) -> Option<DropDelay> {
@@ -164,6 +181,8 @@ mod tests {
             notified: LogIndex::new(5),
             disk: DiskState::Low,
             authority: Some([7; 32]),
+            level: Level::new(1),
+            alerts: vec![Alert { host: HostId::new(2), kind: "clock".to_owned(), detail: "why".to_owned() }],
         };
         let ping = Ping { applied: LogIndex::new(8), commit: LogIndex::new(9), status };
         assert_eq!(Ping::decode(&ping.clone().encode()), Some(ping));

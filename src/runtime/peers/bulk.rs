@@ -10,12 +10,13 @@ use anyhow::Context;
 use bytes::Bytes;
 use consensus::rt::bulk::{BulkSource, FilePart};
 use log_format::disk::StdDisk;
-use log_format::event::Actor;
+use log_format::event::{HostRole, Kind};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::wal::LogEntry;
 use node::seal::fetch;
 use node::wire;
+use projections::decide::{Caller, Rejection};
 use tokio::runtime::Handle;
 
 use super::enrolment::EnrolmentService;
@@ -29,6 +30,8 @@ pub(crate) const WANTS_CA_KEY: &[u8] = b"ca-key";
 /// Request to the leader for a new authority; the name of the person follows. The answer is the
 /// key's hash.
 const WANTS_AUTHORITY: &[u8] = b"new-authority:";
+/// The same with the caller's credential, for clusters that record it.
+const WANTS_AUTHORITY_AS: &[u8] = b"new-authority-as:";
 
 pub(crate) struct Source {
     pub(crate) history: History<StdDisk>,
@@ -59,8 +62,10 @@ impl BulkSource for Source {
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
         if let Some(by) = request.strip_prefix(WANTS_AUTHORITY) {
-            let made = self.tokio.block_on(self.enrolment.rotate(wire::actor(by)));
-            return made.map(|key_hash| Bytes::copy_from_slice(&key_hash));
+            return self.rotate(from, wire::actor(by).into());
+        }
+        if let Some(by) = request.strip_prefix(WANTS_AUTHORITY_AS) {
+            return self.rotate(from, wire::decode_caller(by).map_err(|error| error.to_string())?);
         }
         if let Some(part) = file_sync::answer(&self.shared_files, &request) {
             return part;
@@ -82,15 +87,29 @@ impl BulkSource for Source {
     }
 }
 
+impl Source {
+    /// The leader submits this command as its own, so the rules cannot see which host asked.
+    fn rotate(&self, from: HostId, by: Caller) -> Result<Bytes, String> {
+        if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
+            return Err(Rejection::SensorOnly { host: from }.to_string());
+        }
+        self.tokio.block_on(self.enrolment.rotate(by)).map(|key_hash| Bytes::copy_from_slice(&key_hash))
+    }
+}
+
 /// Asks the leader, another host, for a new authority.
 pub(crate) async fn ask_for_authority(
     host: &HostHandle,
     leader: HostId,
     address: SocketAddr,
-    by: &Actor,
+    by: &Caller,
 ) -> anyhow::Result<[u8; 32]> {
     let mut client = host.connect(leader, address).await?;
-    let request = [WANTS_AUTHORITY, wire::actor_bytes(by).as_slice()].concat();
+    let request =
+        match wire::encode_caller(by).filter(|_| Kind::ChangeRequested.level() <= host.views().level()) {
+            Some(caller) => [WANTS_AUTHORITY_AS, &caller].concat(),
+            None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
+        };
     let answer = client.owner(request.into()).await?;
     answer.as_ref().try_into().context("the leader's answer does not make sense")
 }

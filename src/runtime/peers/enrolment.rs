@@ -2,20 +2,21 @@
 //! certificate. Only the leader signs; any other host names the leader.
 
 #![expect(clippy::disallowed_methods, reason = "this shell reads the authority's key and certificate")]
+use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use api::ports::SubmitError;
 use bytes::Bytes;
 use consensus::rt::join::{Answer, Certified, JoinDesk, JoinRequest};
-use log_format::event::{Actor, Text};
+use log_format::event::Text;
 use log_format::ids::{CommandId, HostId, JoinTokenId};
 use log_format::wal::ConfState;
 use node::Trust;
 use node::wire::{JoinAnswer, JoinDetails};
-use projections::decide::{CommandBody, HostState};
+use projections::decide::{Caller, CommandBody, HostState, MAX_ADDRESSES_OF_HOST};
 use projections::read::HostRow;
 use sha2::{Digest, Sha256};
 
@@ -31,12 +32,16 @@ pub(crate) struct EnrolmentService {
     first_members: ConfState,
     /// Locked while an authority is created.
     rotating: tokio::sync::Mutex<()>,
+    /// The addresses from which the holders of tokens have connected, the oldest first.
+    sources: Mutex<VecDeque<([u8; 16], IpAddr)>>,
 }
 
 /// How often, and after which pause, a join request looks whether a new leader has fetched the
 /// authority's key from the others. A client waits longer than all of them together.
 const KEY_LOOKS: u32 = 40;
 const KEY_PAUSE: Duration = Duration::from_millis(250);
+/// Addresses that are remembered: all those of a few hosts that join at once.
+const MAX_SOURCES: usize = 4 * MAX_ADDRESSES_OF_HOST;
 
 /// No, and why; or: ask somebody else.
 type Declined = Certified;
@@ -74,33 +79,57 @@ impl EnrolmentService {
             ca_key: KeyFile(cluster.ca_key.clone()),
             first_members: cluster.first_members(),
             rotating: tokio::sync::Mutex::default(),
+            sources: Mutex::default(),
         }
     }
 
     async fn admit(&self, request: JoinRequest) -> Result<Certified, Declined> {
         self.lead()?;
-        let details = JoinDetails::decode(&request.details);
-        let details = details.filter(|details| is_name(&details.name)).ok_or_else(|| {
-            refused("name: use 1 to 31 small letters, digits and hyphens, a letter or digit first")
-        })?;
         let verifier = self.verifier(JoinTokenId::new(request.token));
         verifier
             .filter(|verifier| request.is_proven_by(verifier))
             .ok_or_else(|| refused("token: it is unknown, or its secret is another; issue a new one"))?;
+        self.note_source(&request);
+        let details = JoinDetails::decode(&request.details);
+        let details = details.filter(|details| is_name(&details.name)).ok_or_else(|| {
+            refused("name: use 1 to 31 small letters, digits and hyphens, a letter or digit first")
+        })?;
+        if details.level < self.host.views().level() {
+            return Err(refused(
+                "this version of palisade cannot read the cluster's log; upgrade it and join again",
+            ));
+        }
         // Before anything is written down: an admitted host without a certificate would be of no
         // use.
         let authority = self.authority().await?;
         let token = JoinTokenId::new(request.token);
         self.check_address(details.address, token)?;
-        let mut addresses = details.own_addresses.clone();
-        addresses.push(details.address.ip());
+        let claimed = details.own_addresses.iter().copied().chain([details.address.ip()]);
+        let (addresses, unproven) = claimed.partition(|address| self.is_proven(&request, &details, *address));
         let (name, peer) = (Text::new(details.name.as_bytes()), details.address);
         let join = CommandBody::JoinHost { token, name, addresses, peer };
-        self.submit(command_id(&request), Actor::System, join).await?;
+        self.submit(command_id(&request), Caller::SYSTEM, join).await?;
         let row = self.row(|row| row.token == Some(token));
         let row = row.ok_or_else(|| refused("the host was admitted and removed again"))?;
         tracing::info!(host = %row.host, name = details.name, "a host joins");
-        self.issue(&authority, &row, &request.public_key)
+        self.issue(&authority, &row, &request.public_key, unproven)
+    }
+
+    fn note_source(&self, request: &JoinRequest) {
+        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        if MAX_SOURCES <= sources.len() {
+            sources.pop_front();
+        }
+        sources.push_back((request.token, request.source));
+    }
+
+    /// Whether the joiner has connected from an address. Only then the address is certified and
+    /// never blocked. Any process can use any loopback address, so only its main one counts.
+    fn is_proven(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
+        let (sources, source) =
+            (self.sources.lock().unwrap_or_else(PoisonError::into_inner), address.to_canonical());
+        sources.contains(&(request.token, source))
+            && (!source.is_loopback() || address == details.address.ip())
     }
 
     /// Refuses an address at which nobody could reach the host. That of a founder is in no entry of
@@ -125,12 +154,12 @@ impl EnrolmentService {
         let authority = self.authority().await?;
         let row = self.row(|row| row.host == host && row.state != HostState::Removed);
         let row = row.ok_or_else(|| refused("the host does not belong to the cluster any more"))?;
-        self.issue(&authority, &row, public_key)
+        self.issue(&authority, &row, public_key, Vec::new())
     }
 
     /// Makes the authority that follows the one there is. Only the leader does; gives the new key's
     /// hash.
-    pub(crate) async fn rotate(&self, by: Actor) -> Result<[u8; 32], String> {
+    pub(crate) async fn rotate(&self, by: Caller) -> Result<[u8; 32], String> {
         // What one of two looks at is changed by the other.
         let Ok(_alone) = self.rotating.try_lock() else {
             return Err(
@@ -145,7 +174,7 @@ impl EnrolmentService {
         })
     }
 
-    async fn succeed(&self, by: Actor) -> Result<[u8; 32], Declined> {
+    async fn succeed(&self, by: Caller) -> Result<[u8; 32], Declined> {
         self.lead()?;
         let trust = self.host.state.trust.borrow().clone();
         let trusted = self.trusted(&trust)?;
@@ -175,8 +204,20 @@ impl EnrolmentService {
         merged.map_err(|error| failed("read its authorities", &*error))
     }
 
-    fn issue(&self, authority: &Authority, row: &HostRow, public_key: &[u8]) -> Result<Certified, Declined> {
-        let address = self.host.addresses.of(row.host, row.peer).map(|address| address.ip());
+    fn issue(
+        &self,
+        authority: &Authority,
+        row: &HostRow,
+        public_key: &[u8],
+        unproven: Vec<IpAddr>,
+    ) -> Result<Certified, Declined> {
+        // A founder's address is from an administrator. A joiner's counts only if it was proven.
+        let address = self
+            .host
+            .addresses
+            .of(row.host, row.peer)
+            .filter(|_| row.token.is_none())
+            .map(|address| address.ip());
         let addresses: Vec<IpAddr> = row.addresses.iter().copied().chain(address).collect();
         let (cluster, host, name) = (self.host.identity.cluster, row.host, row.name.visible());
         let subject = Subject { cluster, host, name, addresses };
@@ -186,8 +227,13 @@ impl EnrolmentService {
         if let Some(link) = self.ca_key.hash().and_then(|signer| authority::link(&trust, signer)) {
             certificate.push_str(&link);
         }
-        let answer =
-            JoinAnswer { cluster, host, members: self.members(), first_members: self.first_members.clone() };
+        let answer = JoinAnswer {
+            cluster,
+            host,
+            members: self.members(),
+            first_members: self.first_members.clone(),
+            unproven,
+        };
         Ok(Certified::Issued {
             certificate_pem: certificate.into_bytes(),
             ca_pem: self.trusted(&trust)?,
@@ -209,7 +255,7 @@ impl EnrolmentService {
         ))
     }
 
-    async fn submit(&self, id: CommandId, by: Actor, body: CommandBody) -> Result<(), Declined> {
+    async fn submit(&self, id: CommandId, by: Caller, body: CommandBody) -> Result<(), Declined> {
         match self.host.submit(id, by, body).await {
             Ok(_) => Ok(()),
             Err(SubmitError::Rejected(refusal)) => Err(refused(&refusal.detail)),

@@ -12,12 +12,10 @@ use std::time::Duration;
 use actuators::fetch::{Fetched, Fetcher, Outside, Wanted};
 use api::ports::RunsOn;
 use ipnet::IpNet;
-use log_format::event::{
-    Actor, FeedEvent, FeedFailed, FeedRefreshed, FileDigest, RuleMode, SharedFile, Text,
-};
+use log_format::event::{FeedEvent, FeedFailed, FeedRefreshed, FileDigest, RuleMode, SharedFile, Text};
 use log_format::ids::{CommandId, Term};
 use log_format::time::Timestamp;
-use projections::decide::{CommandBody, Feed, HostState};
+use projections::decide::{Caller, CommandBody, Feed, HostState};
 use projections::feeds::{read, union};
 
 use crate::runtime::firewall::commands::FirewallHandle;
@@ -93,8 +91,8 @@ impl Task for FeedTask {
 impl FeedTask {
     /// The valid files, and how many feeds must list an address.
     fn live(&self) -> (Vec<(Text, RuleMode, SharedFile)>, usize) {
-        let now = self.host.clocks.now().wall;
         let views = self.host.views();
+        let now = views.log_time(self.host.clocks.now().wall);
         let live = views
             .feeds
             .iter()
@@ -186,7 +184,10 @@ impl FeedDownloadTask {
                 .is_some_and(|tried| tried.asked_at == feed.asked_at && now.monotonic < tried.next)
         };
         let views = self.host.views();
-        let due = views.feeds.iter().filter(|(_, feed)| feed.due().is_some_and(|due| due <= now.wall));
+        let due = views
+            .feeds
+            .iter()
+            .filter(|(_, feed)| feed.due().is_some_and(|due| due <= views.log_time(now.wall)));
         due.filter(|(name, feed)| !is_waiting(name, feed))
             .map(|(name, feed)| (name.clone(), feed.clone()))
             .collect()
@@ -233,7 +234,7 @@ impl FeedDownloadTask {
         let mut id = [0; 16];
         // If the command is refused, the feed is downloaded again.
         if getrandom::fill(&mut id).is_ok() {
-            let _ = self.host.submit(CommandId::new(id), Actor::System, CommandBody::Feed(event)).await;
+            let _ = self.host.submit(CommandId::new(id), Caller::SYSTEM, CommandBody::Feed(event)).await;
         }
         came
     }

@@ -170,7 +170,7 @@ impl Examiner {
         let get = |url: String| async move {
             let wanted =
                 Wanted { url: &url, max_bytes: MAX_COUNTRIES_BYTES, within: FETCH_WITHIN, etag: None };
-            self.fetcher.fetch(wanted).await
+            self.fetcher.with_hosts(self.host.hosts_addresses()).fetch(wanted).await
         };
         let fetched = match get(dated(&self.url, now, 0)).await {
             Err(FetchError { reason: Reason::Status(StatusCode::NOT_FOUND), .. })

@@ -71,6 +71,8 @@ impl StatusReporter {
             notified: LogIndex::new(shared.told.load(Ordering::Relaxed)),
             disk: self.space.state(),
             authority: shared.certificates.borrow().own,
+            level: log_format::event::LEVEL,
+            alerts: shared.alerts.borrow().clone(),
         };
         Input::Status { status: status.into(), panic_open: switch }
     }

@@ -220,7 +220,7 @@ impl Webhook {
             request = request.header("x-palisade-signature", signature(key.as_bytes(), &body));
         }
         let request = request.body(Full::new(Bytes::from(body)))?;
-        Ok(self.fetcher.post(url, request, WITHIN).await?)
+        Ok(self.fetcher.with_hosts(self.host.hosts_addresses()).post(url, request, WITHIN).await?)
     }
 }
 

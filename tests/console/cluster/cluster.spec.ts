@@ -1,6 +1,6 @@
 import type { Page } from '@playwright/test';
 import { blockByHand, expect, rowOf, test } from '../support/test.ts';
-import { HOSTS, open, type Host } from './hosts.ts';
+import { HOSTS, open, signIn, type Host } from './hosts.ts';
 
 const [first, second, third] = HOSTS as [Host, Host, Host];
 
@@ -60,6 +60,17 @@ test('the moment before a block does not show it and cannot be changed', async (
   await expect(rowOf(page, later)).toBeVisible();
   await expect(rowOf(page, earlier)).toContainText(/59 min/);
   await expect(page.getByRole('main')).toHaveCSS('box-shadow', 'none');
+});
+
+test('a session at one host is listed and ended at another', async ({ watch }) => {
+  watch.expectError(/status of 401/);
+  const lost = await watch.open('/', { baseURL: third.console, storageState: await signIn(third) });
+  const { items } = (await (await lost.request.get('/api/v1/sessions')).json()) as { items: { since: string; this: boolean }[] };
+  const page = await open(watch, first, '/settings/sessions');
+  const row = page.getByRole('row').filter({ has: page.locator(`time[datetime="${items.find((item) => item.this)?.since}"]`) });
+  await row.getByRole('button', { name: `End the session from 127.0.0.1 on ${third.name}` }).click();
+  await expect(row).toBeHidden();
+  await expect(lost.getByRole('heading', { name: 'Sign in' })).toBeVisible();
 });
 
 test.describe.serial('the leader is killed', () => {

@@ -30,7 +30,8 @@ export async function open(watch: Watch, host: Host, path: string): Promise<Page
   return watch.open(path, { baseURL: host.console, storageState: session });
 }
 
-async function signIn(host: Host): Promise<Session> {
+/** Opens another session. */
+export async function signIn(host: Host): Promise<Session> {
   const password = execSync(host.password, { encoding: 'utf8' }).trimEnd().split('\n').at(-1);
   const client = await request.newContext({ baseURL: host.console });
   const answer = await client.post('/api/v1/session', { data: { password } });

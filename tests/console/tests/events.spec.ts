@@ -3,7 +3,7 @@ import { blockByHand, expect, picture, test } from '../support/test.ts';
 test('the log is a list of sentences, filtered by the address bar', async ({ watch }) => {
   const page = await watch.open('/events');
   await expect(page.getByRole('row').nth(1)).toContainText(/\w+ .*\./);
-  await page.getByRole('combobox', { name: 'What' }).selectOption('Hosts and access');
+  await page.getByRole('combobox', { name: 'What' }).selectOption('Hosts');
   await expect(page).toHaveURL(/kind=hosts/);
   await expect(page.getByText(/belongs to the cluster as number 1/)).toBeVisible();
   await page.getByRole('searchbox').fill('198.51.100.999');

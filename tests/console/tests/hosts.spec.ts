@@ -46,7 +46,8 @@ test('a new host gets the whole command, and its token can be revoked', async ({
   await expect(dialog.getByText('That is not an IP address')).toBeVisible();
   await dialog.getByLabel('Its address').fill('10.0.0.4');
   await dialog.getByRole('button', { name: 'Make the command' }).click();
-  await expect(dialog.getByText(/--token J1\.\S+ --via \S+ --name proc4 --address 10\.0\.0\.4:\d+ --device eth0/)).toBeVisible();
+  await expect(dialog.getByText(/^J1\.\S+$/)).toBeVisible();
+  await expect(dialog.getByText(/cluster join --via \S+ --name proc4 --address 10\.0\.0\.4:\d+ --device eth0/)).toBeVisible();
   await picture(page, 'add-a-host');
   await dialog.getByRole('button', { name: 'Close' }).click();
   const revoke = page.getByRole('button', { name: /^Revoke token/ });
@@ -63,5 +64,5 @@ test('without a secure context the token comes from a command', async ({ watch }
   await dialog.getByLabel('Its address').fill('10.0.0.4');
   await dialog.getByRole('button', { name: 'Make the command' }).click();
   await expect(dialog.getByText('palisade cluster token issue')).toBeVisible();
-  await expect(dialog.getByText(/--token TOKEN --via/)).toBeVisible();
+  await expect(dialog.getByText(/cluster join --via/)).toBeVisible();
 });

@@ -57,8 +57,7 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
 
 /// The number of hosts whose key is announced in this host's log.
 fn announced(cluster: &Cluster, host: usize) -> usize {
-    let dump = cluster.log_command(host, &["dump"]);
-    String::from_utf8_lossy(&dump.stdout).matches("HostKeyAnnounced").count()
+    cluster.dump(host).matches("HostKeyAnnounced").count()
 }
 
 #[test]

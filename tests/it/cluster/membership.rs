@@ -143,27 +143,38 @@ impl Cluster {
     /// Joins a new host through another one; `restart` starts it.
     pub(crate) fn join(&mut self, token: &str, via: usize, name: &str) -> Output {
         let folder = self._folder.path().join(name);
-        let output = self.join_in(token, via, (name, folder.clone()));
+        let output = self.join_in(token, via, (name, folder));
         if output.status.success() {
-            let configuration = folder.join("palisade.toml");
-            let config = config::load(&configuration).unwrap();
-            let log = self._folder.path().join(format!("{name}.log"));
-            self.hosts.push(Host { configuration, config, log, process: None });
+            self.adopt(name);
         }
         output
+    }
+
+    /// Adds the stopped host in the folder of this name.
+    pub(super) fn adopt(&mut self, name: &str) {
+        let configuration = self._folder.path().join(name).join("palisade.toml");
+        let config = config::load(&configuration).unwrap();
+        let log = self._folder.path().join(format!("{name}.log"));
+        self.hosts.push(Host { configuration, config, log, process: None });
     }
 
     fn join_in(&self, token: &str, via: usize, host: (&str, PathBuf)) -> Output {
         self.join_at(token, via, host, &free_address().to_string())
     }
 
-    fn join_at(&self, token: &str, via: usize, (name, folder): (&str, PathBuf), address: &str) -> Output {
+    fn join_at(&self, token: &str, via: usize, host: (&str, PathBuf), address: &str) -> Output {
+        self.join_command(via, host, address).args(["--token", token]).output().unwrap()
+    }
+
+    /// The command that joins, without a token.
+    pub(super) fn join_command(&self, via: usize, (name, folder): (&str, PathBuf), address: &str) -> Command {
         let via = self.hosts[via].config.cluster.listen.to_string();
         let console = free_address().port().to_string();
         let mut join = Command::new(binary());
-        join.args(["cluster", "join", "--watch-only", "--token", token, "--via", &via]);
+        join.args(["cluster", "join", "--watch-only", "--via", &via]);
         join.args(["--name", name, "--address", address, "--console-port", &console, "--data"]);
-        join.arg(folder).output().unwrap()
+        join.arg(folder);
+        join
     }
 
     pub(super) fn folder(&self, host: usize) -> PathBuf {

@@ -38,7 +38,7 @@ function named(names: readonly string[]): string {
 
 /** Most urgent first. */
 export function needs(hosts: readonly Host[], feeds: readonly Feed[], tasks: readonly Task[], now: number): Need[] {
-  const all = [...hostNotices(hosts).map(ofHost), ...ofTests(hosts, now), ...ofCountries(hosts, now), ...feeds.flatMap(ofFeed), ...ofTasks(hosts, tasks)];
+  const all = [...hostNotices(hosts).map(ofHost), ...hosts.flatMap(ofAlerts), ...ofTests(hosts, now), ...ofCountries(hosts, now), ...feeds.flatMap(ofFeed), ...ofTasks(hosts, tasks)];
   return [...all.filter(({ tone }) => tone === 'bad'), ...all.filter(({ tone }) => tone === 'warn')];
 }
 
@@ -55,6 +55,17 @@ function ofHost({ kind, hosts, reason }: HostNotice): Need {
   }
   const why = `${reason === null ? cluster.watchingNoReason : sentence(reason)} ${cluster.watchingMore}`;
   return { key, tone: 'warn', what: cluster.watching(names, hosts.length), why, todo: texts.seeHosts, href: '/hosts' };
+}
+
+function ofAlerts({ id, name, alerts }: Host): Need[] {
+  return alerts.map(({ kind, detail }) => ({
+    key: `alert ${id} ${kind}`,
+    tone: kind === 'twin' || kind === 'secrets' ? 'bad' : 'warn',
+    what: `${visible(name)}: ${texts.alerts[kind] ?? visible(kind)}`,
+    why: detail.split('. ').map(sentence).join(' '),
+    todo: texts.seeHosts,
+    href: `/hosts?open=${id}`,
+  }));
 }
 
 type Complaint = Exclude<Protection['outcome'], 'passed'> | 'old';

@@ -81,6 +81,7 @@ export function sampleHost(change: Partial<Host> = {}): Host {
     clock_offset_ms: 0,
     authority: null,
     protection: [],
+    alerts: [],
     this: false,
     ...change,
   };

@@ -1,10 +1,11 @@
 //! A connection: the handshake and greeting, then messages in both directions until it ends.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use log_format::ids::{ClusterId, HostId, Incarnation};
 use rustls::server::{Acceptor, ClientHello};
 use rustls_pki_types::{CertificateDer, ServerName};
@@ -15,9 +16,9 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
 use super::datagrams::Seals;
-use super::link::Link;
+use super::link::{Link, Remote};
 use super::places::Place;
-use super::{PeerInput, PeerMessage, Peers, Shared, is_another, serve};
+use super::{PeerInput, PeerMessage, Peers, Shared, TwinSign, is_another, serve, twins};
 use crate::rt::frame::{self, Channel, Frame, FrameError, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
 use crate::rt::tls::IdentityError;
 use crate::rt::{self, tls};
@@ -45,7 +46,7 @@ pub(super) enum Ended {
     Mute,
     #[error("TLS handshake")]
     Handshake(#[source] std::io::Error),
-    #[error("peer certificate")]
+    #[error("check the peer's certificate")]
     Identity(#[source] IdentityError),
     #[error("host {host} is not a member")]
     NotMember { host: HostId },
@@ -58,6 +59,10 @@ pub(super) enum Ended {
     IncarnationMismatch { host: HostId },
     #[error("peer reports that this host's data directory was recreated")]
     IncarnationRejected,
+    #[error("a second machine shows the identity of host {host}")]
+    Twin { host: HostId },
+    #[error("peer takes this machine for a copy")]
+    TwinRejected(#[source] TwinSign),
     #[error("host {found} answered in place of host {wanted}")]
     OtherHost { wanted: HostId, found: HostId },
     #[error("host {host} opened the connection, but has the lower id")]
@@ -110,7 +115,7 @@ impl Ended {
 }
 
 /// Serves an incoming connection.
-pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, place: Place) {
+pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAddr, place: Place) {
     let greeting = async {
         stream.set_nodelay(true).map_err(Ended::Handshake)?;
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await.map_err(Ended::Handshake)?;
@@ -136,9 +141,6 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, place: Place)
             return Ok((stream, Guest::Late(host)));
         }
         let hello = greet(&shared, &mut stream, host).await?;
-        if hello.channel == Channel::Raft && host < shared.identity.host {
-            return Err(Ended::WrongDirection { host });
-        }
         Ok((stream, Guest::Peer(host, hello)))
     };
     let greeted = before_stop(&shared, greeting).await;
@@ -146,10 +148,7 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, place: Place)
     let _place = matches!(greeted, Ok((_, Guest::Stranger))).then_some(place);
     match greeted {
         Ok((stream, Guest::Peer(host, hello))) => match hello.channel {
-            Channel::Raft => {
-                let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));
-                run(&shared, (stream, seals), host, hello).await;
-            }
+            Channel::Raft => admit(&shared, stream, source, hello).await,
             Channel::Bulk => {
                 let ended = tokio::select! {
                     ended = serve::fetches(&shared, stream, host) => ended,
@@ -160,7 +159,7 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, place: Place)
         },
         Ok((stream, Guest::Stranger)) => {
             let ended = tokio::select! {
-                ended = serve::joiner(&shared, stream) => ended,
+                ended = serve::joiner(&shared, stream, source) => ended,
                 () = shared.stopped() => Ended::Stopped,
             };
             log(&ended, None);
@@ -174,6 +173,26 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, place: Place)
         }
         Err(ended) => log(&ended, None),
     }
+}
+
+/// Serves a member's incoming connection, unless it comes from a copy or only asks.
+async fn admit(
+    shared: &Arc<Shared>,
+    mut stream: tokio_rustls::server::TlsStream<TcpStream>,
+    source: IpAddr,
+    hello: Hello,
+) {
+    let host = hello.identity.host;
+    if let Some(sign) = twins::sign(shared, host, hello.instance).await {
+        shared.deliver(host, PeerInput::TwinRefused { source }).await;
+        turn_away(&mut stream, frame::encode_twin(sign)).await;
+        return log(&Ended::Twin { host }, Some(host));
+    }
+    if host < shared.identity.host {
+        return log(&Ended::WrongDirection { host }, Some(host));
+    }
+    let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));
+    run(shared, (stream, seals), source, hello).await;
 }
 
 /// The service that a client asks for, before any authentication.
@@ -207,7 +226,7 @@ pub(super) async fn dial(shared: &Arc<Shared>, host: HostId, address: SocketAddr
     match open(shared, host, address).await {
         Ok((stream, hello)) => {
             let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));
-            run(shared, (stream, seals), host, hello).await;
+            run(shared, (stream, seals), address.ip(), hello).await;
             true
         }
         Err(ended) => {
@@ -221,8 +240,13 @@ pub(super) async fn dial(shared: &Arc<Shared>, host: HostId, address: SocketAddr
 /// member.
 pub(super) async fn ask(shared: &Arc<Shared>, host: HostId, address: SocketAddr) {
     match open(shared, host, address).await {
-        // The connection ends, whether closing succeeds or not.
-        Ok((mut stream, _)) => drop(timeout(CLOSE_TIME, stream.shutdown()).await),
+        Ok((mut stream, _)) => {
+            // The other host closes the connection, after an objection if it has one.
+            let objection = before_stop(shared, async { Ok(frame::read(&mut stream, MAX_HELLO).await?) });
+            if let Ok(Frame::Twin(sign)) = objection.await {
+                shared.deliver(host, PeerInput::Twin(sign)).await;
+            }
+        }
         Err(ended) => log(&ended, Some(host)),
     }
 }
@@ -291,6 +315,7 @@ async fn greet(
         protocol_max: PROTOCOL,
         build: shared.build.clone(),
         channel: Channel::Raft,
+        instance: shared.instance,
     };
     let ours = frame::encode_hello(&ours).unwrap_or_default();
     stream.write_all(&ours).await.map_err(Ended::Write)?;
@@ -299,18 +324,19 @@ async fn greet(
         Frame::Hello(theirs) => theirs,
         Frame::Removed => return Err(Ended::Removed),
         Frame::IncarnationMismatch => return Err(Ended::IncarnationRejected),
-        Frame::Message(_) | Frame::Idle | Frame::Extra(_) => return Err(Ended::NoGreeting),
+        Frame::Message(_) | Frame::Idle | Frame::Extra(_) | Frame::Twin(_) => return Err(Ended::NoGreeting),
     };
     check(shared, &theirs, host)?;
     if shared.has_other_incarnation(host, theirs.identity.incarnation) {
-        return Err(turn_away(stream, host).await);
+        turn_away(stream, frame::encode_incarnation_mismatch()).await;
+        return Err(Ended::IncarnationMismatch { host });
     }
     Ok(theirs)
 }
 
-/// Informs a host that the cluster has another incarnation of it.
-async fn turn_away(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), host: HostId) -> Ended {
-    let bytes = frame::encode_incarnation_mismatch().unwrap_or_default();
+/// Sends a host the reason why it is rejected, and closes the connection.
+async fn turn_away(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), reason: Option<Bytes>) {
+    let bytes = reason.unwrap_or_default();
     let say = async {
         stream.write_all(&bytes).await?;
         stream.shutdown().await?;
@@ -319,11 +345,10 @@ async fn turn_away(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), host: Hos
     };
     // The connection ends, whether the host received the message or not.
     let _ = timeout(CLOSE_TIME, say).await;
-    Ended::IncarnationMismatch { host }
 }
 
 fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
-    let Hello { identity, protocol_min: min, protocol_max: max, build: _, channel } = theirs;
+    let Hello { identity, protocol_min: min, protocol_max: max, build: _, channel, instance: _ } = theirs;
     if identity.cluster != shared.identity.cluster {
         let cluster = identity.cluster;
         return Err(Ended::OtherCluster { cluster });
@@ -347,17 +372,18 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
 async fn run(
     shared: &Arc<Shared>,
     (stream, seals): (impl AsyncRead + AsyncWrite + Unpin, Option<Seals>),
-    host: HostId,
+    address: IpAddr,
     hello: Hello,
 ) {
-    let link = shared.register(host, seals);
+    let host = hello.identity.host;
+    let link = shared.register(host, Link::new(seals, Remote { run: hello.instance.run, address }));
     tracing::info!(peer = %host, build = ?hello.build, "peer connected");
     let incarnation = hello.identity.incarnation;
     let connected = PeerInput::Connected { incarnation, build: hello.build };
     shared.deliver(host, connected).await;
     let (reader, mut writer) = tokio::io::split(stream);
     let ended = tokio::select! {
-        ended = receive(shared, reader, host) => ended,
+        ended = receive(shared, reader, host, &link) => ended,
         ended = transmit(&link, &mut writer) => ended,
         ended = until_unwanted(shared, host, Some(incarnation)) => ended,
     };
@@ -369,20 +395,26 @@ async fn run(
     if matches!(ended, Ended::IncarnationRejected) {
         shared.deliver(host, PeerInput::IncarnationMismatch).await;
     }
+    if let Ended::TwinRejected(sign) = ended {
+        shared.deliver(host, PeerInput::Twin(sign)).await;
+    }
     if current {
         shared.deliver(host, PeerInput::Disconnected).await;
     }
 }
 
-async fn receive(shared: &Shared, reader: impl AsyncRead + Unpin, host: HostId) -> Ended {
+async fn receive(shared: &Shared, reader: impl AsyncRead + Unpin, host: HostId, link: &Link) -> Ended {
     let mut reader = BufReader::with_capacity(WRITE_BYTES, reader);
     loop {
-        let message = match timeout(SILENCE_TIME, frame::read(&mut reader, MAX_FRAME)).await {
+        let read = timeout(SILENCE_TIME, frame::read(&mut reader, MAX_FRAME)).await;
+        link.heard.fetch_add(1, Ordering::Relaxed);
+        let message = match read {
             Err(_) => return Ended::Silent,
             Ok(Err(error)) => return Ended::Frame(error),
             Ok(Ok(Frame::Idle)) => continue,
             Ok(Ok(Frame::Hello(_))) => return Ended::SecondGreeting,
             Ok(Ok(Frame::IncarnationMismatch)) => return Ended::IncarnationRejected,
+            Ok(Ok(Frame::Twin(sign))) => return Ended::TwinRejected(sign),
             Ok(Ok(Frame::Extra(_) | Frame::Removed)) => return Ended::Channel,
             Ok(Ok(Frame::Message(message))) => message,
         };

@@ -1,6 +1,8 @@
 //! The queues of messages to one peer.
 
 use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft::eraftpb::Message;
@@ -20,7 +22,17 @@ const MAX_OTHER_MESSAGES: usize = 1_024;
 /// Memory for a message besides its bytes.
 const OVERHEAD: usize = 96;
 
+/// The process at the other end of a connection.
+#[derive(Clone, Copy)]
+pub(super) struct Remote {
+    pub(super) run: u64,
+    pub(super) address: IpAddr,
+}
+
 pub(super) struct Link {
+    pub(super) remote: Remote,
+    /// Frames received.
+    pub(super) heard: AtomicU64,
     seals: Option<Seals>,
     queues: Mutex<Queues>,
     changed: Notify,
@@ -40,8 +52,10 @@ struct Queue {
 }
 
 impl Link {
-    pub(super) fn new(seals: Option<Seals>) -> Self {
+    pub(super) fn new(seals: Option<Seals>, remote: Remote) -> Self {
         Self {
+            remote,
+            heard: AtomicU64::new(0),
             seals,
             queues: Mutex::new(Queues {
                 raft: Queue::new(MAX_RAFT_BYTES, MAX_RAFT_MESSAGES),
@@ -98,6 +112,10 @@ impl Link {
     pub(super) fn close(&self) {
         self.lock().closed = true;
         self.changed.notify_one();
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.lock().closed
     }
 
     fn lock(&self) -> MutexGuard<'_, Queues> {
@@ -184,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_full_raft_queue_drops_its_oldest_message() {
-        let link = Link::new(None);
+        let link = link();
         for index in 0..MAX_RAFT_MESSAGES as u64 {
             assert_eq!(link.push(append(index, 1)), Delivery::Queued);
         }
@@ -194,7 +212,7 @@ mod tests {
 
     #[test]
     fn the_limit_of_bytes_holds_too() {
-        let link = Link::new(None);
+        let link = link();
         let half = MAX_RAFT_BYTES / 2 - 1_000;
         assert_eq!(link.push(append(1, half)), Delivery::Queued);
         assert_eq!(link.push(append(2, half)), Delivery::Queued);
@@ -204,7 +222,7 @@ mod tests {
 
     #[test]
     fn a_full_command_queue_refuses_and_leaves_raft_alone() {
-        let link = Link::new(None);
+        let link = link();
         let forward = |ticket| PeerMessage::Forward { ticket, payload: Bytes::from(vec![0; 1 << 20]) };
         let queued = (0..100).take_while(|ticket| link.push(forward(*ticket)) == Delivery::Queued);
         assert_eq!(queued.count(), 7);
@@ -213,9 +231,13 @@ mod tests {
 
     #[test]
     fn a_closed_link_takes_nothing() {
-        let link = Link::new(None);
+        let link = link();
         link.close();
         assert_eq!(link.push(append(1, 1)), Delivery::Lost);
+    }
+
+    fn link() -> Link {
+        Link::new(None, Remote { run: 1, address: [127, 0, 0, 1].into() })
     }
 
     fn append(index: u64, bytes: usize) -> PeerMessage {

@@ -1,5 +1,6 @@
 //! Serves connections other than raft's: bulk transfers, joins and renewals.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,7 +46,7 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
 }
 
 /// Answers one request of a host without a certificate.
-pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>) -> Ended {
+pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, source: IpAddr) -> Ended {
     let Some(desk) = &shared.services.desk else { return Ended::Channel };
     let Ok(_place) = Arc::clone(&shared.joining).try_acquire_owned() else { return Ended::Busy };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
@@ -55,7 +56,7 @@ pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>) ->
         Ok(Ok(_)) => return Ended::Channel,
     };
     let exporter = join::export(stream.get_ref().1);
-    let Some(request) = exporter.and_then(|exporter| join::check_join(request, &exporter)) else {
+    let Some(request) = exporter.and_then(|exporter| join::check_join(request, &exporter, source)) else {
         return Ended::NotOwnKey;
     };
     answer(&mut stream, desk.join(request)).await

@@ -187,7 +187,10 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
                 PeerInput::IncarnationMismatch => break,
                 // It cannot know before it is informed.
                 PeerInput::Connected { .. } | PeerInput::Disconnected => {}
-                PeerInput::Message(_) | PeerInput::Removed => panic!("{event:?}"),
+                PeerInput::Message(_)
+                | PeerInput::Removed
+                | PeerInput::Twin(_)
+                | PeerInput::TwinRefused { .. } => panic!("{event:?}"),
             }
         }
         member_node.has_no_input();
@@ -462,6 +465,7 @@ impl Node {
         (tls, services): (PeerTls, Services),
     ) -> Self {
         let config = TransportConfig {
+            instance: Default::default(),
             identity: identity(host),
             peers: at(peers),
             tls,
@@ -644,6 +648,7 @@ fn raft(from: HostId, index: u64) -> PeerMessage {
 
 fn hello(id: u64) -> Hello {
     Hello {
+        instance: Default::default(),
         identity: identity(host(id)),
         protocol_min: PROTOCOL,
         protocol_max: PROTOCOL,

@@ -14,7 +14,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::address::{canonical, special};
-use crate::decide::{Model, Rejection};
+use crate::decide::{Model, Rejection, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Maximum hosts, removed ones included: a hosting cluster has tens, and ids are never reused.
@@ -124,6 +124,18 @@ impl Hosts {
     /// The host with this address.
     pub(crate) fn owner(&self, address: IpAddr) -> Option<HostId> {
         self.owners.get(&address).copied()
+    }
+
+    /// The role of a host, also of a removed one.
+    pub(crate) fn role(&self, host: HostId) -> Option<HostRole> {
+        self.by_id.get(&host).map(|host| host.role)
+    }
+
+    /// Gives all rights to the host that continues alone as a new cluster.
+    pub(crate) fn promote(&mut self, host: HostId) {
+        if let Some(host) = self.by_id.get_mut(&host) {
+            host.role = HostRole::VoterCapable;
+        }
     }
 
     /// A host with an address within the network.
@@ -292,11 +304,7 @@ pub(in crate::decide) struct Joining {
 
 /// Decides on a host that joins with a token. The caller has checked the proof of the token's
 /// secret.
-pub(in crate::decide) fn join(
-    model: &Model,
-    joining: Joining,
-    now: Timestamp,
-) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
     let Joining { token, name, addresses, peer } = joining;
     let role = model.join_tokens.usable(token, now)?.role;
     let host = free_id(model)?;
@@ -320,7 +328,7 @@ pub(in crate::decide) fn join(
         }
     }
     let (addresses, peer, token) = (addresses.into_iter().collect(), Some(peer), Some(token));
-    Ok(take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now))
+    Ok(take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log))
 }
 
 /// The id after the highest one ever used: ids of removed hosts are never reused.

@@ -20,11 +20,12 @@ use log_format::ids::{HostId, JoinTokenId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{Model, Rejection};
+use crate::decide::{CLOCK_TOLERANCE, Model, Rejection, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Maximum and default life of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
+const LONGEST: Duration = Duration::from_secs(MAX_JOIN_TOKEN_SECONDS);
 /// Maximum tokens, used and void ones included until they are forgotten: more than hosts that join
 /// within an hour.
 pub const MAX_JOIN_TOKENS: usize = 256;
@@ -39,10 +40,21 @@ pub struct JoinToken {
     pub verifier: [u8; 32],
     /// The role that the host may take.
     pub role: HostRole,
-    /// When it expires.
+    /// When it expires by the clock.
     pub expires: Timestamp,
+    /// When it expires by the log's time; later than `expires` if the log was ahead.
+    void_at: Timestamp,
     /// Its state.
     pub state: JoinTokenState,
+}
+
+impl JoinToken {
+    /// Whether its time is over by the log or by the clock. A token that would still last longer
+    /// than any may was issued by a wrong clock, and counts as expired.
+    pub fn has_expired(&self, now: Times) -> bool {
+        let left = self.expires.since(now.clock);
+        self.void_at <= now.log || left.is_zero() || LONGEST + CLOCK_TOLERANCE < left
+    }
 }
 
 /// The state of a token. It does not change with time: an open token may have expired.
@@ -78,7 +90,8 @@ impl JoinTokens {
         self.by_id.retain(|_, token| is_remembered(token, at));
         let JoinTokenIssued { token, verifier, role, expires, by: _ } = issued;
         let (verifier, role, expires, state) = (*verifier, *role, *expires, JoinTokenState::Open);
-        self.by_id.insert(*token, JoinToken { verifier, role, expires, state });
+        let void_at = if at < expires { expires } else { at.after(LONGEST) };
+        self.by_id.insert(*token, JoinToken { verifier, role, expires, void_at, state });
     }
 
     pub(crate) fn revoke(&mut self, JoinTokenRevoked { token, by: _ }: &JoinTokenRevoked) {
@@ -96,16 +109,12 @@ impl JoinTokens {
     }
 
     /// The token, if a host may join with it at that time.
-    pub(in crate::decide) fn usable(
-        &self,
-        token: JoinTokenId,
-        at: Timestamp,
-    ) -> Result<JoinToken, Rejection> {
+    pub(in crate::decide) fn usable(&self, token: JoinTokenId, now: Times) -> Result<JoinToken, Rejection> {
         let held = self.get(token).ok_or(Rejection::UnknownJoinToken { token })?;
         match held.state {
             JoinTokenState::Used { host } => Err(Rejection::JoinTokenUsed { token, host }),
             JoinTokenState::Revoked => Err(Rejection::JoinTokenRevoked { token }),
-            JoinTokenState::Open if held.expires <= at => {
+            JoinTokenState::Open if held.has_expired(now) => {
                 Err(Rejection::JoinTokenExpired { token, expires: held.expires })
             }
             JoinTokenState::Open => Ok(held),
@@ -114,7 +123,7 @@ impl JoinTokens {
 }
 
 fn is_remembered(token: &JoinToken, at: Timestamp) -> bool {
-    at < token.expires.after(REMEMBERED_FOR)
+    at < token.void_at.after(REMEMBERED_FOR)
 }
 
 /// Decides on a new token that is valid for `seconds`.
@@ -123,7 +132,7 @@ pub(in crate::decide) fn issue(
     (token, verifier, role): (JoinTokenId, [u8; 32], HostRole),
     seconds: Option<u64>,
     by: Actor,
-    at: Timestamp,
+    now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     let seconds = seconds.unwrap_or(MAX_JOIN_TOKEN_SECONDS);
     if !(1..=MAX_JOIN_TOKEN_SECONDS).contains(&seconds) {
@@ -137,10 +146,13 @@ pub(in crate::decide) fn issue(
     if model.join_tokens.get(token).is_some() {
         return Err(Rejection::JoinTokenExists { token });
     }
-    if MAX_JOIN_TOKENS <= model.join_tokens.by_id.values().filter(|token| is_remembered(token, at)).count() {
+    if MAX_JOIN_TOKENS
+        <= model.join_tokens.by_id.values().filter(|token| is_remembered(token, now.log)).count()
+    {
         return Err(Rejection::ListFull { list: "join tokens", limit: MAX_JOIN_TOKENS });
     }
-    let expires = at.after(Duration::from_secs(seconds));
+    let from = if now.is_log_ahead() { now.clock } else { now.log };
+    let expires = from.after(Duration::from_secs(seconds));
     let issued = JoinTokenIssued { token, verifier, role, expires, by };
     Ok(vec![issued.into()])
 }
@@ -171,10 +183,11 @@ impl Canonical for JoinTokenState {
 
 impl Canonical for JoinToken {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { verifier, role, expires, state } = self;
+        let Self { verifier, role, expires, void_at, state } = self;
         verifier.put(out);
         role.put(out);
         expires.put(out);
+        void_at.put(out);
         state.put(out);
     }
 }

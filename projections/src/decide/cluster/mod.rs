@@ -5,3 +5,4 @@ pub(super) mod authorities;
 pub mod chapters;
 pub(super) mod hosts;
 pub(super) mod join_tokens;
+pub(super) mod log_time;

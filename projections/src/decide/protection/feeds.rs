@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::settings::check_range;
 use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
+use crate::url::{UrlError, WebUrl};
 
 /// Maximum feeds: each may take some megabytes on every host, and administrators cannot watch more.
 pub const MAX_FEEDS: usize = 16;
@@ -190,10 +191,10 @@ fn check(
     }
     // A longer one was cut.
     let is_whole = url.as_bytes().len() < Text::MAX_LENGTH && url.as_bytes().iter().all(u8::is_ascii_graphic);
-    let is_web = [&b"https://"[..], b"http://"].iter().any(|scheme| url.as_bytes().starts_with(scheme));
-    if !is_whole || !is_web {
-        return Err(Rejection::FeedUrl);
+    if !is_whole {
+        return Err(Rejection::FeedUrl(UrlError::Malformed));
     }
+    WebUrl::parse(url.as_bytes()).map_err(Rejection::FeedUrl)?;
     check_range("lasts_seconds", *lasts_seconds, MIN_FEED_SECONDS, MAX_FEED_SECONDS)
 }
 
@@ -326,7 +327,7 @@ mod tests {
             "https://a example/",
             &format!("https://{}", "a".repeat(300)),
         ] {
-            assert_eq!(refused(subscribed(url, 60)), Rejection::FeedUrl, "{url}");
+            assert_eq!(refused(subscribed(url, 60)), Rejection::FeedUrl(UrlError::Malformed), "{url}");
         }
         assert!(matches!(refused(subscribed("https://a.example/", 59)), Rejection::OutOfRange { .. }));
         let unknown = FeedEvent::Unsubscribed(FeedUnsubscribed { feed: Text::new(NAME), by: Actor::System });

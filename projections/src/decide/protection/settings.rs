@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::feeds::MAX_FEEDS;
 use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
+use crate::url::WebUrl;
 
 /// Maximum ranges of SIP ports: a firewall rule lists each of them.
 pub const MAX_PORT_RANGES: usize = 64;
@@ -337,8 +338,9 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
         }
         SettingChange::Mode(EnforcementMode::Block | EnforcementMode::Watch)
         | SettingChange::BlockScope(BlockScope::Signalling | BlockScope::Everything)
-        | SettingChange::RuleMode { .. }
-        | SettingChange::Webhook(_) => Ok(()),
+        | SettingChange::RuleMode { .. } => Ok(()),
+        SettingChange::Webhook(url) if url.is_empty() => Ok(()),
+        SettingChange::Webhook(url) => WebUrl::parse(url.as_bytes()).map(drop).map_err(Rejection::WebhookUrl),
     }
 }
 

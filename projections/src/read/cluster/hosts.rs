@@ -70,6 +70,13 @@ pub struct HostsView {
 }
 
 impl HostsView {
+    /// Gives all rights to the host that continues alone as a new cluster.
+    pub(in crate::read) fn promote(&mut self, host: HostId) {
+        if let Some(row) = self.rows.get_mut(&host) {
+            row.role = HostRole::VoterCapable;
+        }
+    }
+
     /// Every host that the cluster ever had, in order of id.
     pub fn rows(&self) -> impl Iterator<Item = &HostRow> {
         self.rows.values()

@@ -5,7 +5,7 @@ use log_format::ids::{HostId, JoinTokenId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{JoinToken, JoinTokenState, JoinTokens};
+use crate::decide::{JoinToken, JoinTokenState, JoinTokens, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Folds the events of join tokens; bounded by [`crate::decide::MAX_JOIN_TOKENS`].
@@ -22,9 +22,9 @@ impl JoinTokensView {
 
     /// The tokens that are valid at `now`, in order of their names.
     pub fn open(&self, now: Timestamp) -> impl Iterator<Item = (JoinTokenId, JoinToken)> {
-        self.tokens
-            .iter()
-            .filter(move |(_, token)| token.state == JoinTokenState::Open && now < token.expires)
+        self.tokens.iter().filter(move |(_, token)| {
+            token.state == JoinTokenState::Open && !token.has_expired(Times { log: now, clock: now })
+        })
     }
 
     pub(in crate::read) fn evolve(&mut self, event: &MembershipEvent, at: Timestamp) {
@@ -34,7 +34,9 @@ impl JoinTokensView {
             MembershipEvent::AuthorityAdded(_)
             | MembershipEvent::AuthorityRetired(_)
             | MembershipEvent::ClusterForced(_)
-            | MembershipEvent::TailLossAccepted(_) => {}
+            | MembershipEvent::TailLossAccepted(_)
+            | MembershipEvent::LevelRaised(_)
+            | MembershipEvent::LogRanAhead(_) => {}
         }
     }
 

@@ -141,7 +141,7 @@ fn block(index: u64, folded: &Folded) -> Envelope {
     id[..4].copy_from_slice(&number.to_be_bytes());
     let at = Timestamp::from_seconds(1_000);
     let (id, by) = (CommandId::new(id), Actor::System);
-    let command = Command { id, origin: origin(), observed_at: at, by, body };
+    let command = Command { id, origin: origin(), observed_at: at, by: by.into(), body };
     let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
     command.envelope(events, folded.model.next_accepted_at(at), &mut Salt::default)
 }

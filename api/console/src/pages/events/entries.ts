@@ -13,12 +13,13 @@ export const KINDS = {
   attacks: ['AttackObserved', 'StrikesCounted', 'NoteObserved', 'AttackRolledUp'],
   blocks: ['AddressBlocked', 'AddressReleased'],
   lists: ['AddressDenied', 'AddressAllowed', 'AddressDelisted', 'FeedSubscribed', 'FeedUnsubscribed', 'FeedRefreshed', 'FeedFailed'],
-  settings: ['SettingsChanged', 'GeoDatabaseChosen', 'HostSwitched'],
+  settings: ['SettingsChanged', 'GeoDatabaseChosen', 'HostSwitched', 'HostModeSet', 'EndpointNamed', 'EndpointUnnamed'],
   hosts: [
     'HostEnrolled', 'HostActive', 'HostInactive', 'HostRemoved', 'HostKeyAnnounced', 'SpoolDropped', 'ProtectionTested',
     'JoinTokenIssued', 'JoinTokenRevoked', 'AuthorityAdded', 'AuthorityRetired', 'ClusterForced', 'TailLossAccepted',
   ],
-  log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut'],
+  access: ['SignedIn', 'SignInsFailed', 'SessionsEnded'],
+  log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut', 'LevelRaised', 'LogRanAhead'],
 } as const satisfies Record<string, readonly string[]>;
 
 export type Group = keyof typeof KINDS;
@@ -48,7 +49,7 @@ export function field(event: EntryEvent, name: string): string | null {
 
 /** The attacker or network that an event is about, as its sentence writes it. */
 export function subject(event: EntryEvent): string | null {
-  const network = field(event, 'source') ?? field(event, 'network');
+  const network = field(event, 'source') ?? field(event, 'network') ?? field(event, 'address');
   return network?.replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2') ?? null;
 }
 

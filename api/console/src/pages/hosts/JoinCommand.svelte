@@ -19,15 +19,15 @@
   const { host, token, until, onclose }: Props = $props();
 
   const say = words.hosts;
-  let copied = $state(false);
+  let copied = $state<string | null>(null);
 
   const via = $derived(hosts.cluster?.hosts.find((known) => known.this)?.address ?? '');
-  const command = $derived(`${joinCommand(host, token ?? 'TOKEN', via)}\n${say.then}`);
+  const command = $derived(`${joinCommand(host, via)} &&\n${say.then}`);
   const joined = $derived(hosts.cluster?.hosts.some(({ name }) => name === host.name) ?? false);
   const left = $derived(until - clock.now);
 
-  async function copy(): Promise<void> {
-    copied = await copyText(command);
+  async function copy(text: string): Promise<void> {
+    copied = (await copyText(text)) ? text : null;
   }
 </script>
 
@@ -43,11 +43,16 @@
       <p>{say.run(host.name)}</p>
     {/if}
     <pre><code>{command}</code></pre>
-    {#if token !== null}<p class="dim small figures">{left > 0 ? say.secret(duration(left)) : say.expired}</p>{/if}
+    {#if token !== null}
+      <p>{say.asks}</p>
+      <pre><code>{token}</code></pre>
+      <p class="dim small figures">{left > 0 ? say.secret(duration(left)) : say.expired}</p>
+    {/if}
     <p role="status">{say.waiting(host.name)}</p>
   {/if}
   <div class="buttons">
-    {#if !joined}<button type="button" class="button" onclick={copy}>{copied ? words.copied : say.copy}</button>{/if}
+    {#if !joined}<button type="button" class="button" onclick={() => copy(command)}>{copied === command ? words.copied : say.copy}</button>{/if}
+    {#if !joined && token !== null}<button type="button" class="button" onclick={() => copy(token)}>{copied === token ? words.copied : say.copyToken}</button>{/if}
     <button type="button" class="button main" onclick={onclose}>{say.done}</button>
   </div>
 </div>

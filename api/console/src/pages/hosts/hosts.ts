@@ -47,12 +47,11 @@ export const DEVICE = /^[\w.:@][\w.:@-]{0,14}$/;
 const PORT = '7100';
 
 /** The command that makes a machine join the cluster of the host `via`. */
-export function joinCommand({ name, address, device }: NewHost, token: string, via: string): string {
+export function joinCommand({ name, address, device }: NewHost, via: string): string {
   const port = /:(\d+)$/.exec(via)?.[1] ?? PORT;
   const own = address.includes(':') ? `[${address}]` : address;
   return [
     'palisade cluster join',
-    `--token ${token}`,
     `--via ${via}`,
     `--name ${name}`,
     `--address ${own}:${port}`,

@@ -107,7 +107,7 @@ export const common: typeof english = {
     title: 'Anmelden',
     lead: 'Eine Liste von Angreifern, dieselbe auf jedem Host.',
     password: 'Einmalpasswort',
-    hint: 'Es stand im Terminal, als dieser Host gestartet wurde. Es gilt einmal.',
+    hint: 'Ein Terminal auf diesem Host gibt es aus. Es gilt einmal, 15 Minuten lang.',
     submit: 'Anmelden',
     busy: 'Wird geprüft…',
     lostTitle: 'Verbraucht, verloren oder abgelaufen?',

@@ -51,7 +51,8 @@ export const events: Words['events'] = {
     blocks: 'Sperren',
     lists: 'Listen und Feeds',
     settings: 'Einstellungen',
-    hosts: 'Hosts und Zugang',
+    hosts: 'Hosts',
+    access: 'Anmeldungen',
     log: 'Pflege des Logs',
   },
   source: 'Adresse oder Netz',
@@ -78,6 +79,10 @@ export const events: Words['events'] = {
   command: 'Befehl',
 
   sentences: {
+    SignedIn: ({ of, host }) => `${of('by')} meldete sich von ${of('address')} aus an ${host(of('host'))} an.`,
+    SignInsFailed: ({ of, host }) => `Die Anmeldung an ${host(of('host'))} schlug fehl, ${times(of('count'))}.`,
+    SessionsEnded: ({ of }) => ({ 'signed-out': `${of('by')} meldete sich ab.`, revoked: `${of('by')} beendete Sitzungen.` })[of('cause')] ?? 'Sitzungen sind abgelaufen.',
+    ChangeRequested: ({ of }) => (of('credential') === 'session' ? `Verlangt in einer Sitzung von ${of('address')} aus.` : 'Verlangt an der Kommandozeile des Hosts.'),
     AttackObserved: ({ of, rule }) => `${of('source')} griff ${of('victim')} an: ${rule(of('rule'))}, ${times(of('count'))}.`,
     NoteObserved: (event) => NOTES[event.of('note')]?.(event) ?? null,
     AddressBlocked: (event) => {

@@ -121,6 +121,8 @@ export const health: Words['health'] = {
     file_sync: 'Dateiaustausch zwischen Hosts',
     geoip: 'Länderdatenbank',
     host_status: 'Berichte an die anderen Hosts',
+    alerts: 'Warnungen',
+    sign_ins: 'Protokoll der Anmeldungen',
     member_list: 'Liste der Hosts',
     selftest: 'Täglicher Selbsttest',
     sensor_policy: 'Einstellungen des Sensors',

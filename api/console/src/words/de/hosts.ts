@@ -94,6 +94,8 @@ export const hosts: Words['hosts'] = {
   run: (name) => `Führen Sie das auf ${name} als root aus:`,
   then: 'systemctl enable --now palisade',
   copy: 'Kopieren',
+  asks: 'Der Befehl fragt nach diesem Token:',
+  copyToken: 'Token kopieren',
   secret: (left) => `Halten Sie es geheim: Jede Maschine kann damit einmal beitreten, noch ${left} lang.`,
   expired: 'Der Befehl gilt nicht mehr. Erzeugen Sie einen neuen.',
   waiting: (name) => `Warten auf ${name}…`,
@@ -101,7 +103,7 @@ export const hosts: Words['hosts'] = {
   done: 'Schließen',
   byCommand: 'Dieser Browser erzeugt Geheimnisse nur über HTTPS. Geben Sie das Token auf einem Host des Clusters aus; es gilt dort 15 Minuten:',
   issue: 'palisade cluster token issue',
-  byCommandThen: (name) => `Führen Sie dann das auf ${name} als root aus, mit dem Token anstelle von TOKEN:`,
+  byCommandThen: (name) => `Führen Sie dann das auf ${name} als root aus. Der Befehl fragt nach dem Token:`,
 
   tokens: 'Offene Beitritts-Token',
   token: 'Token',

@@ -9,4 +9,5 @@ export const titles = {
   firewall: 'Firewall-Einstellungen',
   endpoints: 'Telefonanlagen',
   feeds: 'Feeds',
+  sessions: 'Sitzungen',
 };

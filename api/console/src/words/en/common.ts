@@ -107,7 +107,7 @@ export const common = {
     title: 'Sign in',
     lead: 'One list of attackers, the same on every host.',
     password: 'One-time password',
-    hint: 'It was printed in the terminal when this host was started. It works once.',
+    hint: 'A terminal on this host prints it. It works once, within 15 minutes.',
     submit: 'Sign in',
     busy: 'Checking…',
     lostTitle: 'Used, lost or expired?',

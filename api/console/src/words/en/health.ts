@@ -120,6 +120,8 @@ export const health = {
     file_sync: 'File exchange between hosts',
     geoip: 'Country database',
     host_status: 'Reports to the other hosts',
+    alerts: 'Alerts',
+    sign_ins: 'Record of sign-ins',
     member_list: 'List of hosts',
     selftest: 'Daily self-test',
     sensor_policy: 'Settings of the sensor',

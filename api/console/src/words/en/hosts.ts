@@ -93,6 +93,8 @@ export const hosts = {
   run: (name: string) => `Run this on ${name}, as root:`,
   then: 'systemctl enable --now palisade',
   copy: 'Copy',
+  asks: 'It asks for this token:',
+  copyToken: 'Copy the token',
   secret: (left: string) => `Keep it secret: any machine can join with it, once, for another ${left}.`,
   expired: 'The command is no longer valid. Make a new one.',
   waiting: (name: string) => `Waiting for ${name}…`,
@@ -100,7 +102,7 @@ export const hosts = {
   done: 'Close',
   byCommand: 'This browser makes secrets only over HTTPS. Print the token on any host of the cluster, where it is valid for 15 minutes:',
   issue: 'palisade cluster token issue',
-  byCommandThen: (name: string) => `Then run this on ${name} as root, with the token in place of TOKEN:`,
+  byCommandThen: (name: string) => `Then run this on ${name} as root. It asks for the token:`,
 
   tokens: 'Open join tokens',
   token: 'Token',

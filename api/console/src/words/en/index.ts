@@ -11,6 +11,7 @@ import type { health } from './health';
 import type { hosts } from './hosts';
 import type { ip } from './ip';
 import type { lists } from './lists';
+import type { sessions } from './sessions';
 import type { setup } from './setup';
 
 export type Words = typeof common & {
@@ -24,5 +25,6 @@ export type Words = typeof common & {
   health: typeof health;
   events: typeof events;
   feeds: typeof feeds;
+  sessions: typeof sessions;
   setup: typeof setup;
 };

@@ -9,4 +9,5 @@ export const titles = {
   firewall: 'Firewall settings',
   endpoints: 'Phone systems',
   feeds: 'Feeds',
+  sessions: 'Sessions',
 };

@@ -1,0 +1,18 @@
+/** Sessions, in English. */
+import { many } from './counts';
+
+export const sessions = {
+  results: (n: number) => `${many(n, 'session is', 'sessions are')} open now, on all hosts`,
+  user: 'User',
+  own: 'this browser',
+  address: 'From',
+  host: 'Host',
+  since: 'Signed in',
+  actions: 'Actions',
+  end: 'End',
+  endNamed: (address: string, host: string) => `End the session from ${address} on ${host}`,
+  endOthers: 'End all others',
+  noOthers: 'No other session is open',
+  ended: (n: number) => `${many(n, 'session', 'sessions')} ended.`,
+  history: 'Earlier and failed sign-ins',
+};

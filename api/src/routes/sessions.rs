@@ -1,0 +1,98 @@
+//! The sessions of all hosts: listing and ending them.
+
+use std::cmp::Reverse;
+
+use http::StatusCode;
+use log_format::event::{SessionEnd, SessionsEnded, SignedIn};
+use log_format::ids::CredentialId;
+use projections::decide::{CommandBody, MAX_SESSIONS};
+use warp::reply::Response;
+
+use super::call::Call;
+use super::read_context::ReadContext;
+use super::respond;
+use super::route::Route;
+use crate::app::App;
+use crate::auth::LONGEST;
+use crate::dto::page::List;
+use crate::dto::session::{Ended, OpenSession};
+use crate::error::{ApiError, Code};
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/sessions", |call| Box::pin(list(call))),
+    Route::delete("/sessions", |call| Box::pin(end_others(call))),
+    Route::delete("/sessions/{session}", |call| Box::pin(end_one(call))),
+];
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let instead = "this endpoint shows the present; GET /log?kind=SignedIn lists earlier sign-ins";
+    let context = ReadContext::of_present(&mut call, instead).await?;
+    let (own, now, mut open) = (own(&call)?, context.now(), open(&call.app));
+    // A host that is down cannot report that its sessions are over.
+    let cluster = context.cluster();
+    let is_silent = |id| cluster.hosts.iter().any(|host| host.id == id && host.unknown_since.is_some());
+    open.retain(|began| !is_silent(began.host) || now < began.at.after(LONGEST));
+    context.json(&context.view(|views| {
+        let items = open.iter().map(|began| OpenSession::new(began, own, &views.hosts)).collect();
+        List::whole(items, views.applied(), now)
+    }))
+}
+
+async fn end_others(call: Call) -> Result<Response, ApiError> {
+    let (own, mut others) = (own(&call)?, open(&call.app));
+    others.retain(|began| Some(began.session) != own);
+    end(call, &others).await
+}
+
+async fn end_one(call: Call) -> Result<Response, ApiError> {
+    let text = call.path_value("session");
+    let found = open(&call.app).into_iter().find(|began| Some(began.session) == CredentialId::parse(text));
+    let found = found.ok_or_else(|| {
+        let advice = "`palisade user sessions` and GET /api/v1/sessions list them";
+        ApiError::new(
+            Code::NotFound,
+            format!("'{}' is not the id of an open session; {advice}", text.escape_debug()),
+        )
+    })?;
+    end(call, &[found]).await
+}
+
+/// Sessions of this host end at once, even without a leader; the others end through the log.
+async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
+    let this = call.app.ports.reads.cluster().this;
+    let [here, elsewhere]: [Vec<_>; 2] = [true, false].map(|is_here| {
+        chosen.iter().filter(|began| (began.host == this) == is_here).map(|began| began.session).collect()
+    });
+    end_here(&call, &here, SessionEnd::Revoked)?;
+    let (write, by) = (call.write()?, call.actor()?);
+    for (place, part) in elsewhere.chunks(MAX_SESSIONS).enumerate() {
+        let ended = SessionsEnded { sessions: part.to_vec(), cause: SessionEnd::Revoked, by: by.clone() };
+        write.part(place).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
+    }
+    respond::json(StatusCode::OK, &Ended { ended: chosen.len() })
+}
+
+/// Ends sessions of this host, and notes that for the log.
+pub(super) fn end_here(call: &Call, sessions: &[CredentialId], cause: SessionEnd) -> Result<(), ApiError> {
+    if !sessions.is_empty() {
+        let ended = SessionsEnded { sessions: sessions.to_vec(), cause, by: call.actor()? };
+        // Noted first: a session that is gone without a note is reported as expired.
+        call.app.sign_ins().push(call.by()?, CommandBody::EndSessions(ended));
+        call.app.auth.close(|id| sessions.contains(&id));
+    }
+    Ok(())
+}
+
+/// This host's live sessions and those that the log has of other hosts, the newest first.
+fn open(app: &App) -> Vec<SignedIn> {
+    let (this, mut open) = (app.ports.reads.cluster().this, app.auth.live(app.clock()));
+    let views = app.ports.reads.views();
+    open.retain(|began| !views.sessions.has_ended(began.session));
+    open.extend(views.sessions.open().filter(|began| began.host != this).cloned());
+    open.sort_by_key(|began| Reverse(began.at));
+    open
+}
+
+fn own(call: &Call) -> Result<Option<CredentialId>, ApiError> {
+    Ok(call.by()?.credential.map(|credential| credential.id))
+}

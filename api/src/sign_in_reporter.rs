@@ -1,0 +1,74 @@
+//! Keeps this host's sessions and the cluster's log in agreement.
+
+use std::sync::Arc;
+
+use log_format::event::{Actor, SessionEnd, SessionsEnded};
+use log_format::ids::HostId;
+use projections::decide::{Caller, CommandBody};
+
+use crate::app::App;
+use crate::ports::SubmitError;
+use crate::sign_ins::Report;
+
+/// Reports that are submitted in one run.
+const MOST_AT_ONCE: usize = 64;
+
+/// The handle for a background task of the host.
+#[derive(Clone)]
+pub struct SignInReporter {
+    pub(crate) app: Arc<App>,
+}
+
+impl SignInReporter {
+    /// Closes the sessions that the log has ended, and submits what the log lacks. After an error
+    /// the rest waits for the next run.
+    pub async fn run_once(&self, host: HostId) -> Result<(), SubmitError> {
+        let app = &self.app;
+        {
+            let views = app.ports.reads.views();
+            app.auth.close(|id| views.sessions.has_ended(id));
+        }
+        for _ in 0..MOST_AT_ONCE {
+            let Some(Report { number, by, body }) = self.next(host) else { break };
+            let submitted = app.ports.submit.submit(app.keys.own_command(number), by, body.clone()).await;
+            match submitted {
+                Ok(_) => app.sign_ins().done(number),
+                // It would be refused again, and hold up the others.
+                Err(SubmitError::Rejected(refusal)) => {
+                    tracing::warn!(
+                        ?body,
+                        reason = refusal.detail,
+                        "the cluster refused a report of sign-ins"
+                    );
+                    app.sign_ins().done(number);
+                    return Err(SubmitError::Rejected(refusal));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// The next report that waits, or else the end of sessions that timed out or were lost in a
+    /// restart.
+    fn next(&self, host: HostId) -> Option<Report> {
+        let (app, now) = (&self.app, self.app.clock());
+        let mut sessions: Vec<_> = app
+            .ports
+            .reads
+            .views()
+            .sessions
+            .open()
+            .filter(|open| open.host == host)
+            .map(|open| open.session)
+            .collect();
+        let live = app.auth.live(now);
+        sessions.retain(|id| live.iter().all(|live| live.session != *id));
+        let mut sign_ins = app.sign_ins();
+        if sign_ins.next(now).is_none() && !sessions.is_empty() {
+            let ended = SessionsEnded { sessions, cause: SessionEnd::Expired, by: Actor::System };
+            sign_ins.push(Caller::SYSTEM, CommandBody::EndSessions(ended));
+        }
+        sign_ins.next(now)
+    }
+}

@@ -1,0 +1,103 @@
+//! Sign-ins that wait for the cluster's log. Signing in must work without a leader, so they are
+//! noted here first; [`crate::SignInReporter`] submits them.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{SignInsFailed, SignedIn};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+use projections::decide::{Caller, CommandBody, MAX_SESSIONS};
+use tokio::time::Instant;
+
+/// Reports that wait; another one replaces the oldest. The host's own log has them all.
+const MOST_WAITING: usize = 4 * MAX_SESSIONS;
+/// Reports of failures that are made without a pause: a person's typing errors show one by one.
+const PROMPT_FAILURES: u32 = 10;
+/// After those, failures are summed up for this long: a guesser adds 288 entries a day at most.
+const FAILURES_EVERY: Duration = Duration::from_secs(300);
+
+/// A command for the log.
+#[derive(Debug, Clone)]
+pub(crate) struct Report {
+    /// From 1; a repeated submission has the same number.
+    pub(crate) number: u64,
+    pub(crate) by: Caller,
+    pub(crate) body: CommandBody,
+}
+
+/// What the log does not have yet, and the counts since the start.
+#[derive(Debug, Default)]
+pub(crate) struct SignIns {
+    waiting: VecDeque<Report>,
+    numbered: u64,
+    failures: Option<SignInsFailed>,
+    /// When all prompt reports of failures are available again.
+    rested_at: Option<Instant>,
+    pub(crate) accepted: u64,
+    pub(crate) refused: u64,
+}
+
+impl SignIns {
+    pub(crate) fn push(&mut self, by: Caller, body: CommandBody) {
+        if MOST_WAITING <= self.waiting.len() {
+            self.waiting.pop_front();
+        }
+        self.numbered += 1;
+        self.waiting.push_back(Report { number: self.numbered, by, body });
+    }
+
+    pub(crate) fn accept(&mut self, began: SignedIn) {
+        self.accepted += 1;
+        self.push(Caller::SYSTEM, CommandBody::RecordSignIn(began));
+    }
+
+    pub(crate) fn fail(&mut self, host: HostId, address: IpAddr, since: Timestamp) {
+        self.refused += 1;
+        let failed =
+            self.failures.get_or_insert(SignInsFailed { host, since, count: 0, addresses: Vec::new() });
+        failed.count += 1;
+        if failed.addresses.len() < SignInsFailed::MAX_ADDRESSES && !failed.addresses.contains(&address) {
+            failed.addresses.push(address);
+        }
+    }
+
+    /// The next report. Failures come only when no other waits, so they displace none.
+    pub(crate) fn next(&mut self, now: Instant) -> Option<Report> {
+        let rested_at = self.rested_at.map_or(now, |at| at.max(now)) + FAILURES_EVERY;
+        let is_due = self.waiting.is_empty() && rested_at <= now + FAILURES_EVERY * PROMPT_FAILURES;
+        if let Some(failed) = self.failures.take_if(|_| is_due) {
+            self.rested_at = Some(rested_at);
+            self.push(Caller::SYSTEM, CommandBody::RecordFailedSignIns(failed));
+        }
+        self.waiting.front().cloned()
+    }
+
+    /// The cluster has decided on this report.
+    pub(crate) fn done(&mut self, number: u64) {
+        self.waiting.retain(|report| report.number != number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_of_guessing_makes_a_bounded_number_of_entries_that_count_every_guess() {
+        let (mut sign_ins, start, mut reported) = (SignIns::default(), Instant::now(), Vec::new());
+        for second in 0..=86_400_u32 {
+            sign_ins.fail(HostId::new(1), second.to_be_bytes().into(), Timestamp::ZERO);
+            if let Some(Report { number, body: CommandBody::RecordFailedSignIns(failed), .. }) =
+                sign_ins.next(start + Duration::from_secs(second.into()))
+            {
+                sign_ins.done(number);
+                reported.push(failed);
+            }
+        }
+        assert_eq!(reported.len(), 10 + 288);
+        assert_eq!(reported.iter().map(|failed| failed.count).sum::<u64>(), 86_401);
+        assert_eq!(reported.iter().map(|failed| failed.addresses.len()).max(), Some(16));
+    }
+}

@@ -1,0 +1,40 @@
+//! Recognises a second machine with a member's identity, such as a cloned disk or a restored
+//! snapshot. Its certificate and incarnation are right, since they were copied too.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use log_format::ids::HostId;
+
+use super::link::Link;
+use super::{Instance, Shared, TwinSign};
+
+/// A live peer sends a frame every second, so at least one in this time.
+const WATCH_TIME: Duration = Duration::from_millis(1_500);
+/// How often in that time to check whether the connection has ended.
+const LOOKS: u32 = 30;
+
+/// Why the process that greets as `host` is a copy. It is not heard before this returns.
+pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Option<TwinSign> {
+    let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
+    if let (Some(known), Some(moved_to)) = (known, shown.moved_to)
+        && known != moved_to
+    {
+        return Some(TwinSign::KnownAt(known));
+    }
+    let link = shared.lock_links().get(&host).cloned()?;
+    // After a restart, the last frames of the old process may still arrive. They do not go on.
+    let is_another = link.remote.run != shown.run && is_sending(&link).await && is_sending(&link).await;
+    is_another.then_some(TwinSign::ConnectedFrom(link.remote.address))
+}
+
+async fn is_sending(link: &Link) -> bool {
+    let before = link.heard.load(Ordering::Relaxed);
+    for _ in 0..LOOKS {
+        tokio::time::sleep(WATCH_TIME / LOOKS).await;
+        if link.is_closed() {
+            return false;
+        }
+    }
+    before < link.heard.load(Ordering::Relaxed)
+}

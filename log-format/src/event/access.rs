@@ -1,0 +1,136 @@
+//! Sign-ins, sessions, and the credential behind a change.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Actor, Fields};
+use crate::ids::{CredentialId, HostId};
+use crate::time::Timestamp;
+
+/// A user signed in at a host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignedIn {
+    /// The new session.
+    pub session: CredentialId,
+    /// The only host that accepts it.
+    pub host: HostId,
+    /// The user's address.
+    pub address: IpAddr,
+    /// When, by the host's clock: without a leader the entry comes later.
+    pub at: Timestamp,
+    /// The user.
+    pub by: Actor,
+}
+
+impl SignedIn {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { session, host, address, at, by } = self;
+        out.word("session", session);
+        out.word("host", host);
+        out.word("address", address);
+        out.word("at", at);
+        out.actor(by);
+    }
+}
+
+/// Failed sign-ins at a host since its last such report.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignInsFailed {
+    /// The host.
+    pub host: HostId,
+    /// The first of them, by the host's clock.
+    pub since: Timestamp,
+    /// How many failed.
+    pub count: u64,
+    /// The first [`Self::MAX_ADDRESSES`] addresses that they came from.
+    pub addresses: Vec<IpAddr>,
+}
+
+impl SignInsFailed {
+    /// Maximum addresses of one report, which is kept for ever.
+    pub const MAX_ADDRESSES: usize = 16;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { host, since, count, addresses } = self;
+        out.word("host", host);
+        out.word("since", since);
+        out.word("count", count);
+        out.list("addresses", addresses.iter());
+    }
+}
+
+/// Sessions open nothing from this entry on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionsEnded {
+    /// The sessions.
+    pub sessions: Vec<CredentialId>,
+    /// Why.
+    pub cause: SessionEnd,
+    /// Who ended them.
+    pub by: Actor,
+}
+
+impl SessionsEnded {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { sessions, cause, by } = self;
+        out.list("sessions", sessions.iter());
+        out.word("cause", cause.name());
+        out.actor(by);
+    }
+}
+
+named! {
+    /// Why a session ended.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SessionEnd {
+        /// Its user signed out.
+        SignedOut = "signed-out",
+        /// An administrator ended it.
+        Revoked = "revoked",
+        /// Its time was over, or its host restarted.
+        Expired = "expired",
+    }
+}
+
+/// Names the caller who asked for the other events of its entry. The entry names the host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeRequested {
+    /// The caller.
+    pub by: Actor,
+    /// What the caller showed.
+    pub credential: Credential,
+}
+
+impl ChangeRequested {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { by, credential: Credential { kind, id, address } } = self;
+        out.actor(by);
+        out.word("credential", kind.name());
+        out.word("id", id);
+        out.word("address", address);
+    }
+}
+
+/// One use of a credential, without its secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Credential {
+    /// A session or a token.
+    pub kind: CredentialKind,
+    /// Its public name.
+    pub id: CredentialId,
+    /// The address from which it was used.
+    pub address: IpAddr,
+}
+
+named! {
+    /// How a caller is authenticated.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum CredentialKind {
+        /// By the cookie of a session.
+        Session = "session",
+        /// By the token of a host's command line, which each start replaces.
+        LocalToken = "local-token",
+    }
+}

@@ -1,0 +1,133 @@
+//! The sessions of all hosts. The log has their public names; a session's secret stays with the
+//! host that opened it, which also ends it when its time is over.
+
+use std::collections::BTreeMap;
+
+use log_format::event::{AccessEvent, Event, HostEvent, SessionsEnded, SignInsFailed, SignedIn};
+use log_format::ids::{CredentialId, HostId, LogIndex, Origin};
+use serde::{Deserialize, Serialize};
+
+use crate::decide::cluster::hosts::is_member_itself;
+use crate::decide::{Model, Rejection};
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// Maximum open sessions of one host: far more than it has administrators.
+pub const MAX_SESSIONS: usize = 256;
+/// Sessions that are remembered of one host. Ended ones stay, so that a host which is behind cannot
+/// use them.
+const REMEMBERED: usize = 2 * MAX_SESSIONS;
+
+/// Open and recently ended sessions.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Sessions {
+    by_id: BTreeMap<CredentialId, Session>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Session {
+    began: SignedIn,
+    is_open: bool,
+    /// The entry that opened or ended it.
+    changed: LogIndex,
+}
+
+impl Sessions {
+    /// The sessions that have not ended.
+    pub fn open(&self) -> impl Iterator<Item = &SignedIn> {
+        self.by_id.values().filter(|session| session.is_open).map(|session| &session.began)
+    }
+
+    /// Whether the log has ended this session.
+    pub fn has_ended(&self, id: CredentialId) -> bool {
+        self.by_id.get(&id).is_some_and(|session| !session.is_open)
+    }
+
+    pub(crate) fn evolve(&mut self, event: &AccessEvent, changed: LogIndex) {
+        match event {
+            AccessEvent::SignedIn(began) => {
+                self.make_room(began.host);
+                self.by_id.insert(began.session, Session { began: began.clone(), is_open: true, changed });
+            }
+            AccessEvent::SessionsEnded(SessionsEnded { sessions, .. }) => {
+                for id in sessions {
+                    if let Some(session) = self.by_id.get_mut(id) {
+                        (session.is_open, session.changed) = (false, changed);
+                    }
+                }
+            }
+            AccessEvent::SignInsFailed(_) | AccessEvent::ChangeRequested(_) => {}
+        }
+    }
+
+    /// Forgets the sessions of a removed host.
+    pub(crate) fn evolve_host(&mut self, event: &HostEvent) {
+        if let HostEvent::Removed(removed) = event {
+            self.by_id.retain(|_, session| session.began.host != removed.host);
+        }
+    }
+
+    /// Forgets the host's session that ended first, or else its oldest one.
+    fn make_room(&mut self, host: HostId) {
+        let of_host = || self.by_id.values().filter(|session| session.began.host == host);
+        if REMEMBERED <= of_host().count()
+            && let Some(first) = of_host().min_by_key(|session| (session.is_open, session.changed))
+        {
+            let id = first.began.session;
+            self.by_id.remove(&id);
+        }
+    }
+}
+
+/// Records a sign-in. A repeated report does not open an ended session again.
+pub(in crate::decide) fn begin(
+    model: &Model,
+    origin: &Origin,
+    began: SignedIn,
+) -> Result<Vec<Event>, Rejection> {
+    is_member_itself(model, origin, began.host)?;
+    Ok(if model.sessions.by_id.contains_key(&began.session) { Vec::new() } else { vec![began.into()] })
+}
+
+/// Records failed sign-ins.
+pub(in crate::decide) fn fail(
+    model: &Model,
+    origin: &Origin,
+    mut failed: SignInsFailed,
+) -> Result<Vec<Event>, Rejection> {
+    is_member_itself(model, origin, failed.host)?;
+    failed.addresses.truncate(SignInsFailed::MAX_ADDRESSES);
+    Ok(vec![failed.into()])
+}
+
+/// Ends those of the sessions that are open. A sensor-only host may end only its own.
+pub(in crate::decide) fn end(
+    model: &Model,
+    host: HostId,
+    mut ended: SessionsEnded,
+) -> Result<Vec<Event>, Rejection> {
+    ended.sessions.retain(|id| model.sessions.by_id.get(id).is_some_and(|session| session.is_open));
+    let is_foreign = |id| model.sessions.by_id.get(id).is_some_and(|session| session.began.host != host);
+    if model.is_sensor_only(host) && ended.sessions.iter().any(is_foreign) {
+        return Err(Rejection::SensorOnly { host });
+    }
+    Ok(if ended.sessions.is_empty() { Vec::new() } else { vec![ended.into()] })
+}
+
+impl Canonical for Session {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { began: SignedIn { session: _, host, address, at, by }, is_open, changed } = self;
+        host.put(out);
+        address.put(out);
+        at.put(out);
+        by.put(out);
+        is_open.put(out);
+        changed.put(out);
+    }
+}
+
+impl Canonical for Sessions {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { by_id } = self;
+        by_id.put(out);
+    }
+}

@@ -1,0 +1,101 @@
+//! Time limits while the log is ahead of the clock.
+//!
+//! The log's time never goes back. After one start with a clock that was a day ahead, it advances
+//! at half speed until the clock has caught up, two days later. An hour on the clock is then half
+//! an hour in the log, so that is what a block for an hour gets.
+
+use std::time::Duration;
+
+use log_format::event::{DenylistEvent, Event, MembershipEvent, SettingChange, SettingsEvent};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::{CommandBody, Expiry};
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// How far the log may be ahead of a clock before one of them counts as wrong.
+pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
+/// By which factor the log's time slows down while it is ahead: small, so that the clock catches up
+/// soon, for reports of strikes count as late until then.
+const SLOWER: u32 = 2;
+
+/// One moment in the log and on a host's clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Times {
+    /// The log's time.
+    pub log: Timestamp,
+    /// What the clock shows.
+    pub clock: Timestamp,
+}
+
+impl Times {
+    /// Whether the log is ahead by more than [`CLOCK_TOLERANCE`].
+    pub fn is_log_ahead(self) -> bool {
+        CLOCK_TOLERANCE < self.log.since(self.clock)
+    }
+
+    /// How far a log that is ahead has come when so much real time has passed.
+    pub fn slowed(log: Timestamp, passed: Duration) -> Timestamp {
+        log.after(passed / SLOWER)
+    }
+
+    /// The log's time when the clock shows `clock`.
+    fn log_at(self, clock: Timestamp) -> Timestamp {
+        clock.max(Self::slowed(self.log, clock.since(self.clock)))
+    }
+}
+
+/// The last moment at which a leader found the log ahead. With it, time that passes while no host
+/// leads is counted too.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct LogTime {
+    ahead: Option<Times>,
+}
+
+impl LogTime {
+    pub(crate) fn evolve(&mut self, event: &MembershipEvent, log: Timestamp) {
+        if let MembershipEvent::LogRanAhead(ahead) = event {
+            self.ahead = Some(Times { log, clock: ahead.clock });
+        }
+    }
+
+    /// The log's time, from that of its last entry and the clock. A clock that has reached the last
+    /// entry needs no conversion: it may be the clock that was wrong.
+    pub(crate) fn now(self, last: Times) -> Timestamp {
+        self.ahead.filter(|_| last.is_log_ahead()).map_or(last.clock, |ahead| ahead.log_at(last.clock))
+    }
+
+    /// Moves the ends in a decision's events so that they last as long as was asked, by the clock.
+    pub(in crate::decide) fn fit(self, events: &mut [Event], asked: &CommandBody, now: Times) {
+        if self.ahead.is_none() || !now.is_log_ahead() {
+            return;
+        }
+        let is_date = |end| matches!(asked, CommandBody::ListNetworks { items, .. } if items.iter().any(|item| item.expiry == Expiry::At(end)));
+        for end in events.iter_mut().filter_map(end_of).filter(|end| now.log < **end && !is_date(**end)) {
+            *end = now.log_at(now.clock.after(end.since(now.log)));
+        }
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "most events set no time limit")]
+fn end_of(event: &mut Event) -> Option<&mut Timestamp> {
+    match event {
+        Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => Some(&mut blocked.until),
+        Event::Denylist(DenylistEvent::AddressDenied(denied)) => denied.until.as_mut(),
+        Event::Denylist(DenylistEvent::AddressAllowed(allowed)) => allowed.until.as_mut(),
+        Event::Settings(SettingsEvent::Changed(changed)) => {
+            changed.changes.iter_mut().find_map(|change| match change {
+                SettingChange::GeoTrial { until, .. } => Some(until),
+                _ => None,
+            })
+        }
+        _ => None,
+    }
+}
+
+impl Canonical for LogTime {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { ahead } = self;
+        ahead.map(|Times { log, clock }| (log, clock)).put(out);
+    }
+}

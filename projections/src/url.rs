@@ -1,0 +1,71 @@
+//! The one check of URLs, for feeds, the webhook and downloads: a URL that the log accepts can be
+//! fetched.
+
+use http::Uri;
+use thiserror::Error;
+
+/// An `https` or `http` URL with a host and without a password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WebUrl {
+    /// The whole URL.
+    pub uri: Uri,
+    /// Its host in lower case, without the brackets of IPv6.
+    pub host: String,
+}
+
+/// Why a text is no such URL. It is not quoted, since it may hold a password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum UrlError {
+    /// It has another form.
+    #[error("not a URL of fewer than 256 bytes, such as https://example.net/path")]
+    Malformed,
+    /// It has a user or a password.
+    #[error(
+        "the log keeps a URL for ever, so it must not hold a user or password; leave out the part up to the @"
+    )]
+    HasPassword,
+}
+
+impl WebUrl {
+    /// Reads a URL.
+    pub fn parse(url: &[u8]) -> Result<Self, UrlError> {
+        let uri = Uri::try_from(url).map_err(|_| UrlError::Malformed)?;
+        let authority = uri.authority().map_or("", |authority| authority.as_str());
+        let host = uri.host().unwrap_or_default();
+        // A slash in a password ends the authority early, and leaves a port that is no number.
+        let has_wrong_port = authority.trim_end_matches(':') != host && uri.port().is_none();
+        if authority.contains('@') || (has_wrong_port && url.contains(&b'@')) {
+            return Err(UrlError::HasPassword);
+        }
+        let host = host.trim_matches(['[', ']']).to_ascii_lowercase();
+        let is_web =
+            matches!(uri.scheme_str(), Some("https" | "http")) && !host.is_empty() && !has_wrong_port;
+        if is_web { Ok(Self { uri, host }) } else { Err(UrlError::Malformed) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_web_urls_without_a_password_pass() {
+        for (url, expected) in [
+            ("https://Example.net/a@b?c=d@e", Ok("example.net")),
+            ("http://[2001:db8::1]:8080/", Ok("2001:db8::1")),
+            ("https://user:pw@example.net/", Err(UrlError::HasPassword)),
+            ("https://key@example.net/", Err(UrlError::HasPassword)),
+            ("https://user:p/w@example.net/", Err(UrlError::HasPassword)),
+            ("https://example.net:port/", Err(UrlError::Malformed)),
+            ("ftp://example.net/", Err(UrlError::Malformed)),
+            ("https://", Err(UrlError::Malformed)),
+            ("example.net", Err(UrlError::Malformed)),
+        ] {
+            assert_eq!(
+                WebUrl::parse(url.as_bytes()).map(|url| url.host),
+                expected.map(str::to_owned),
+                "{url}"
+            );
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Reads a secret from a file, a terminal or standard input. An argument shows in `ps` and stays
+//! in the shell's history.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, IsTerminal};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use rustix::termios::{self, LocalModes, OptionalActions};
+
+use super::Failure;
+
+/// Bytes that are read at most: many times the longest secret.
+const LONGEST: u64 = 4_096;
+
+/// Reads the secret called `name`: from the file, or without one and for `-` from standard input.
+pub(super) fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
+    let (from, read) = match file.filter(|path| *path != Path::new("-")) {
+        Some(path) => (path.display().to_string(), from_file(path)),
+        None if io::stdin().is_terminal() => ("the terminal".to_owned(), from_terminal(name)),
+        None => ("standard input".to_owned(), first_line(io::stdin().lock())),
+    };
+    read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
+}
+
+fn from_file(path: &Path) -> io::Result<String> {
+    let file = File::open(path)?;
+    if file.metadata()?.permissions().mode() & 0o044 != 0 {
+        eprintln!("warning: other users can read {}", path.display());
+    }
+    first_line(BufReader::new(file))
+}
+
+/// Asks for it, and does not show what is typed.
+fn from_terminal(name: &str) -> io::Result<String> {
+    let before = termios::tcgetattr(io::stdin())?;
+    let mut hidden = before.clone();
+    hidden.local_modes.remove(LocalModes::ECHO);
+    hidden.local_modes.insert(LocalModes::ECHONL);
+    termios::tcsetattr(io::stdin(), OptionalActions::Now, &hidden)?;
+    eprint!("{name} (not shown): ");
+    let line = first_line(io::stdin().lock());
+    termios::tcsetattr(io::stdin(), OptionalActions::Now, &before)?;
+    line
+}
+
+/// The first line with text, without the white space and the byte-order mark of an editor.
+fn first_line(input: impl BufRead) -> io::Result<String> {
+    for line in input.take(LONGEST).lines() {
+        let line = line?;
+        let text = line.trim_start_matches('\u{feff}').trim();
+        if !text.is_empty() {
+            return Ok(text.to_owned());
+        }
+    }
+    Err(io::Error::other("it is empty"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_read_as_editors_save_it() {
+        for saved in ["J1.a", "J1.a\n", "\u{feff}J1.a\r\n", "\n  J1.a \nmore"] {
+            assert_eq!(first_line(saved.as_bytes()).unwrap(), "J1.a", "{saved:?}");
+        }
+        first_line(&b" \n"[..]).unwrap_err();
+    }
+}

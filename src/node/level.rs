@@ -1,0 +1,41 @@
+//! Hosts of two versions in one cluster. A host stops at an event that it cannot read. The leader
+//! writes new kinds only after every member has reported their level.
+
+use log_format::event::{Event, Kind, LevelRaised};
+use log_format::ids::{HostId, Level};
+use projections::decide::{CommandBody, Member, Model};
+
+use super::submit::refuse;
+use super::{Node, Outcome};
+
+impl Node {
+    /// The command that raises the cluster's level, if all members are above it.
+    pub(super) fn level_to_raise(&self, model: &Model) -> Option<CommandBody> {
+        let level =
+            awaited(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min()?;
+        (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
+    }
+
+    /// Why these events cannot be written yet.
+    pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
+        let kinds = events.iter().map(Event::kind).filter(|kind| *kind != Kind::LevelRaised);
+        let needed: Level = kinds.map(Kind::level).max().filter(|needed| model.level() < *needed)?;
+        let is_older = |member: &Member| {
+            self.peers.level_of(member.host).map_or(!member.is_active, |level| level < needed)
+        };
+        let older: Option<HostId> = awaited(model).find(is_older).map(|member| member.host);
+        // Without an older host, the next pings raise the level.
+        Some(older.map_or(Outcome::Busy, |host| {
+            let advice = "upgrade it and start it, or remove it";
+            refuse(
+                "older_host",
+                format!("host {host} has not shown a version that can read this change; {advice}"),
+            )
+        }))
+    }
+}
+
+/// The members whose level counts: all but those that never ran and do not answer.
+fn awaited(model: &Model) -> impl Iterator<Item = Member> {
+    model.members().filter(|member| member.is_active || member.incarnation.is_some())
+}

@@ -1,0 +1,124 @@
+//! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
+
+use log_format::event::{Credential, CredentialKind, HostRole, LEVEL, SessionEnd, SessionsEnded, SignedIn};
+use log_format::ids::{CredentialId, JoinTokenId, Level};
+
+use super::*;
+
+const SESSION: CredentialId = CredentialId::new([4; 16]);
+
+#[test]
+fn new_events_wait_until_every_host_reads_them() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(0))]);
+    assert_eq!(code(cluster.submit(ONE, id(1), sign_in(ONE))), "older_host");
+    assert_eq!(cluster.submit_in_session(TWO, id(2), block("192.0.2.1")), "committed");
+    cluster.report_levels([(THREE, LEVEL)]);
+    assert_eq!(cluster.node(THREE).model().level(), LEVEL);
+    assert_eq!(code(cluster.submit(ONE, id(3), sign_in(ONE))), "committed");
+}
+
+#[test]
+fn the_leader_refuses_a_session_that_has_ended() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    cluster.report_levels([ONE, TWO, THREE].map(|host| (host, LEVEL)));
+    let follower = if cluster.leader() == ONE { TWO } else { ONE };
+    assert_eq!(code(cluster.submit(THREE, id(1), sign_in(follower))), "speaks_for_another");
+    cluster.submit(follower, id(2), sign_in(follower));
+    assert_eq!(cluster.submit_in_session(follower, id(3), block("192.0.2.1")), "committed");
+    let ended = SessionsEnded { sessions: vec![SESSION], cause: SessionEnd::Revoked, by: Actor::System };
+    cluster.submit(THREE, id(4), CommandBody::EndSessions(ended));
+    cluster.submit(follower, id(5), sign_in(follower));
+    assert_eq!(cluster.submit_in_session(follower, id(6), block("192.0.2.2")), "session_ended");
+}
+
+#[test]
+fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
+    let mut cluster = Cluster::led([ONE]);
+    cluster.cut.insert(TWO);
+    cluster.submit(ONE, id(1), issue(1, 60));
+    assert_eq!(code(cluster.submit(ONE, id(2), join(1))), "committed");
+    cluster.pass(Duration::from_secs(1));
+    let (now, mut outputs) = (at(cluster.now), Vec::new());
+    let node = &mut cluster.hosts.get_mut(&ONE).expect("the host exists").node;
+    node.handle_all([Input::Tick, Input::Tick], now, &mut outputs);
+    // The leader's own heartbeat comes back with a higher term.
+    let heartbeat = outputs.into_iter().find_map(|output| {
+        let Output::Send { message: PeerMessage::Raft(message), .. } = output else { return None };
+        Some(message)
+    });
+    let mut forged = heartbeat.expect("a leader sends heartbeats");
+    (forged.from, forged.to, forged.term) = (2, 1, 99);
+    cluster.give(ONE, Input::Peer { from: TWO, message: PeerMessage::Raft(forged) });
+    cluster.give(ONE, Input::IncarnationMismatch { by: TWO });
+    assert_eq!(cluster.node(ONE).consensus().leader, Some(ONE));
+}
+
+#[test]
+fn a_start_with_a_clock_a_day_ahead_stretches_no_time_limit() {
+    let mut cluster = Cluster::led([ONE]);
+    cluster.cut.insert(TWO);
+    cluster.report_levels([(ONE, LEVEL)]);
+    cluster.submit(ONE, id(1), issue(1, 900));
+    cluster.behind = Duration::from_secs(86_400);
+    cluster.pass(Duration::from_secs(20));
+    assert_eq!(code(cluster.submit(ONE, id(2), join(1))), "token_expired", "issued by the wrong clock");
+    for token in [2, 3] {
+        cluster.submit(ONE, id(10 + token), issue(token, 60));
+    }
+    cluster.submit(ONE, id(3), block_for("192.0.2.1", 60));
+    let is_blocked = |cluster: &Cluster| cluster.node(ONE).model().next_expiry().is_some();
+    cluster.pass(Duration::from_secs(59));
+    assert!(is_blocked(&cluster));
+    assert_eq!(code(cluster.submit(ONE, id(4), join(2))), "committed");
+    cluster.pass(Duration::from_secs(2));
+    assert!(!is_blocked(&cluster));
+    assert_eq!(code(cluster.submit(ONE, id(5), join(3))), "token_expired");
+    // Time counts while the host is down, too.
+    let (model, hour) = (cluster.node(ONE).model(), Duration::from_secs(3_600));
+    let after_a_stop = model.log_time(at(cluster.now + hour).wall.before(cluster.behind));
+    assert!(hour / 2 <= after_a_stop.since(model.last_accepted_at()));
+}
+
+impl Cluster {
+    fn report_levels<const N: usize>(&mut self, levels: [(HostId, Level); N]) {
+        for (host, level) in levels {
+            let status = HostStatus { version: "1".to_owned(), level, ..HostStatus::default() }.into();
+            self.give(host, Input::Status { status, panic_open: None });
+        }
+        self.pass(Duration::from_secs(3));
+    }
+
+    fn submit_in_session(&mut self, host: HostId, id: CommandId, body: CommandBody) -> String {
+        let credential =
+            Credential { kind: CredentialKind::Session, id: SESSION, address: [192, 0, 2, 9].into() };
+        self.tickets += 1;
+        let (ticket, by) = (Ticket::new(self.tickets), Caller { credential: Some(credential), ..ana() });
+        self.give(host, Input::Submit { ticket, id, by, body });
+        self.pass(Duration::from_secs(1));
+        code(self.host(host).replies[&ticket].clone())
+    }
+}
+
+fn code(outcome: Outcome) -> String {
+    match outcome {
+        Outcome::Committed { .. } => "committed".to_owned(),
+        Outcome::Rejected(refusal) => refusal.code,
+        Outcome::Unknown | Outcome::Busy => format!("{outcome:?}"),
+    }
+}
+
+fn sign_in(host: HostId) -> CommandBody {
+    let (address, at, by) = ([192, 0, 2, 9].into(), Timestamp::ZERO, ana().actor);
+    CommandBody::RecordSignIn(SignedIn { session: SESSION, host, address, at, by })
+}
+
+fn issue(token: u8, seconds: u64) -> CommandBody {
+    let (token, role) = (JoinTokenId::new([token; 16]), HostRole::SensorOnly);
+    CommandBody::IssueJoinToken { token, verifier: [0; 32], role, seconds: Some(seconds) }
+}
+
+fn join(token: u8) -> CommandBody {
+    let (name, peer) = (Text::new(&[b'a' + token]), ([10, 0, 1, token], 7_100).into());
+    CommandBody::JoinHost { token: JoinTokenId::new([token; 16]), name, addresses: Vec::new(), peer }
+}

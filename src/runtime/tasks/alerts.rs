@@ -1,0 +1,105 @@
+//! Background task that looks for dangers which only an administrator can end. Pings carry them to
+//! all hosts, where `cluster status`, `doctor` and the dashboard show them.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use actuators::fetch::Fetcher;
+use api::ports::HostView;
+use log_format::event::LEVEL;
+use log_format::ids::HostId;
+use projections::decide::Times;
+use projections::host_status::Alert;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{Next, Ran, Task};
+use crate::secret_files::SecretFiles;
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long a refused copy of a host is shown after its last attempt.
+const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
+
+const OLDER: &str = "it runs an older version. Until it is upgraded, the log records no sign-ins and no credentials, \
+    sessions end only at their own host, and hosts cannot be excluded or telephone systems named. It does not recognise \
+    a copied host, and while it leads, the rights of sensor-only hosts and the addresses of new hosts are not checked";
+
+pub(crate) struct AlertTask {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) secrets: SecretFiles,
+    pub(crate) fetcher: Fetcher,
+    /// The current alerts that this host's log has already.
+    pub(crate) logged: BTreeSet<(HostId, String)>,
+}
+
+impl Task for AlertTask {
+    const NAME: &'static str = "alerts";
+
+    async fn run_once(&mut self) -> Ran {
+        let (this, cluster) = (self.host.identity.host, self.host.cluster());
+        let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
+        let own = own.into_iter().filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
+        let older = cluster
+            .hosts
+            .iter()
+            .filter(|host| is_older(host))
+            .map(|host| alert(host.id, "version", OLDER.to_owned()));
+        let noticed: Vec<Alert> = own.chain(self.twins()).chain(older).take(Alert::MOST).collect();
+        let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
+        self.log_new(noticed.iter().cloned().chain(about_this));
+        self.host.state.alerts.send_replace(noticed);
+        Ran::well(Next::After(LOOK_EVERY))
+    }
+}
+
+impl AlertTask {
+    fn clock(&self) -> Option<String> {
+        let times = Times { log: self.host.views().last_accepted_at(), clock: self.host.clocks.system() };
+        times.is_log_ahead().then(|| {
+            let minutes = times.log.since(times.clock).as_secs() / 60;
+            format!(
+                "the log is {} h {} min ahead of the system's clock, and so are the times that it shows. Set the clocks of all \
+                 hosts, and restart a host that started with a wrong one; the log then runs at half speed until they agree",
+                minutes / 60,
+                minutes % 60
+            )
+        })
+    }
+
+    fn webhook(&self) -> Option<String> {
+        let url =
+            Some(self.host.views().settings.current().webhook.visible()).filter(|url| !url.is_empty())?;
+        let reason = self.fetcher.with_hosts(self.host.hosts_addresses()).objection(&url)?;
+        Some(format!("the webhook gets no incidents while this host leads: {reason}"))
+    }
+
+    fn twins(&self) -> Vec<Alert> {
+        let now = self.host.clocks.now().monotonic;
+        let mut twins = self.host.state.twins.lock().unwrap_or_else(PoisonError::into_inner);
+        twins.retain(|_, (_, seen)| now < *seen + TWIN_SHOWN);
+        let advice = "Empty the copy's folder and let it join as a new host";
+        let detail = |source| {
+            format!("two machines have this host's identity; the copy at {source} was refused. {advice}")
+        };
+        twins.iter().map(|(host, (source, _))| alert(*host, "twin", detail(source))).collect()
+    }
+
+    fn log_new(&mut self, alerts: impl Iterator<Item = Alert>) {
+        let before = std::mem::take(&mut self.logged);
+        for Alert { host, kind, detail } in alerts {
+            let key = (host, kind);
+            let is_new = !before.contains(&key);
+            if self.logged.insert(key) && is_new {
+                tracing::warn!("host {host}: {detail}");
+            }
+        }
+    }
+}
+
+fn is_older(host: &HostView) -> bool {
+    host.status.as_ref().is_some_and(|status| status.level < LEVEL)
+}
+
+fn alert(host: HostId, kind: &str, detail: String) -> Alert {
+    Alert { host, kind: kind.to_owned(), detail }
+}

@@ -1,0 +1,34 @@
+//! Background task that records this host's sign-ins in the cluster's log, and closes the sessions
+//! that the log has ended.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::SignInReporter;
+use log_format::event::Kind;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{Next, Ran, Task};
+
+/// How soon other hosts list a new session.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The pause after a failure.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+pub(crate) struct SignInTask {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) reporter: SignInReporter,
+}
+
+impl Task for SignInTask {
+    const NAME: &'static str = "sign_ins";
+
+    async fn run_once(&mut self) -> Ran {
+        // The reports wait until older hosts are upgraded; an alert says so.
+        let is_readable = Kind::SignedIn.level() <= self.host.views().level();
+        if is_readable && let Err(error) = self.reporter.run_once(self.host.identity.host).await {
+            return Ran::badly(Next::After(RETRY_AFTER), format!("sign-ins are not in the log yet: {error}"));
+        }
+        Ran::well(Next::After(LOOK_EVERY))
+    }
+}

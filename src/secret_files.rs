@@ -1,0 +1,42 @@
+//! Finds files with secrets that other users of the machine can read or change.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use crate::config::{Config, ConsoleSecurity};
+
+/// What a data directory holds of tokens, keys and the cluster's data.
+const IN_DATA: [&str; 7] =
+    ["local-token", "metrics-token", "tls/witness.key", "wal", "spool", "chapters", "projections.sled"];
+/// Permissions of group and others: all of them, and those to write.
+const ANY: u32 = 0o077;
+const WRITE: u32 = 0o022;
+
+/// A host's files, each with the permissions that it must not have.
+pub(crate) struct SecretFiles(Vec<(PathBuf, u32)>);
+
+impl SecretFiles {
+    pub(crate) fn of(config: &Config) -> Self {
+        let mut secret = vec![config.cluster.key.clone(), config.cluster.ca_key.clone()];
+        if let ConsoleSecurity::Files { key, .. } = &config.console.security {
+            secret.push(key.clone());
+        }
+        secret.extend(IN_DATA.map(|name| config.data.join(name)));
+        let has_keys =
+            config.webhook_key.is_some() || config.hep.as_ref().is_some_and(|hep| hep.key.is_some());
+        let trusted =
+            [(config.file.clone(), if has_keys { ANY } else { WRITE }), (config.cluster.ca.clone(), WRITE)];
+        Self(secret.into_iter().map(|path| (path, ANY)).chain(trusted).collect())
+    }
+
+    /// Names the exposed files, with the remedy; `None` if there are none.
+    pub(crate) fn exposed(&self) -> Option<String> {
+        let exposed = self.0.iter().filter(|(path, forbidden)| {
+            path.metadata().is_ok_and(|found| found.permissions().mode() & forbidden != 0)
+        });
+        let names: Vec<String> = exposed.map(|(path, _)| path.display().to_string()).collect();
+        (!names.is_empty()).then(|| {
+            format!("other users can read or change secret files; run `chmod go= {}`", names.join(" "))
+        })
+    }
+}

@@ -1,0 +1,171 @@
+//! What a credential opens, and who can read it.
+
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use super::membership::issue_token;
+use super::{Cluster, free_address};
+use crate::support::{KilledOnDrop, may_make_namespaces, output_of, wait_until};
+use crate::wire_cluster::binary;
+
+#[test]
+fn a_sensor_only_host_reports_and_changes_nothing() {
+    let mut cluster = Cluster::start(1);
+    let token = cluster.says(0, &["cluster", "token", "issue", "--role", "sensor-only"]);
+    assert!(cluster.join(token.trim(), 0, "sensor").status.success());
+    cluster.restart(1);
+    wait_until("its own reports are taken", || cluster.dump(0).matches("HostKeyAnnounced").count() == 2);
+    wait_until("it knows the leader", || cluster.palisade(1, &["cluster", "status"]).status.success());
+    for words in [
+        "cluster token issue",
+        "settings mode watch",
+        "cluster remove 1",
+        "cluster exclude 1",
+        "cluster authority rotate",
+        "allow 203.0.113.0/24",
+        "block 203.0.113.9",
+    ] {
+        let refused = cluster.palisade(1, &Vec::from_iter(words.split(' ')));
+        assert_eq!(refused.status.code(), Some(3), "{words}: {refused:?}");
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("host 2 is sensor-only"), "{refused:?}");
+    }
+    assert!(!cluster.folder(1).join("ca.key").exists());
+}
+
+#[test]
+fn a_join_token_comes_from_standard_input_or_a_file_and_an_argument_is_warned_of() {
+    let cluster = Cluster::start(1);
+    let file = cluster._folder.path().join("token");
+    for way in ["input", "file", "argument"] {
+        let token = issue_token(&cluster, 0);
+        fs::write(&file, format!("{token}\r\n")).unwrap();
+        chmod(&file, 0o600);
+        let mut join = join(&cluster, way);
+        match way {
+            "input" => join.stdin(File::open(&file).unwrap()),
+            "file" => join.arg("--token-file").arg(&file),
+            _ => join.args(["--token", &token]),
+        };
+        let joined = join.output().unwrap();
+        assert!(joined.status.success(), "{joined:?}");
+        assert_eq!(joined.stderr.starts_with(b"warning"), way == "argument", "{joined:?}");
+    }
+}
+
+#[test]
+fn a_joiner_gets_only_the_addresses_that_it_shows() {
+    let cluster = Cluster::start(1);
+    let mut join = join(&cluster, "host2");
+    join.args([
+        "--token",
+        &issue_token(&cluster, 0),
+        "--own-address",
+        "203.0.113.8",
+        "--own-address",
+        "127.0.0.9",
+    ]);
+    let said = String::from_utf8(join.output().unwrap().stderr).unwrap();
+    let file = cluster._folder.path().join("host2/host.pem");
+    let names = output_of(
+        Command::new("openssl").args(["x509", "-noout", "-ext", "subjectAltName", "-in"]).arg(file),
+    );
+    for foreign in ["203.0.113.8", "127.0.0.9"] {
+        assert!(said.contains(foreign) && !names.contains(foreign), "{said}{names}");
+    }
+    assert!(!said.contains("127.0.0.1"), "its main address is proven: {said}");
+    assert_eq!(cluster.block(0, 8), 201);
+}
+
+#[test]
+fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
+    let mut cluster = Cluster::start(1);
+    assert!(cluster.term(0).success());
+    cluster.configure(0, |text| text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n");
+    let (checkpoints, log) =
+        (cluster.data(0).join("projections.sled"), File::create(&cluster.hosts[0].log).unwrap());
+    // As an older version left it; the files in it are made again.
+    fs::remove_dir_all(&checkpoints).unwrap();
+    fs::create_dir_all(&checkpoints).unwrap();
+    chmod(&checkpoints, 0o755);
+    let mut serve = Command::new("/bin/sh");
+    serve.args(["-c", "umask 0; exec \"$@\" 2>&1", "sh"]).arg(binary()).args(cluster.serve(0).get_args());
+    let _host = KilledOnDrop(serve.stdout(log).spawn().unwrap());
+    wait_until("the host serves", || cluster.log(0).contains("serves"));
+    assert!(!cluster.log(0).contains("one-time password:"), "{}", cluster.log(0));
+    assert_eq!(
+        output_of(Command::new("find").arg(cluster.data(0)).args(["-mindepth", "1", "-perm", "/077"])),
+        ""
+    );
+    assert!(cluster.says(0, &["doctor"]).contains("good     secrets"));
+
+    let open = ["host.key", "ca.key", "palisade.toml", "data/metrics-token"];
+    open.iter().for_each(|name| chmod(&cluster.folder(0).join(name), 0o644));
+    let doctor = cluster.says(0, &["doctor"]);
+    assert!(open.iter().all(|name| doctor.contains(name)), "{doctor}");
+    wait_until("the host names them too", || cluster.log(0).contains("chmod go= "));
+}
+
+#[test]
+fn no_thread_can_dump_its_core_or_gain_privileges() {
+    const NET_ADMIN_RAW_MODULES_AND_SYS_ADMIN: u64 = 1 << 12 | 1 << 13 | 1 << 16 | 1 << 21;
+    let cluster = Cluster::start(1);
+    let process = format!("/proc/{}", cluster.hosts[0].process.as_ref().unwrap().id());
+    let values = |text: &str, name: &str| {
+        text.lines()
+            .find_map(|line| line.strip_prefix(name))
+            .unwrap()
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    assert_eq!(
+        values(&fs::read_to_string(format!("{process}/limits")).unwrap(), "Max core file size"),
+        "0 0 bytes"
+    );
+    let threads = fs::read_dir(format!("{process}/task")).unwrap();
+    let threads: Vec<_> =
+        threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("status")).ok()).collect();
+    assert!(3 < threads.len());
+    for status in threads {
+        assert_eq!(values(&status, "NoNewPrivs:"), "1");
+        let held = u64::from_str_radix(&values(&status, "CapPrm:"), 16).unwrap();
+        assert_eq!(held & NET_ADMIN_RAW_MODULES_AND_SYS_ADMIN, 0, "this host neither captures nor drops");
+    }
+}
+
+#[test]
+fn a_url_with_a_password_enters_no_log_and_an_inside_webhook_is_warned_of() {
+    let (cluster, unused) = (Cluster::start(1), free_address());
+    let url = format!("https://user:hunter2@{unused}/list");
+    for words in [&["feeds", "add", "t1", &url][..], &["settings", "webhook", &url]] {
+        let said = cluster.says(0, words);
+        assert!(said.contains("must not hold a user or password") && !said.contains("hunter2"), "{said}");
+    }
+    assert!(!(cluster.dump(0) + &cluster.log(0)).contains("hunter2"));
+    assert!(
+        cluster.says(0, &["settings", "webhook", &format!("https://{unused}/")]).contains("outside.allow")
+    );
+    wait_until("the status says so", || cluster.says(0, &["cluster", "status"]).contains("outside.allow"));
+}
+
+#[test]
+fn panic_open_leaves_the_table_of_a_neighbour_alone() {
+    if !may_make_namespaces("panic_open_leaves_the_table_of_a_neighbour_alone") {
+        return;
+    }
+    let cluster = Cluster::start(1);
+    let script = "nft add table inet palisade && \"$0\" panic-open --config \"$1\" && nft list tables";
+    let mut alone = Command::new("unshare");
+    alone.args(["--net", "sh", "-c", script]).arg(binary()).arg(&cluster.hosts[0].configuration);
+    assert!(output_of(&mut alone).contains("table inet palisade"));
+}
+
+fn join(cluster: &Cluster, name: &str) -> Command {
+    cluster.join_command(0, (name, cluster._folder.path().join(name)), &free_address().to_string())
+}
+
+fn chmod(path: &Path, mode: u32) {
+    fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+}
