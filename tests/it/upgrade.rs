@@ -25,8 +25,26 @@ fn unpack(archive: &str, into: &Path) -> PathBuf {
 
 #[test]
 fn a_data_directory_of_format_1_opens_completely() {
+    opens_completely("format-1.tar.gz", &[]);
+}
+
+#[test]
+fn a_data_directory_of_format_2_opens_completely() {
+    opens_completely("format-2.tar.gz", &["EndpointNamed", "HostModeSet"]);
+}
+
+#[test]
+fn a_data_directory_of_format_3_opens_completely() {
+    opens_completely(
+        "format-3.tar.gz",
+        &["LevelRaised", "SignedIn", "SignInsFailed", "SessionsEnded", "ChangeRequested"],
+    );
+}
+
+/// Each archive has the events of the one before, and `more`.
+fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
-    let config = unpack("format-1.tar.gz", folder.path());
+    let config = unpack(archive, folder.path());
     let palisade = |words: &[&str]| {
         let output = Command::new(binary()).args(words).arg("--config").arg(&config).output().unwrap();
         String::from_utf8_lossy(&output.stdout).into_owned()
@@ -36,7 +54,10 @@ fn a_data_directory_of_format_1_opens_completely() {
     let log_of =
         |word: &str| Command::new(binary()).args(["log", word, "--data"]).arg(&data).output().unwrap();
     let dump = String::from_utf8_lossy(&log_of("dump").stdout).into_owned();
-    for event in ["AddressBlocked", "AddressReleased", "AddressDenied", "AddressAllowed", "AttackObserved"] {
+    for event in ["AddressBlocked", "AddressReleased", "AddressDenied", "AddressAllowed", "AttackObserved"]
+        .iter()
+        .chain(more)
+    {
         assert!(dump.contains(event), "{event}: {dump}");
     }
     let log = fs::File::create(folder.path().join("log")).unwrap();
