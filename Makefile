@@ -2,11 +2,12 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build demo test check advisories seeds bugs kills syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists linearity fuzz latency clean
+.PHONY: help setup setup-test console build demo test test-long check advisories seeds bugs kills syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
 	@echo 'make test     everything that CI runs'
+	@echo 'make test-long  that, then make seeds and make bugs'
 	@echo 'make build    the binary, optimised: target/release/palisade'
 	@echo 'make check    formatting, clippy, advisories: the quick part of the tests'
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
@@ -15,7 +16,7 @@ help:
 	@echo 'make syscalls 300 writes and syncs that fail;  make bench-log    the log alone, and three hosts beside etcd'
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
-	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL'
+	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make fuzz     10 minutes of fuzzing for each of 10 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
@@ -37,6 +38,9 @@ demo: console
 
 test: setup-test
 	scripts/test.sh
+
+# Thousands of simulated clusters need an optimised build of their own, which takes minutes.
+test-long: test seeds bugs
 
 check:
 	cargo fmt --check
@@ -113,6 +117,9 @@ bench-drops:
 bench-query:
 	cargo build --locked --release -p palisade
 	tests/bench/query.py --palisade target/release/palisade
+
+bench-console: build setup-test
+	tests/bench/console.sh target/release/palisade
 
 # Pages of long lists, and writes beside 40 readers.
 bench-lists:

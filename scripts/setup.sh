@@ -72,7 +72,9 @@ build)
     need_countries
     ;;
 test)
-    need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux kamailio chromium python3-venv strace faketime
+    need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux kamailio python3-venv strace faketime
+    # The shell opens a page three times as fast as the whole browser; not every system has it.
+    need_packages chromium-headless-shell || need_packages chromium
     # Other people's tools, for tests/it/tools: about 11 MB to fetch, of which nmap is 8.
     need_packages nmap sip-tester tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
     # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; kill and ps; openssl.

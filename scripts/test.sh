@@ -41,24 +41,19 @@ export PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1
 clippy_driver=$(rustup which clippy-driver 2>/dev/null || command -v clippy-driver)
 export RUSTC_WORKSPACE_WRAPPER=$clippy_driver CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__
 step 'clippy and build' check clippy-and-build cargo build --locked --workspace --all-targets
-# The simulator needs an optimised build. It runs with the lowest priority beside the integration
-# tests, which wait half of their time.
-simulate() {
-    unset RUSTC_WORKSPACE_WRAPPER CLIPPY_ARGS
-    cargo test --locked --profile simulation -p simulation &&
-        check simulation cargo run --locked --profile simulation -p simulation -- --seeds 1..1001
-}
 # Property tests draw the same cases each time; without this variable they look for new ones.
 export PROPTEST_RNG_SEED=20
-step 'rust tests' cargo test --locked --workspace --exclude simulation
-(renice -n 19 "$BASHPID" > /dev/null && simulate) > "$beside" 2>&1 &
-simulation=$!
+# Unit tests and simulated clusters need only the processor, so they run with a low priority beside
+# the integration tests, which wait half of their time.
+nice -n 10 cargo test --locked --workspace --no-fail-fast > "$beside" 2>&1 &
+unit_tests=$!
 # Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
 step 'integration tests' cargo test --locked --workspace --test hosts -- --test-threads=3
-wait "$simulation"
-simulated=$?
-show_simulation() { cat "$beside"; return "$simulated"; }
-step '1,000 simulated clusters, beside them' show_simulation
+started=$SECONDS
+wait "$unit_tests"
+unit_status=$?
+show_unit_tests() { cat "$beside"; return "$unit_status"; }
+step "unit tests and simulated clusters, beside them and $((SECONDS - started)) s longer" show_unit_tests
 
 sum() { sed 's/\x1b\[[0-9;]*m//g' "$log" | grep -E "$1" | grep -oE "[0-9]+ $2" | awk '{ total += $1 } END { print total + 0 }'; }
 # cargo: `test result: ok. 3 passed; 0 failed`; vitest: `Tests  39 passed`; Playwright's reporter and checks: `29 passed, 0 failed`.

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { defineConfig } from '@playwright/test';
 
 /** The caller starts the hosts and an attack, and sets the environment variables of README.md. */
@@ -18,9 +19,10 @@ export default defineConfig({
     baseURL: base,
     ignoreHTTPSErrors: true,
     viewport: { width: 1360, height: 900 },
-    trace: 'retain-on-failure',
+    // A trace of every test would slow the run down; `--trace on` records one.
+    screenshot: 'only-on-failure',
     launchOptions: {
-      executablePath: process.env['PALISADE_CHROMIUM'] ?? '/usr/bin/chromium',
+      executablePath: process.env['PALISADE_CHROMIUM'] ?? ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium'].find((path) => existsSync(path)),
       args: [
         '--no-sandbox',
         '--disable-gpu',

@@ -20,6 +20,7 @@ use crate::support::{KilledOnDrop, may_make_namespaces, not_run, output_of, prin
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/console");
 const CHROMIUM: &str = "/usr/bin/chromium";
+const HEADLESS_SHELL: &str = "/usr/bin/chromium-headless-shell";
 const TEST: &str = "the_console_shows_an_attacker_blocked_on_three_hosts";
 const ON_A_WIRE: &str = "the_console_shows_an_attacker_blocked_on_three_hosts, on a wire";
 const OF_A_CLUSTER: &str = "the_consoles_of_a_cluster_agree_and_outlive_the_leader";
@@ -121,7 +122,8 @@ impl Drop for Host {
 /// Whether the browser and the tests' modules are installed. In CI they must be.
 fn has_browser(test: &str) -> bool {
     let modules = Path::new(TESTS).join("node_modules");
-    let missing = [modules.as_path(), Path::new(CHROMIUM)].into_iter().find(|path| !path.exists());
+    let browser = if Path::new(CHROMIUM).exists() { CHROMIUM } else { HEADLESS_SHELL };
+    let missing = [modules.as_path(), Path::new(browser)].into_iter().find(|path| !path.exists());
     let Some(missing) = missing else { return true };
     let why = format!("{} is missing: run scripts/setup.sh test", missing.display());
     assert!(std::env::var_os("CI").is_none(), "{why}");

@@ -1,0 +1,43 @@
+import { expect, test } from '../support/test.ts';
+
+const ROUNDS = 3;
+/** Links and buttons, clicked in this order. */
+const CLICKS = [
+  'Attack log', 'By attacker', 'By customer', 'Active blocks', 'Denylist', 'Allowlist', 'Hosts', 'Health', 'Events',
+  'Firewall settings', 'Phone systems', 'Feeds', 'Sessions', 'Dashboard',
+];
+
+/** Runs in the page: milliseconds from a click until the last answer has come and is drawn. */
+async function click(element: HTMLElement): Promise<number> {
+  const QUIET_MS = 150;
+  const { fetch } = window;
+  const start = performance.now();
+  let [open, last] = [0, start];
+  window.fetch = (...request) => {
+    open += 1;
+    return fetch(...request).finally(() => ([open, last] = [open - 1, performance.now()]));
+  };
+  const observer = new MutationObserver(() => requestAnimationFrame(() => (last = performance.now())));
+  observer.observe(document.body, { subtree: true, childList: true });
+  element.click();
+  const isBusy = () => open > 0 || last === start || document.querySelector('[aria-busy=true]') !== null;
+  while (isBusy() || performance.now() - last < QUIET_MS) await new Promise(requestAnimationFrame);
+  observer.disconnect();
+  window.fetch = fetch;
+  return Math.round(last - start);
+}
+
+test('every page is drawn', async ({ watch }) => {
+  const page = await watch.open('/');
+  const named = (name: string) => page.locator('a, button, label').filter({ hasText: name, visible: true }).first();
+  const address = page.locator('main a[href^="/ip/"]').first();
+  const steps = [...CLICKS.map((name) => ({ name, target: named(name) })), { name: 'an address', target: address }];
+  const times = steps.map((): number[] => []);
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const [place, { target }] of steps.entries()) {
+      times[place]?.push(await target.evaluate(click));
+      await expect(page.getByRole('main').getByRole('alert')).toHaveCount(0);
+    }
+  }
+  steps.forEach(({ name }, place) => console.log(`${name.padEnd(20)} ${times[place]?.join(', ')} ms`));
+});

@@ -1,0 +1,5 @@
+import { defineConfig } from '@playwright/test';
+import base from './playwright.config.ts';
+
+/** Times the pages of a running host: `tests/bench/console.sh`. */
+export default defineConfig(base, { testDir: 'bench', reporter: 'list' });
