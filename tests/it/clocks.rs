@@ -13,6 +13,7 @@ use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
 use serde_json::json;
 
+use crate::cluster::membership::issue_token;
 use crate::cluster::{Cluster, Request};
 use crate::support::{Scratch, not_run, wait_until};
 
@@ -77,6 +78,7 @@ fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
     cluster.restart_as(0, serve);
     cluster.wait_until_whole();
     block(&cluster, "20.1.0.1", 3_600);
+    wait_until("the wrong clock signs a certificate", || cluster.log(0).contains("certificate renewed"));
     let warning = "ahead of the system's clock";
     for start in 1..=2 {
         assert!(cluster.term(0).success());
@@ -86,6 +88,9 @@ fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
     wait_until("the status says so", || cluster.says(0, &["cluster", "status"]).contains(warning));
     assert!(cluster.says(0, &["doctor"]).contains("limited  clock"));
     wait_until("the log says so", || cluster.dump(0).contains("LogRanAhead"));
+    wait_until("that certificate is replaced", || cluster.log(0).matches("certificate renewed").count() == 2);
+    let joined = cluster.join(&issue_token(&cluster, 0), 0, "host2");
+    assert!(joined.status.success(), "{joined:?}");
 }
 
 fn set(clock: &PathBuf, offset: &str) {

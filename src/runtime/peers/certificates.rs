@@ -124,13 +124,15 @@ impl CertificateTask {
     async fn look(&self) -> anyhow::Result<Duration> {
         let tls = self.host.certificate.tls()?;
         let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
-        let is_old = RENEW_AFTER <= self.host.clocks.system().since(made);
+        // One that is not valid yet was signed while the clock was ahead.
+        let now = self.host.clocks.system();
+        let is_due = RENEW_AFTER <= now.since(made) || now < made;
         let newest = authority::newest(&self.host.state.trust.borrow());
         let is_of_another = newest.is_some() && self.host.state.certificates.borrow().own != newest;
-        if !is_old && is_of_another && !self.does_the_leader_sign_with(newest) {
+        if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
             return Ok(LOOK_AT_ONCE);
         }
-        if !is_old && !is_of_another {
+        if !is_due && !is_of_another {
             return Ok(LOOK_EVERY);
         }
         let key = HostKey::generate()?;
