@@ -129,7 +129,7 @@ fn actions_alone_may_fill_a_spool_and_then_nothing_is_written() {
             break error;
         }
     };
-    let expected = "the spool holds 98304 bytes of actions, which are never dropped; the limit is 98304";
+    let expected = "the spool holds 98304 bytes of reports that lead to blocks, which are never dropped; the limit is 98304";
     assert_eq!(error.to_string(), expected);
     assert_eq!(spool.last().get(), sequence - 1);
     assert_eq!(kept(&items(&spool, 1)), (1..sequence).collect::<Vec<_>>());
