@@ -60,6 +60,8 @@ pub(super) struct Administrator {
     /// Tokens of machines that were refused and have given up. An earlier copy of the request may
     /// still be in transit, and would create a host without a machine.
     given_up: BTreeSet<JoinTokenId>,
+    /// Hosts that joined with a sensor-only token.
+    sensor_only: BTreeSet<HostId>,
     /// The voters at the last check.
     voters: Vec<HostId>,
 }
@@ -193,12 +195,17 @@ impl World {
         2 * bad.len() < asked.len()
     }
 
-    /// The host that gets a request. Requests to join go to the leader.
+    /// The host that gets a request. Requests to join go to the leader, and the administrator
+    /// changes members only at a host that may do so.
     pub(super) fn host_for(&mut self, wish: &Wish) -> Option<HostId> {
         if let CommandBody::JoinHost { token, .. } = wish.body {
             return self.desk(token);
         }
-        self.workload.choose_host()
+        let host = self.workload.choose_host()?;
+        let changes_members =
+            matches!(wish.body, CommandBody::RemoveHost { .. } | CommandBody::IssueJoinToken { .. });
+        let is_refused = changes_members && self.administrator.sensor_only.contains(&host);
+        (!is_refused).then_some(host)
     }
 
     /// The leader, if it knows the token.
@@ -246,6 +253,9 @@ impl World {
         let Some(id) = row.filter(|row| row.state != HostState::Removed).map(|row| row.host) else {
             return Ok(()); // Removed again before it was informed.
         };
+        if node.model().is_sensor_only(id) {
+            self.administrator.sensor_only.insert(id);
+        }
         let known = node.model().members().map(|member| member.host).collect();
         ensure(!self.hosts.contains_key(&id), Checker::Members, || {
             format!("host {at} admits a machine as host {id}, whose id was used before")
