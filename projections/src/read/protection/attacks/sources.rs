@@ -41,29 +41,41 @@ impl AttackLog {
         let most = page.skip.saturating_add(page.take);
         let values: usize = self.segments.iter().map(|segment| segment.sources.rows.values()).sum();
         let rounds = values.div_ceil(GROUPED).max(1);
+        let rank = |group: &SourceGroup| (Reverse(group.attacks), group.source);
         let (mut top, mut total) = (Vec::new(), 0);
         for round in 0..rounds {
             let sources = self.sources(filter, |source| rounds == 1 || slot(source, rounds) == round);
             total += sources.len();
             top.extend(sources);
-            top.sort_by_key(|group: &SourceGroup| (Reverse(group.attacks), group.source));
-            top.truncate(most);
+            if most < top.len() {
+                top.select_nth_unstable_by_key(most, rank);
+                top.truncate(most);
+            }
         }
+        top.sort_unstable_by_key(rank);
         let items = top.into_iter().skip(page.skip).map(SourceGroup::row).collect();
         Found { items, total }
     }
 
     fn sources(&self, filter: &AttackFilter, is_meant: impl Fn(IpAddr) -> bool) -> Vec<SourceGroup> {
-        let (mut groups, mut merged) = (Vec::new(), 0);
+        // Most sources return. Those are counted in place, and only new ones are sorted.
+        let (mut groups, mut new) = (Vec::new(), Vec::new());
         for selected in self.selected(&Selector::new(filter)) {
-            groups.extend(groups_of(&selected).into_iter().filter(|group| is_meant(group.source)));
-            if 2 * merged + GROUPED / 4 < groups.len() {
+            let mut place = 0;
+            for group in groups_of(&selected).into_iter().filter(|group| is_meant(group.source)) {
+                place = seek(&groups, place, group.source);
+                match groups.get_mut(place) {
+                    Some(known) if known.source == group.source => known.add(&group),
+                    _ => new.push(group),
+                }
+            }
+            if groups.len() < 2 * new.len() {
+                groups.append(&mut new);
                 merge(&mut groups);
-                merged = groups.len();
             }
         }
         let in_tail = self.tail_rows(filter, AttackOrder::Oldest).filter(|row| is_meant(row.source));
-        groups.extend(in_tail.map(SourceGroup::of));
+        groups.extend(new.into_iter().chain(in_tail.map(SourceGroup::of)));
         merge(&mut groups);
         groups
     }
@@ -85,6 +97,12 @@ impl SourceGroup {
         let at = row.at.nanos();
         let (source, country, kinds) = (row.source, row.country, kind_bit(row.attack));
         Self { source, country, attacks: 1, first: at, last: at, kinds }
+    }
+
+    fn add(&mut self, later: &Self) {
+        self.attacks += later.attacks;
+        (self.last, self.country) = (later.last, later.country);
+        self.kinds |= later.kinds;
     }
 
     fn row(self) -> SourceRow {
@@ -130,6 +148,17 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
     held.filter_map(group).collect()
 }
 
+/// The first place from `place` on whose source is not below `source`. `groups` is sorted.
+fn seek(groups: &[SourceGroup], mut place: usize, source: IpAddr) -> usize {
+    // The place is near in most cases, so a few strides touch less memory than a binary search.
+    for stride in [64, 8, 1] {
+        while groups.get(place + stride - 1).is_some_and(|group| group.source < source) {
+            place += stride;
+        }
+    }
+    place
+}
+
 /// Merges groups of the same source, which are in order of time.
 fn merge(groups: &mut Vec<SourceGroup>) {
     groups.sort_by_key(|group| group.source);
@@ -137,9 +166,7 @@ fn merge(groups: &mut Vec<SourceGroup>) {
         if group.source != kept.source {
             return false;
         }
-        kept.attacks += group.attacks;
-        (kept.last, kept.country) = (group.last, group.country);
-        kept.kinds |= group.kinds;
+        kept.add(group);
         true
     });
 }
