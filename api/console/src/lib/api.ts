@@ -39,6 +39,8 @@ interface Send {
 const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup)\b/;
 /** A host that is still reading its log up to the wanted moment is asked again so many times. */
 const MAX_ASKED_AGAIN = 60;
+/** What it answers meanwhile: `busy` until it has found the moment in its log. */
+const NOT_YET = ['busy', 'still_folding'];
 
 type Params = Record<string, string | number | null | undefined>;
 
@@ -50,7 +52,7 @@ export async function get<Answer>(path: string, params: Params = {}, signal?: Ab
     try {
       return await send<Answer>('GET', url, signal ? { signal } : {});
     } catch (problem) {
-      if (!(problem instanceof Problem) || problem.code !== 'still_folding' || asked === MAX_ASKED_AGAIN) throw problem;
+      if (!(problem instanceof Problem) || !NOT_YET.includes(problem.code) || asked === MAX_ASKED_AGAIN) throw problem;
       await new Promise((resolve) => setTimeout(resolve, (problem.retryAfterSeconds ?? 1) * 1000));
       signal?.throwIfAborted();
     }
