@@ -43,9 +43,9 @@ export RUSTC_WORKSPACE_WRAPPER=$clippy_driver CLIPPY_ARGS=-Dwarnings__CLIPPY_HAC
 step 'clippy and build' check clippy-and-build cargo build --locked --workspace --all-targets
 # Property tests draw the same cases each time; without this variable they look for new ones.
 export PROPTEST_RNG_SEED=20
-# Unit tests and simulated clusters need only the processor, so they run with a low priority beside
-# the integration tests, which wait half of their time.
-nice -n 10 cargo test --locked --workspace --no-fail-fast > "$beside" 2>&1 &
+# Unit tests and simulated clusters need only the processor, so they run with a lower priority beside
+# the integration tests, which wait half of their time. A much lower one starves on a busy machine.
+nice -n 3 cargo test --locked --workspace --no-fail-fast > "$beside" 2>&1 &
 unit_tests=$!
 # Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
 step 'integration tests' cargo test --locked --workspace --test hosts -- --test-threads=3
