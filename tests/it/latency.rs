@@ -25,13 +25,13 @@ use traffic::registrar::Incident;
 use traffic::stop::Stop;
 
 use crate::chaos::{Hook, drop_packets};
-use crate::support::{may_make_namespaces, thread_in};
+use crate::support::{may_make_namespaces, output_of, thread_in};
 use crate::traffic::{Registrar, with_accounts};
 use crate::wire::start_sinks;
 use crate::wire_cluster::WireCluster;
 
 /// Default number of runs: enough to check that the measurement works.
-const FEW: u8 = 3;
+const FEW: u8 = 5;
 /// Maximum number of runs: each needs an address.
 const MOST: u8 = 100;
 /// Time between two probes to one host; the resolution of the results.
@@ -45,6 +45,8 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     let asked = std::env::var("PALISADE_LATENCY_RUNS").ok().and_then(|runs| runs.parse().ok());
     let runs: u8 = asked.unwrap_or(FEW).min(MOST);
     let cluster = WireCluster::start();
+    // With this rule the fourth neighbour would be blocked before its tenth rejection.
+    output_of(&mut cluster.palisade(Place::Host1, &["settings", "rule", "distributed-guessing", "off"]));
     let lost: u8 =
         std::env::var("PALISADE_LATENCY_LOSS").ok().and_then(|lost| lost.parse().ok()).unwrap_or(0);
     for place in Place::HOSTS.into_iter().filter(|_| 0 < lost) {
