@@ -129,7 +129,11 @@ impl Stage {
     pub(super) fn registrar(&self, host: u8) -> SocketAddr {
         match self {
             Self::Wire { .. } => SocketAddr::from(([10, 77, 0, 10 + host], 5060)),
-            Self::Loopback { .. } => SocketAddr::from(([127, 77, 0, 10 + host], 15_060)),
+            Self::Loopback { .. } => {
+                // The port follows from the process id, so that two demos can run at once.
+                let own = u16::try_from(std::process::id() % 4_096).unwrap_or_default();
+                SocketAddr::from(([127, 77, 0, 10 + host], 15_060 + own))
+            }
         }
     }
 
