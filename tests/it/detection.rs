@@ -70,6 +70,8 @@ fn record_a_day(file: &Path) {
         ..office_at(address, 100)
     });
     wait_until("every phone has registered twice", || 200 <= office.figures().sum.successes);
+    // On a busy machine the phones fill the registrar's socket, which would drop the attacks.
+    assert_eq!(office.close().sum.refusals, 0);
     let mut words: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();
     words.push(password_of("1001"));
     // A busy machine answers some requests after the attackers stopped waiting; the tap has them all.
@@ -78,8 +80,7 @@ fn record_a_day(file: &Path) {
         guess::run(&GuessOptions { attack: from(source), ..options }, &Stop::new()).unwrap();
     }
     let scanned = ScanOptions { attack: from("127.0.0.68:0"), targets: vec![address], rounds: 2 };
-    scan::run(&scanned, &Stop::new()).unwrap();
-    assert_eq!(office.close().sum.refusals, 0);
+    wait_until("the registrar has read it all", || 0 < scan::run(&scanned, &Stop::new()).unwrap().answered);
     registrar.end();
     assert_eq!(tap.dropped(), 0);
 }
