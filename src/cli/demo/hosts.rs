@@ -83,7 +83,7 @@ impl<'a> Hosts<'a> {
     }
 
     fn is_whole(&self) -> bool {
-        let Some(cluster) = self.cluster() else { return false };
+        let Some(cluster) = self.cluster(0) else { return false };
         let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
         !cluster["leader"].is_null()
             && hosts.iter().filter(|host| host["status"] == "active").count() == self.hosts.len()
@@ -105,7 +105,7 @@ impl<'a> Hosts<'a> {
 
     /// The state of the demo in one line.
     pub(super) fn progress(&self) -> String {
-        let Some(cluster) = self.cluster() else { return "the first host does not answer".to_owned() };
+        let Some(cluster) = self.cluster(0) else { return "the first host does not answer".to_owned() };
         let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
         let messages: u64 = hosts.iter().filter_map(|host| host["sensor"]["sip_messages"].as_u64()).sum();
         let Some(blocks) = self.blocked() else { return format!("{messages} SIP messages seen") };
@@ -129,8 +129,8 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    fn cluster(&self) -> Option<Value> {
-        let output = self.palisade(0, &["cluster", "status", "--format", "jsonl"]).output().ok()?;
+    fn cluster(&self, host: usize) -> Option<Value> {
+        let output = self.palisade(host, &["cluster", "status", "--format", "jsonl"]).output().ok()?;
         serde_json::from_slice(&output.stdout).ok()
     }
 
@@ -176,8 +176,9 @@ impl<'a> Hosts<'a> {
     /// Prints the blocked addresses and drop counters in each host's kernel.
     pub(super) fn show_kernel(&self, stage: &Stage) {
         let Stage::Wire { .. } = stage else { return };
-        let cluster = self.cluster().unwrap_or_default();
         for number in 0..self.hosts.len() {
+            // The other hosts learn of its counters only with the next ping.
+            let cluster = self.cluster(number).unwrap_or_default();
             println!("\nhost{}: nft list ruleset", number + 1);
             let output = stage.command(number, Path::new("/usr/sbin/nft")).args(["list", "ruleset"]).output();
             match output {
