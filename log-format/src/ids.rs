@@ -115,6 +115,14 @@ bytes16!(
     CredentialId
 );
 bytes16!(
+    /// A user's identity.
+    UserId
+);
+bytes16!(
+    /// The public name of the key that seals one secret.
+    SecretId
+);
+bytes16!(
     /// A cluster's identity.
     ClusterId
 );

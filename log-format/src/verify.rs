@@ -246,6 +246,7 @@ impl Claims<'_> {
             | Event::Settings(_)
             | Event::Membership(_)
             | Event::Access(_)
+            | Event::Account(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

@@ -33,6 +33,15 @@ impl<D: Disk> ChapterReader<D> {
         Self::over(seal, [entries?, audit?, control?, attack?])
     }
 
+    /// The same without the attack data, whose events read as erased.
+    pub fn open_without_attacks(disk: &D, data: &Path, seal: &Seal) -> Result<Self, ChapterError> {
+        let directory = directory_of(data, seal.chapter);
+        let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
+        let open = |part| open_part::<D>(disk, &directory, seal, (part, &sidecar));
+        let [entries, audit, control, _] = Part::ALL;
+        Self::over(seal, [open(entries)?, open(audit)?, open(control)?, None])
+    }
+
     /// Reads these files, in the order of [`Part::ALL`], as the chapter of this seal.
     pub(super) fn over(
         seal: &Seal,

@@ -128,9 +128,13 @@ named! {
     /// How a caller is authenticated.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum CredentialKind {
-        /// By the cookie of a session.
+        /// By the cookie of a session that a one-time password opened.
         Session = "session",
         /// By the token of a host's command line, which each start replaces.
         LocalToken = "local-token",
+        /// By the cookie of a user's session; from level 2 on.
+        UserSession = "user-session",
+        /// By an API token; from level 2 on.
+        ApiToken = "api-token",
     }
 }

@@ -58,6 +58,14 @@ impl Fields {
         self.push(name, Value::List(texts.iter().cloned().map(Value::Text).collect()));
     }
 
+    pub(super) fn string(&mut self, name: &'static str, text: &str) {
+        self.text(name, &Text::new(text.as_bytes()));
+    }
+
+    pub(super) fn strings(&mut self, name: &'static str, texts: &[String]) {
+        self.texts(name, &texts.iter().map(|text| Text::new(text.as_bytes())).collect::<Vec<_>>());
+    }
+
     pub(super) fn list(&mut self, name: &'static str, items: impl Iterator<Item = impl Display>) {
         self.push(name, Value::List(items.map(|item| Value::Word(item.to_string())).collect()));
     }

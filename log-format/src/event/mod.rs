@@ -6,7 +6,9 @@
 //! struct stays in `upcast.rs`.
 
 mod access;
+mod api_token;
 mod attack;
+mod audit;
 mod chapter;
 mod country;
 mod denylist;
@@ -16,13 +18,17 @@ mod file;
 mod host;
 mod membership;
 mod named;
+mod role;
 mod settings;
 mod table;
 mod text;
+mod user;
 
 // Whole modules, so that a new event needs no line here.
 pub use access::*;
+pub use api_token::*;
 pub use attack::*;
+pub use audit::*;
 pub use chapter::*;
 pub use country::{Country, NoCountry};
 pub use denylist::*;
@@ -31,9 +37,11 @@ pub use fields::{Field, Value};
 pub use file::{FileDigest, SharedFile};
 pub use host::*;
 pub use membership::*;
+pub use role::*;
 pub use settings::*;
 pub use table::*;
 pub use text::{Text, begins_with_word};
+pub use user::*;
 
 use fields::Fields;
 

@@ -10,12 +10,18 @@ use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes a
 /// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(1);
+pub const LEVEL: Level = Level::new(2);
+
+/// A family with large, rare events is boxed, so that the many attacks stay small.
+macro_rules! held {
+    ($events:ident) => { $events };
+    ($events:ident, $holder:ident) => { $holder<$events> };
+}
 
 macro_rules! events {
     ($(
         $(#[$about_family:meta])*
-        $family:ident($events:ident) {
+        $family:ident($events:ident) $(in $holder:ident)? {
             $(
                 $(#[$about:meta])*
                 $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident $(, level $level:literal)?;
@@ -25,7 +31,7 @@ macro_rules! events {
         /// An event of the log.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum Event {
-            $( $(#[$about_family])* $family($events), )+
+            $( $(#[$about_family])* $family(held!($events $(, $holder)?)), )+
             /// An event whose payload was erased; only its kind is left. It is read from old
             /// chapters and never written by a host.
             Erased(Kind),
@@ -37,6 +43,28 @@ macro_rules! events {
             pub enum $events {
                 $( $(#[$about])* $variant($payload), )+
             }
+
+            impl $events {
+                const fn kind(&self) -> Kind {
+                    match self { $( Self::$variant(_) => Kind::$payload, )+ }
+                }
+
+                fn list_fields(&self, out: &mut Fields) {
+                    match self { $( Self::$variant(event) => event.list_fields(out), )+ }
+                }
+
+                fn encode(&self) -> Result<Vec<u8>, CodecError> {
+                    match self { $( Self::$variant(event) => codec::pack(Kind::$payload, event), )+ }
+                }
+            }
+
+            $(
+                impl From<$payload> for $events {
+                    fn from(event: $payload) -> Self {
+                        Self::$variant(event)
+                    }
+                }
+            )+
         )+
 
         /// The type of an event; on disk it is a number.
@@ -89,9 +117,9 @@ macro_rules! events {
 
         impl Event {
             /// The event's kind.
-            pub const fn kind(&self) -> Kind {
+            pub fn kind(&self) -> Kind {
                 match self {
-                    $($( Self::$family($events::$variant(_)) => Kind::$payload, )+)+
+                    $( Self::$family(event) => event.kind(), )+
                     Self::Erased(kind) => *kind,
                 }
             }
@@ -100,7 +128,7 @@ macro_rules! events {
             pub fn fields(&self) -> Vec<Field> {
                 let mut fields = Fields(Vec::new());
                 match self {
-                    $($( Self::$family($events::$variant(event)) => event.list_fields(&mut fields), )+)+
+                    $( Self::$family(event) => event.list_fields(&mut fields), )+
                     Self::Erased(_) => {}
                 }
                 fields.0
@@ -109,7 +137,7 @@ macro_rules! events {
             /// Encodes the payload in its newest schema; an erased event has none.
             pub(crate) fn encode(&self) -> Result<Vec<u8>, CodecError> {
                 match self {
-                    $($( Self::$family($events::$variant(event)) => codec::pack(Kind::$payload, event), )+)+
+                    $( Self::$family(event) => event.encode(), )+
                     Self::Erased(_) => Ok(Vec::new()),
                 }
             }
@@ -118,7 +146,7 @@ macro_rules! events {
         $($(
             impl From<$payload> for Event {
                 fn from(event: $payload) -> Self {
-                    Self::$family($events::$variant(event))
+                    Self::$family($events::$variant(event).into())
                 }
             }
         )+)+
@@ -233,5 +261,46 @@ events! {
         0x0803 Refreshed(FeedRefreshed), schema 1, Control;
         /// A feed was not fetched, or its new file is suspicious; the last file stays in force.
         0x0804 Failed(FeedFailed), schema 1, Control;
+    }
+    /// Users, their rights and their requests.
+    Account(AccountEvent) in Box {
+        /// A partition was added.
+        0x0901 PartitionCreated(PartitionCreated), schema 1, Audit, level 2;
+        /// A partition was removed.
+        0x0902 PartitionRemoved(PartitionRemoved), schema 1, Audit, level 2;
+        /// A custom role was added or changed.
+        0x0903 RoleDefined(RoleDefined), schema 1, Audit, level 2;
+        /// A custom role was removed.
+        0x0904 RoleRemoved(RoleRemoved), schema 1, Audit, level 2;
+        /// A user was added.
+        0x0905 UserCreated(UserCreated), schema 1, Audit, level 2;
+        /// A user was edited, suspended or activated.
+        0x0906 UserChanged(UserChanged), schema 1, Audit, level 2;
+        /// A user was removed.
+        0x0907 UserRemoved(UserRemoved), schema 1, Audit, level 2;
+        /// A user may set a password through a link.
+        0x0908 PasswordLinkIssued(PasswordLinkIssued), schema 1, Audit, level 2;
+        /// A user has a new password.
+        0x0909 PasswordSet(PasswordSet), schema 1, Audit, level 2;
+        /// A user set up a second factor.
+        0x090a TotpEnrolled(TotpEnrolled), schema 1, Audit, level 2;
+        /// A user has no second factor any more.
+        0x090b TotpRemoved(TotpRemoved), schema 1, Audit, level 2;
+        /// A second factor was wrong.
+        0x090c TotpFailed(TotpFailed), schema 1, Audit, level 2;
+        /// A user signed in with a password.
+        0x090d UserSignedIn(UserSignedIn), schema 1, Audit, level 2;
+        /// An API token was created.
+        0x090e ApiTokenCreated(ApiTokenCreated), schema 1, Audit, level 2;
+        /// API tokens were revoked.
+        0x090f ApiTokensRevoked(ApiTokensRevoked), schema 1, Audit, level 2;
+        /// API tokens were used.
+        0x0910 ApiTokensUsed(ApiTokensUsed), schema 1, Control, level 2;
+        /// The user and the request behind the other events of the entry.
+        0x0911 CallerIdentified(CallerIdentified), schema 1, Audit, level 2;
+        /// A request that has no entry of its own.
+        0x0912 RequestNoted(RequestNoted), schema 1, Audit, level 2;
+        /// Audit records are kept for another time.
+        0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
     }
 }

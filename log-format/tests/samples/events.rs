@@ -1,5 +1,8 @@
 //! One event of every kind, and of every variant inside.
 
+#[path = "accounts.rs"]
+mod accounts;
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use log_format::event::{
@@ -36,6 +39,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
         (String::new(), LogRanAhead { clock: at(5) }.into()),
     ];
     events.extend(access());
+    events.extend(accounts::events());
     events
 }
 

@@ -1,0 +1,105 @@
+//! What the audit log needs beside the changes themselves.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ChangeRequested, Fields, Person, Text};
+use crate::time::Timestamp;
+
+/// A request to the API, without its query and its body.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HttpRequest {
+    /// Its id in the answer and in the host's log.
+    pub id: Text,
+    /// Such as `DELETE`.
+    pub method: Text,
+    /// Such as `/blocks/{address}`.
+    pub route: Text,
+    /// Such as `/api/v1/blocks/192.0.2.1`.
+    pub path: Text,
+    /// The client's User-Agent.
+    pub user_agent: Text,
+}
+
+impl HttpRequest {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { id, method, route, path, user_agent } = self;
+        out.text("request", id);
+        out.text("method", method);
+        out.text("route", route);
+        out.text("path", path);
+        out.text("user_agent", user_agent);
+    }
+}
+
+/// Completes the [`ChangeRequested`] of its entry.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct CallerIdentified {
+    /// The owner of the session or token; `None` for a host's own administrator.
+    pub user: Option<Person>,
+    /// The name of the API token.
+    pub token_name: Option<String>,
+    /// The request, if the host that took it sent it along.
+    pub request: Option<Box<HttpRequest>>,
+}
+
+impl CallerIdentified {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, token_name, request } = self;
+        user.iter().for_each(|user| user.list_fields(out));
+        token_name.iter().for_each(|name| out.string("token_name", name));
+        request.iter().for_each(|request| request.list_fields(out));
+    }
+}
+
+/// A request that has no entry of its own: it was refused, changed only one host, or was an export.
+/// The entry names the host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestNoted {
+    /// When, by the host's clock: without a leader the entry comes later.
+    pub at: Timestamp,
+    /// The client's address.
+    pub address: IpAddr,
+    /// Caller and credential; `None` without a valid one.
+    pub requested: Option<ChangeRequested>,
+    /// The request and its user. Without `requested`: the user whose sign-in or token failed.
+    pub caller: CallerIdentified,
+    /// The HTTP status of the answer.
+    pub status: u16,
+    /// The code of the problem; empty after a success.
+    pub code: Text,
+    /// Requests since the last note that got none, because they came too often.
+    pub left_out: u64,
+}
+
+impl RequestNoted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { at, address, requested, caller, status, code, left_out } = self;
+        out.word("at", at);
+        out.word("from", address);
+        requested.iter().for_each(|requested| requested.list_fields(out));
+        caller.list_fields(out);
+        out.word("status", status);
+        out.text("code", code);
+        out.word("left_out", left_out);
+    }
+}
+
+/// An administrator set how long audit records are kept.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuditRetentionSet {
+    /// From now on; `None`: for ever.
+    pub days: Option<u32>,
+    /// Until now.
+    pub before: Option<u32>,
+}
+
+impl AuditRetentionSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { days, before } = self;
+        for (name, days) in [("days", days), ("before", before)] {
+            out.word(name, days.map_or_else(|| "for-ever".to_owned(), |days| days.to_string()));
+        }
+    }
+}

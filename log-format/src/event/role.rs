@@ -1,0 +1,132 @@
+//! Privileges, roles and partitions.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use super::named::named;
+
+named! {
+    /// One thing that a role allows. The log has its name, so new ones can stand anywhere.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Privilege {
+        /// See attacks, blocks, lists, feeds and firewall settings.
+        SipRead = "sip.read",
+        /// Block and unblock addresses.
+        SipBlock = "sip.block",
+        /// Change the allowlist and the denylist.
+        SipLists = "sip.lists",
+        /// Change firewall settings, feeds, countries and names of telephone systems.
+        SettingsEdit = "settings.edit",
+        /// See hosts and their health.
+        HostRead = "host.read",
+        /// Run self-tests, rebuild projections and move the leadership.
+        HostOperate = "host.operate",
+        /// Exclude a host from protection.
+        HostEdit = "host.edit",
+        /// Add and remove hosts and authorities. A host that votes has every right.
+        HostMembers = "host.members",
+        /// See the log's events.
+        LogRead = "log.read",
+        /// See users and their rights.
+        UserRead = "user.read",
+        /// Add, change, suspend and remove users.
+        UserEdit = "user.edit",
+        /// Add, change and remove roles.
+        RoleEdit = "role.edit",
+        /// Add and remove partitions.
+        PartitionEdit = "partition.edit",
+        /// See, create and revoke the API tokens of other users.
+        TokenAdmin = "token.admin",
+        /// See the audit log.
+        AuditRead = "audit.read",
+        /// Export the audit log.
+        AuditExport = "audit.export",
+        /// Set how long the audit log is kept.
+        AuditEdit = "audit.edit",
+    }
+}
+
+/// A named set of privileges.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Role {
+    /// Unique in the cluster.
+    pub name: String,
+    /// The partition that owns it; a role of `system` can be given in every partition.
+    pub partition: String,
+    /// Names of [`Privilege`]s, sorted.
+    pub privileges: Vec<String>,
+    /// Whether its users must set up a second factor before they do anything else.
+    pub needs_second_factor: bool,
+}
+
+impl Role {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { name, partition, privileges, needs_second_factor } = self;
+        out.string("role", name);
+        out.string("partition", partition);
+        out.strings("privileges", privileges);
+        out.word("needs_second_factor", needs_second_factor);
+    }
+}
+
+/// A custom role was added or changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoleDefined {
+    /// The role from now on.
+    pub role: Role,
+    /// The role until now; `None`: it is new.
+    pub before: Option<Role>,
+}
+
+impl RoleDefined {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { role, before } = self;
+        role.list_fields(out);
+        if let Some(before) = before {
+            out.word("state", "before");
+            before.list_fields(out);
+        }
+    }
+}
+
+/// A custom role was removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoleRemoved {
+    /// The role until now.
+    pub role: Role,
+}
+
+impl RoleRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { role } = self;
+        role.list_fields(out);
+    }
+}
+
+/// A partition was added.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionCreated {
+    /// Its name.
+    pub partition: String,
+}
+
+impl PartitionCreated {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { partition } = self;
+        out.string("partition", partition);
+    }
+}
+
+/// An empty partition was removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionRemoved {
+    /// Its name.
+    pub partition: String,
+}
+
+impl PartitionRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { partition } = self;
+        out.string("partition", partition);
+    }
+}

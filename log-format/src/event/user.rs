@@ -1,0 +1,295 @@
+//! Users, and what they sign in with.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, SignedIn};
+use crate::ids::{SecretId, UserId};
+use crate::time::Timestamp;
+
+/// A user as an event names them. The leader fills it in, so a record needs no other entry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    /// Never changes, and is never used again.
+    pub id: UserId,
+    /// The e-mail address at that time.
+    pub email: String,
+    /// First and last name at that time; may be empty.
+    pub name: String,
+    /// The partitions at that time; empty: all.
+    pub partitions: Vec<String>,
+}
+
+impl Person {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { id, email, name, partitions } = self;
+        out.word("user", id);
+        out.string("email", email);
+        out.string("name", name);
+        out.strings("partitions", partitions);
+    }
+}
+
+named! {
+    /// Whether a user may sign in.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+    pub enum UserStatus {
+        /// The user may.
+        #[default]
+        Active = "active",
+        /// The user may not, and has no sessions and no tokens.
+        Suspended = "suspended",
+    }
+}
+
+/// What an administrator enters about a user.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Profile {
+    /// In lower case; the user signs in with it.
+    pub email: String,
+    /// Active or suspended.
+    pub status: UserStatus,
+    /// The name of the role.
+    pub role: String,
+    /// Where the role applies, sorted; empty: in all partitions.
+    pub partitions: Vec<String>,
+    /// May be empty.
+    pub first_name: String,
+    /// May be empty.
+    pub last_name: String,
+    /// May be empty.
+    pub phone: String,
+    /// May be empty.
+    pub fax: String,
+}
+
+impl Profile {
+    /// The user with this profile, as events name them.
+    pub fn person(&self, id: UserId) -> Person {
+        let name = format!("{} {}", self.first_name, self.last_name).trim().to_owned();
+        Person { id, email: self.email.clone(), name, partitions: self.partitions.clone() }
+    }
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { email, status, role, partitions, first_name, last_name, phone, fax } = self;
+        out.string("email", email);
+        out.word("status", status.name());
+        out.string("role", role);
+        out.strings("partitions", partitions);
+        out.string("first_name", first_name);
+        out.string("last_name", last_name);
+        out.string("phone", phone);
+        out.string("fax", fax);
+    }
+}
+
+/// An encrypted secret. Its key is kept beside the log, so deleting the key erases the secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sealed {
+    /// The key, which seals only this secret.
+    pub key: SecretId,
+    /// The ciphertext.
+    pub bytes: Vec<u8>,
+}
+
+/// A link with which a user sets a password, once.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PasswordLink {
+    /// SHA-256 of its secret.
+    pub hash: [u8; 32],
+    /// Its end.
+    pub until: Timestamp,
+}
+
+/// A user was added.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UserCreated {
+    /// The new user.
+    pub user: UserId,
+    /// Role, partitions and names.
+    pub profile: Profile,
+    /// The hash of the password, if one was given.
+    pub password: Option<Sealed>,
+    /// The link to set one, if none was given.
+    pub link: Option<PasswordLink>,
+}
+
+impl UserCreated {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, profile, password, link } = self;
+        out.word("user", user);
+        profile.list_fields(out);
+        out.word("has_password", password.is_some());
+        if let Some(link) = link {
+            out.word("link_until", link.until);
+        }
+    }
+}
+
+/// A user was edited, suspended or activated.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UserChanged {
+    /// The user.
+    pub user: UserId,
+    /// The profile until now.
+    pub before: Box<Profile>,
+    /// The profile from now on.
+    pub after: Box<Profile>,
+}
+
+impl UserChanged {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, before, after } = self;
+        out.word("user", user);
+        out.word("state", "before");
+        before.list_fields(out);
+        out.word("state", "after");
+        after.list_fields(out);
+    }
+}
+
+/// A user was removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UserRemoved {
+    /// The user.
+    pub user: Person,
+}
+
+impl UserRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user } = self;
+        user.list_fields(out);
+    }
+}
+
+/// A user may set a new password through a link. An earlier link is void.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PasswordLinkIssued {
+    /// The user.
+    pub user: Person,
+    /// The link.
+    pub link: PasswordLink,
+}
+
+impl PasswordLinkIssued {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, link } = self;
+        user.list_fields(out);
+        out.word("until", link.until);
+    }
+}
+
+/// A user has a new password.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PasswordSet {
+    /// The user.
+    pub user: Person,
+    /// Its hash.
+    pub password: Sealed,
+    /// The hash of the link that is used up; `None`: the user gave the old password.
+    pub link: Option<[u8; 32]>,
+    /// The second factor that came with the link.
+    pub factor: Factor,
+}
+
+impl PasswordSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, password: _, link, factor } = self;
+        user.list_fields(out);
+        out.word("by_link", link.is_some());
+        out.word("factor", factor.name());
+    }
+}
+
+/// The second factor that a user showed. Each is accepted once in the whole cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Factor {
+    /// None.
+    None,
+    /// The authenticator's code for this step of 30 seconds since 1970.
+    Step(u64),
+    /// The recovery code with this hash.
+    RecoveryCode([u8; 32]),
+}
+
+impl Factor {
+    /// The name of its kind.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Step(_) => "authenticator",
+            Self::RecoveryCode(_) => "recovery-code",
+        }
+    }
+}
+
+/// A user signs in with a second factor from now on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TotpEnrolled {
+    /// The user.
+    pub user: Person,
+    /// The authenticator's seed.
+    pub seed: Sealed,
+    /// The step whose code proved that the authenticator works.
+    pub step: u64,
+    /// The hashes of the recovery codes.
+    pub recovery_codes: Vec<[u8; 32]>,
+}
+
+impl TotpEnrolled {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, seed: _, step: _, recovery_codes } = self;
+        user.list_fields(out);
+        out.word("recovery_codes", recovery_codes.len());
+    }
+}
+
+/// A user has no second factor any more.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TotpRemoved {
+    /// The user.
+    pub user: Person,
+}
+
+impl TotpRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user } = self;
+        user.list_fields(out);
+    }
+}
+
+/// A wrong second factor came with the right password or link.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TotpFailed {
+    /// The user.
+    pub user: Person,
+}
+
+impl TotpFailed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user } = self;
+        user.list_fields(out);
+    }
+}
+
+/// A user signed in with e-mail address and password.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UserSignedIn {
+    /// The user.
+    pub user: Person,
+    /// The session.
+    pub began: SignedIn,
+    /// The key of the password that was checked.
+    pub password: SecretId,
+    /// The second factor.
+    pub factor: Factor,
+}
+
+impl UserSignedIn {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, began, password: _, factor } = self;
+        user.list_fields(out);
+        began.list_fields(out);
+        out.word("factor", factor.name());
+    }
+}
