@@ -165,9 +165,12 @@ impl Backtest {
             | Event::Settings(SettingsEvent::Changed(_)) => Replay::Skip,
             Event::Erased(kind) if kind.class() == Class::Attack => Replay::Erased,
             Event::Denylist(_) | Event::Settings(_) => Replay::Keep,
-            Event::Host(_) | Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) => {
-                Replay::Keep
-            }
+            Event::Host(_)
+            | Event::Membership(_)
+            | Event::Chapter(_)
+            | Event::Access(_)
+            | Event::Account(_)
+            | Event::Feed(_) => Replay::Keep,
             Event::Erased(_) => Replay::Keep,
         }
     }
@@ -316,6 +319,7 @@ impl Penalties {
                 Event::Membership(_)
                 | Event::Chapter(_)
                 | Event::Access(_)
+                | Event::Account(_)
                 | Event::Feed(_)
                 | Event::Erased(_) => continue,
             };

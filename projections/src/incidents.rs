@@ -135,6 +135,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         | Event::Membership(_)
         | Event::Chapter(_)
         | Event::Access(_)
+        | Event::Account(_)
         | Event::Feed(_)
         | Event::Erased(_) => None,
     }

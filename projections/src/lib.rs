@@ -21,6 +21,7 @@
 //! - a command takes effect once, however often it is submitted.
 
 mod address;
+pub mod audit;
 pub mod backtest;
 mod block_table;
 mod countries;

@@ -180,6 +180,7 @@ impl ChapterTracker {
             | Event::Host(_)
             | Event::Membership(_)
             | Event::Access(_)
+            | Event::Account(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

@@ -13,7 +13,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use log_format::codec;
 use log_format::event::{
-    AccessEvent, Actor, ChangeRequested, Event, Kind, SettingsChanged, SettingsEvent, Text,
+    AccessEvent, AccountEvent, Actor, CallerIdentified, ChangeRequested, Event, HttpRequest, Kind,
+    SettingsChanged, SettingsEvent, Text,
 };
 use log_format::ids::{ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence};
 use log_format::time::Timestamp;
@@ -74,6 +75,7 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     message.set_observed_at(observed_at.nanos());
     message.by = actor_message(&by.actor);
     message.requested = requested_message(by).into();
+    message.identified = request_message(by).into();
     match body.event() {
         Some(event) => fill_event(&mut message, &event),
         None => fill_body(&mut message, body, &by.actor),
@@ -211,6 +213,8 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     let (body, by) = decode_body(body, expected_version)?;
     let by = said_by.map_or(Ok(by), |actor| read_actor(&actor))?;
     let by = message.requested.take().map_or(Ok(by.into()), |fact| read_requested(&fact))?;
+    let by =
+        Caller { request: message.identified.take().map_or(Ok(None), |fact| read_request(&fact))?, ..by };
     Ok(Command { id: CommandId::new(id), origin, observed_at, by, body })
 }
 
@@ -358,7 +362,7 @@ fn read_actor(message: &proto::Actor) -> Result<Actor, WireError> {
     }
 }
 
-fn requested_message(Caller { actor, credential }: &Caller) -> Option<proto::Fact> {
+fn requested_message(Caller { actor, credential, request: _ }: &Caller) -> Option<proto::Fact> {
     fact_of(&ChangeRequested { credential: (*credential)?, by: actor.clone() }.into())
 }
 
@@ -366,7 +370,22 @@ fn read_requested(fact: &proto::Fact) -> Result<Caller, WireError> {
     let Event::Access(AccessEvent::ChangeRequested(requested)) = decode_fact(fact)? else {
         return Err(WireError::Field("requested"));
     };
-    Ok(Caller { actor: requested.by, credential: Some(requested.credential) })
+    Ok(Caller { actor: requested.by, credential: Some(requested.credential), request: None })
+}
+
+fn request_message(caller: &Caller) -> Option<proto::Fact> {
+    fact_of(
+        &CallerIdentified { request: Some(caller.request.clone()?), ..CallerIdentified::default() }.into(),
+    )
+}
+
+fn read_request(fact: &proto::Fact) -> Result<Option<Box<HttpRequest>>, WireError> {
+    if let Event::Account(event) = decode_fact(fact)?
+        && let AccountEvent::CallerIdentified(identified) = *event
+    {
+        return Ok(identified.request);
+    }
+    Err(WireError::Field("identified"))
 }
 
 /// Encodes a caller for a request that is no command; `None` without a credential.
@@ -414,7 +433,10 @@ mod tests {
         let actor = Actor::Administrator(Text::new(b"ana"));
         let (kind, address) = (CredentialKind::Session, IpAddr::from([192, 0, 2, 9]));
         let credential = Some(Credential { kind, id: CredentialId::new([6; 16]), address });
-        for by in [Caller::SYSTEM, actor.clone().into(), Caller { actor, credential }] {
+        let [method, route, path, user_agent] =
+            ["PUT", "/a/{b}", "/a/1", "curl"].map(|text| Text::new(text.as_bytes()));
+        let request = Some(Box::new(HttpRequest { id: Text::new(b"1"), method, route, path, user_agent }));
+        for by in [Caller::SYSTEM, actor.clone().into(), Caller { actor, credential, request }] {
             let body = body.clone();
             let command = Command { id, origin, observed_at: Timestamp::from_seconds(8), by, body };
             let decoded = decode_command(&encode_command(&command)).expect("it decodes");

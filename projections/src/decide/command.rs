@@ -5,11 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AccessEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired, ChapterEvent,
-    ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen, HostEvent,
-    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched, JoinTokenRevoked,
-    LevelRaised, LogRanAhead, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
-    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, Text,
+    AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
+    ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
+    HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
+    JoinTokenRevoked, LevelRaised, LogRanAhead, ProtectionTested, SealWitnessed, SessionsEnded,
+    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -265,6 +265,8 @@ pub enum CommandBody {
     RecordFailedSignIns(SignInsFailed),
     /// End sessions, of any host.
     EndSessions(SessionsEnded),
+    /// Change users, roles, partitions or tokens, or record their use.
+    Account(Box<AccountEvent>),
     /// Allow newer kinds of events. Only the leader does so, once all members read them.
     RaiseLevel(LevelRaised),
     /// Record that the log is ahead of the clock. Only for the leader.
@@ -285,6 +287,11 @@ pub enum CommandPriority {
 }
 
 impl CommandBody {
+    /// The command that asks for an event about users, roles, partitions or tokens.
+    pub fn account(wanted: impl Into<AccountEvent>) -> Self {
+        Self::Account(Box::new(wanted.into()))
+    }
+
     /// The event that the command asks for, if it names one in full. Such a command travels between
     /// hosts as the log writes the event, so it needs no message of its own there. `None`: it has
     /// one (`src/node/wire.rs`), or only the leader issues it.
@@ -302,6 +309,7 @@ impl CommandBody {
             Self::RecordTest(tested) => Event::Host(HostEvent::ProtectionTested(tested.clone())),
             Self::DropSpool(dropped) => Event::Host(HostEvent::SpoolDropped(dropped.clone())),
             Self::WitnessSeal(witnessed) => Event::Chapter(ChapterEvent::Witnessed(witnessed.clone())),
+            Self::Account(event) => Event::Account(event.clone()),
             Self::Feed(event) => Event::Feed(event.clone()),
             Self::RecordSignIn(began) => began.clone().into(),
             Self::RecordFailedSignIns(failed) => failed.clone().into(),
@@ -347,6 +355,7 @@ impl CommandBody {
             Event::Host(HostEvent::ProtectionTested(tested)) => Self::RecordTest(tested),
             Event::Host(HostEvent::SpoolDropped(dropped)) => Self::DropSpool(dropped),
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => Self::WitnessSeal(witnessed),
+            Event::Account(event) => Self::Account(event),
             Event::Feed(event) => Self::Feed(event),
             Event::Access(AccessEvent::SignedIn(began)) => Self::RecordSignIn(began),
             Event::Access(AccessEvent::SignInsFailed(failed)) => Self::RecordFailedSignIns(failed),
@@ -356,9 +365,14 @@ impl CommandBody {
     }
 
     /// Its priority when the leader's disk is nearly full or too many commands are pending.
-    pub const fn priority(&self) -> CommandPriority {
+    pub fn priority(&self) -> CommandPriority {
         match self {
             Self::Observe(_) | Self::DropSpool(_) => CommandPriority::Observation,
+            Self::Account(event)
+                if matches!(**event, AccountEvent::ApiTokensUsed(_) | AccountEvent::RequestNoted(_)) =>
+            {
+                CommandPriority::Ordinary
+            }
             Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }
             | Self::ListNetworks { .. }
@@ -393,6 +407,7 @@ impl CommandBody {
             | Self::RollUpAttacks { .. }
             | Self::RecordSignIn(_)
             | Self::EndSessions(_)
+            | Self::Account(_)
             | Self::RaiseLevel(_)
             | Self::RecordClock(_)
             | Self::CutRetention { .. } => CommandPriority::Necessary,
@@ -489,6 +504,9 @@ impl Command {
             CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
             CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),
             CommandBody::EndSessions(ended) => sessions::end(model, self.origin.host, ended),
+            CommandBody::Account(wanted) => {
+                model.accounts.decide(&model.sessions, &self.by, *wanted, now.clock)
+            }
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
         }

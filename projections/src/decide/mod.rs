@@ -32,13 +32,20 @@ mod rejection;
 #[cfg(test)]
 mod tests;
 
-use log_format::envelope::MAX_EVENTS;
-use log_format::event::{ChangeRequested, Event, Kind};
+use log_format::event::Event;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 
+pub use access::accounts::{Accounts, ApiToken, Totp, User};
+pub use access::api_tokens::MAX_API_TOKENS;
+pub use access::explain::{AccessQuestion, AccessStep};
+pub use access::reach::Rights;
+pub use access::refused::Refused;
 pub use access::rights::Caller;
+pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, SYSTEM, is_built_in};
 pub use access::sessions::{MAX_SESSIONS, Sessions};
+pub use access::sign_in::totp_step;
+pub use access::values::{plain_email, plain_name};
 pub use cluster::authorities::{Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES};
 pub use cluster::chapters::{self, Chapter, ChapterLimits, Chapters, LogStats, MAX_CHAPTERS};
 pub use cluster::hosts::{Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member};
@@ -84,15 +91,12 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     if let Some(index) = model.dedupe.applied_at(command.id, &command.origin) {
         return Ok(Decision::AlreadyApplied { index });
     }
-    access::rights::check(model, command)?;
+    let rights = access::rights::check(model, command, now.clock)?;
     let now = Times { log: model.next_accepted_at(now.log), ..now };
     let mut events = command.decide(model, now)?;
     model.log_time.fit(&mut events, &command.body, now);
-    if let Some(credential) = command.by.credential
-        && (1..MAX_EVENTS).contains(&events.len())
-        && Kind::ChangeRequested.level() <= model.level()
-    {
-        events.push(ChangeRequested { by: command.by.actor.clone(), credential }.into());
+    if let Some(rights) = rights {
+        access::rights::name_caller(model, command, &rights, &mut events);
     }
     Ok(Decision::Events(events))
 }

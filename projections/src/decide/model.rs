@@ -24,7 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{LogTime, Sessions, Times};
+use super::{Accounts, LogTime, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -43,6 +43,7 @@ pub struct Model {
     pub(crate) feeds: Feeds,
     pub(crate) endpoints: Endpoints,
     pub(crate) sessions: Sessions,
+    pub(crate) accounts: Accounts,
     pub(crate) log_time: LogTime,
     level: Level,
     applied: LogIndex,
@@ -104,7 +105,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 10;
+    pub(crate) const STATE_VERSION: u32 = 11;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -132,6 +133,10 @@ impl Model {
                 Event::Chapter(event) => self.evolve_chapter(event, at),
                 Event::Feed(event) => self.feeds.evolve(event, at),
                 Event::Access(event) => self.sessions.evolve(event, index),
+                Event::Account(event) => {
+                    self.accounts.evolve(event, at);
+                    self.sessions.evolve_account(event, index);
+                }
             }
         }
         self.dedupe.evolve(index, envelope);
@@ -380,6 +385,7 @@ impl Model {
             feeds,
             endpoints,
             sessions,
+            accounts,
             log_time,
             level,
             applied,
@@ -396,6 +402,7 @@ impl Model {
         feeds.put(out);
         endpoints.put(out);
         sessions.put(out);
+        accounts.put(out);
         log_time.put(out);
         level.put(out);
         applied.put(out);

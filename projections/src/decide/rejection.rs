@@ -9,6 +9,7 @@ use log_format::ids::{ChapterNumber, HostId, JoinTokenId};
 use log_format::time::Timestamp;
 use thiserror::Error;
 
+use super::Refused;
 use super::protection::feeds::MAX_FEED_NAME;
 use crate::address::{NeverBlocked, shown};
 use crate::url::UrlError;
@@ -246,6 +247,9 @@ pub enum Rejection {
     /// The caller's session has ended.
     #[error("this session has ended; sign in again")]
     SessionEnded,
+    /// The rules of access refuse it.
+    #[error(transparent)]
+    Access(#[from] Refused),
     /// Another host has this name.
     #[error("name: {name} is the name of host {host}; choose another")]
     NameTaken {
@@ -418,6 +422,7 @@ impl Rejection {
             Self::LastHost { .. } => "last_host",
             Self::SpeaksForAnother { .. } => "speaks_for_another",
             Self::SensorOnly { .. } => "sensor_only",
+            Self::Access(refused) => refused.code(),
             Self::SessionEnded => "session_ended",
             Self::NameTaken { .. } => "name_taken",
             Self::AddressTaken { .. } => "address_taken",
@@ -447,6 +452,7 @@ impl Rejection {
     /// reason.
     pub fn field(&self) -> Option<&'static str> {
         match self {
+            Self::Access(refused) => refused.field(),
             Self::FeedName => Some("feed"),
             Self::FeedUrl(_) => Some("url"),
             Self::WebhookUrl(_) => Some("webhook"),

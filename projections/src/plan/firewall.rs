@@ -289,6 +289,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             Event::Membership(_)
             | Event::Chapter(_)
             | Event::Access(_)
+            | Event::Account(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

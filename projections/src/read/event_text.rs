@@ -31,6 +31,7 @@ impl HostsView {
             Event::Membership(event) => self.membership(event),
             Event::Chapter(event) => self.chapter(event),
             Event::Access(event) => self.access(event),
+            Event::Account(event) => super::account_text::describe(event),
             Event::Feed(event) => feed(event),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
@@ -60,7 +61,12 @@ impl HostsView {
                 }
             }
             AccessEvent::ChangeRequested(ChangeRequested { credential, .. }) => match credential.kind {
-                CredentialKind::Session => format!("Requested in a session from {}.", credential.address),
+                CredentialKind::ApiToken => {
+                    format!("Requested with an API token from {}.", credential.address)
+                }
+                CredentialKind::Session | CredentialKind::UserSession => {
+                    format!("Requested in a session from {}.", credential.address)
+                }
                 CredentialKind::LocalToken => "Requested at the host's command line.".to_owned(),
             },
         }
@@ -457,7 +463,7 @@ fn capital(text: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_ascii_uppercase().to_string() + letters.as_str())
 }
 
-fn counted(count: u64, what: &str) -> String {
+pub(super) fn counted(count: u64, what: &str) -> String {
     if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }
 

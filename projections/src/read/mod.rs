@@ -1,6 +1,7 @@
 //! Read models: state folded from the log for queries. They answer for any `now`, so expired rows
 //! disappear before their end is in the log.
 
+mod account_text;
 mod cluster;
 mod entries;
 mod event_text;
@@ -49,7 +50,7 @@ use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Endpoints, Feeds, LogTime, Model, Sessions, Times};
+use crate::decide::{Accounts, Endpoints, Feeds, LogTime, Model, Sessions, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -76,6 +77,8 @@ pub struct ReadModels {
     pub endpoints: Endpoints,
     /// The sessions of all hosts.
     pub sessions: Sessions,
+    /// Users, roles, partitions and API tokens.
+    pub accounts: Accounts,
     log_time: LogTime,
     level: Level,
     summary: SummaryView,
@@ -85,7 +88,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 9;
+    pub(crate) const STATE_VERSION: u32 = 10;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -161,6 +164,10 @@ impl ReadModels {
             }
             Event::Feed(event) => self.feeds.evolve(event, at),
             Event::Access(event) => self.sessions.evolve(event, index),
+            Event::Account(event) => {
+                self.accounts.evolve(event, at);
+                self.sessions.evolve_account(event, index);
+            }
             Event::Erased(_) => {}
         }
     }
@@ -245,6 +252,7 @@ impl ReadModels {
             feeds,
             endpoints,
             sessions,
+            accounts,
             log_time,
             level,
             summary,
@@ -261,6 +269,7 @@ impl ReadModels {
         feeds.put(out);
         endpoints.put(out);
         sessions.put(out);
+        accounts.put(out);
         log_time.put(out);
         level.put(out);
         summary.put(out);
@@ -277,9 +286,12 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
             Some(observed)
         }
         Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
-        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) | Event::Erased(_) => {
-            None
-        }
+        Event::Membership(_)
+        | Event::Chapter(_)
+        | Event::Access(_)
+        | Event::Account(_)
+        | Event::Feed(_)
+        | Event::Erased(_) => None,
     });
     attacks.next().map(|observed| &observed.user_agent)
 }

@@ -325,6 +325,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         | Event::Membership(_)
         | Event::Chapter(_)
         | Event::Access(_)
+        | Event::Account(_)
         | Event::Feed(_)
         | Event::Erased(_) => log_format::render::event_text(fact),
     }

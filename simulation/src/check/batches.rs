@@ -33,6 +33,7 @@ impl Batches {
             Event::Membership(_)
             | Event::Chapter(_)
             | Event::Access(_)
+            | Event::Account(_)
             | Event::Feed(_)
             | Event::Erased(_) => None,
         });

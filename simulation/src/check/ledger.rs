@@ -229,7 +229,12 @@ fn wish_of(event: &Event) -> Option<WishNumber> {
         Event::Host(HostEvent::Removed(removed)) => &removed.by,
         Event::Membership(MembershipEvent::JoinTokenIssued(issued)) => &issued.by,
         Event::Attack(_) | Event::Host(_) => return None,
-        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) | Event::Erased(_) => {
+        Event::Membership(_)
+        | Event::Chapter(_)
+        | Event::Access(_)
+        | Event::Account(_)
+        | Event::Feed(_)
+        | Event::Erased(_) => {
             return None;
         }
     };
@@ -246,8 +251,11 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
         Event::Attack(AttackEvent::Noted(noted)) => ObservationNumber::of_text(&noted.user_agent.visible()),
         Event::Attack(AttackEvent::StrikesCounted(counted)) => ObservationNumber::of_strikes(counted),
         Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
-        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) | Event::Erased(_) => {
-            None
-        }
+        Event::Membership(_)
+        | Event::Chapter(_)
+        | Event::Access(_)
+        | Event::Account(_)
+        | Event::Feed(_)
+        | Event::Erased(_) => None,
     }
 }

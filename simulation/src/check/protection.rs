@@ -40,6 +40,7 @@ impl Protection {
                 Event::Membership(_)
                 | Event::Chapter(_)
                 | Event::Access(_)
+                | Event::Account(_)
                 | Event::Feed(_)
                 | Event::Erased(_) => {}
             }

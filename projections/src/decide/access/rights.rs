@@ -1,8 +1,14 @@
 //! The leader's check of rights. The host that takes a request checks its caller, but that host may
 //! be behind, or in other hands.
 
-use log_format::event::{Actor, Credential, CredentialKind};
+use log_format::event::{
+    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, Kind, Privilege,
+};
+use log_format::time::Timestamp;
 
+use super::accounts::User;
+use super::reach::{Rights, allow};
+use super::refused::Refused;
 use crate::decide::{Command, CommandBody, Model, Rejection};
 
 /// Who asks for a command.
@@ -12,37 +18,105 @@ pub struct Caller {
     pub actor: Actor,
     /// What the caller showed; `None` for the cluster itself and from a host of level 0.
     pub credential: Option<Credential>,
+    /// The request, for the audit log.
+    pub request: Option<Box<HttpRequest>>,
 }
 
 impl Caller {
     /// The cluster itself.
-    pub const SYSTEM: Self = Self { actor: Actor::System, credential: None };
+    pub const SYSTEM: Self = Self { actor: Actor::System, credential: None, request: None };
 }
 
 impl From<Actor> for Caller {
     fn from(actor: Actor) -> Self {
-        Self { actor, credential: None }
+        Self { actor, credential: None, request: None }
     }
 }
 
-/// Refuses a command that its host may not forward, or whose session has ended.
-pub(in crate::decide) fn check(model: &Model, command: &Command) -> Result<(), Rejection> {
+/// Refuses a command that its host may not forward, or that its caller may not ask for. Returns the
+/// rights of a caller with a credential.
+pub(in crate::decide) fn check(
+    model: &Model,
+    command: &Command,
+    now: Timestamp,
+) -> Result<Option<Rights>, Rejection> {
     let host = command.origin.host;
     if !is_own_report(&command.body) && model.is_sensor_only(host) {
         return Err(Rejection::SensorOnly { host });
     }
-    // An unknown session passes: signing in needs no leader, so its report may come later.
-    match command.by.credential {
-        Some(Credential { kind: CredentialKind::Session, id, .. }) if model.sessions.has_ended(id) => {
-            Err(Rejection::SessionEnded)
+    let Some(credential) = &command.by.credential else { return Ok(None) };
+    let rights = model.accounts.rights(&model.sessions, credential, now)?;
+    check_privilege(model, &rights, &command.body)?;
+    Ok(Some(rights))
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "no user may ask for a command that is not named")]
+fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result<(), Refused> {
+    rights.need_to_write()?;
+    match body {
+        CommandBody::UnblockAddress { allow_seconds: Some(_), .. } => {
+            rights.need(Privilege::SipBlock).and(rights.need(Privilege::SipLists))
         }
-        Some(_) | None => Ok(()),
+        CommandBody::BlockAddress { .. }
+        | CommandBody::BlockAddresses { .. }
+        | CommandBody::UnblockAddress { .. }
+        | CommandBody::UnblockAddresses { .. } => rights.need(Privilege::SipBlock),
+        CommandBody::ListNetworks { .. } | CommandBody::DelistNetworks { .. } => {
+            rights.need(Privilege::SipLists)
+        }
+        CommandBody::ChangeSettings { .. }
+        | CommandBody::ChooseGeoDatabase(_)
+        | CommandBody::NameEndpoint(_)
+        | CommandBody::UnnameEndpoint(_)
+        | CommandBody::Feed(_) => rights.need(Privilege::SettingsEdit),
+        CommandBody::TransferLeadership { .. } => rights.need(Privilege::HostOperate),
+        CommandBody::SetHostMode(_) => rights.need(Privilege::HostEdit),
+        CommandBody::RemoveHost { .. }
+        | CommandBody::IssueJoinToken { .. }
+        | CommandBody::RevokeJoinToken { .. }
+        | CommandBody::AddAuthority { .. }
+        | CommandBody::RetireAuthority { .. } => rights.need(Privilege::HostMembers),
+        CommandBody::EndSessions(ended) => {
+            let mut open = ended.sessions.iter().filter(|id| !model.sessions.has_ended(**id));
+            let is_allowed =
+                open.all(|id| rights.rules_session_of(&model.accounts, model.sessions.user_of(*id)));
+            allow(is_allowed, "you may not end the sessions of this user")
+        }
+        // Their rules check, since the answer depends on the user that they concern.
+        CommandBody::Account(_) => Ok(()),
+        _ => allow(rights.user.is_none(), "only a host asks for that"),
     }
+}
+
+/// Ends a decision with the events that name its caller, so that no change is without its record.
+pub(in crate::decide) fn name_caller(
+    model: &Model,
+    command: &Command,
+    rights: &Rights,
+    events: &mut Vec<Event>,
+) {
+    let Caller { actor, credential: Some(credential), request } = command.by.clone() else { return };
+    let is_readable = |kind: Kind| kind.level() <= model.level();
+    // A write that changes nothing has a record too. Handing over the leadership writes no entry.
+    let is_transfer = matches!(command.body, CommandBody::TransferLeadership { .. });
+    if events.is_empty() && (is_transfer || !is_readable(Kind::CallerIdentified)) {
+        return;
+    }
+    let identified = CallerIdentified {
+        user: rights.user.and_then(|id| model.accounts.user(id)).map(User::person),
+        token_name: rights.token.and_then(|id| model.accounts.token(id)).map(|token| token.name.clone()),
+        request,
+    };
+    let naming: [Event; 2] = [ChangeRequested { by: actor, credential }.into(), identified.into()];
+    events.extend(naming.into_iter().filter(|event| is_readable(event.kind())));
 }
 
 /// Whether a host only reports on itself; the command's rule checks that it does. Every command
 /// that is not named here, a new one too, counts as a change of the cluster.
 fn is_own_report(body: &CommandBody) -> bool {
+    if let CommandBody::Account(event) = body {
+        return matches!(**event, AccountEvent::ApiTokensUsed(_) | AccountEvent::RequestNoted(_));
+    }
     matches!(
         body,
         CommandBody::Observe(_)

@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{AccessEvent, Event, HostEvent, SessionsEnded, SignInsFailed, SignedIn};
-use log_format::ids::{CredentialId, HostId, LogIndex, Origin};
+use log_format::event::{
+    AccessEvent, AccountEvent, Event, HostEvent, SessionsEnded, SignInsFailed, SignedIn,
+};
+use log_format::ids::{CredentialId, HostId, LogIndex, Origin, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::cluster::hosts::is_member_itself;
@@ -26,6 +28,8 @@ pub struct Sessions {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Session {
     began: SignedIn,
+    /// `None`: a one-time password opened it.
+    user: Option<UserId>,
     is_open: bool,
     /// The entry that opened or ended it.
     changed: LogIndex,
@@ -42,12 +46,14 @@ impl Sessions {
         self.by_id.get(&id).is_some_and(|session| !session.is_open)
     }
 
+    /// The user of an open session.
+    pub fn user_of(&self, id: CredentialId) -> Option<UserId> {
+        self.by_id.get(&id).filter(|session| session.is_open)?.user
+    }
+
     pub(crate) fn evolve(&mut self, event: &AccessEvent, changed: LogIndex) {
         match event {
-            AccessEvent::SignedIn(began) => {
-                self.make_room(began.host);
-                self.by_id.insert(began.session, Session { began: began.clone(), is_open: true, changed });
-            }
+            AccessEvent::SignedIn(began) => self.add(began, None, changed),
             AccessEvent::SessionsEnded(SessionsEnded { sessions, .. }) => {
                 for id in sessions {
                     if let Some(session) = self.by_id.get_mut(id) {
@@ -57,6 +63,17 @@ impl Sessions {
             }
             AccessEvent::SignInsFailed(_) | AccessEvent::ChangeRequested(_) => {}
         }
+    }
+
+    pub(crate) fn evolve_account(&mut self, event: &AccountEvent, changed: LogIndex) {
+        if let AccountEvent::UserSignedIn(signed) = event {
+            self.add(&signed.began, Some(signed.user.id), changed);
+        }
+    }
+
+    fn add(&mut self, began: &SignedIn, user: Option<UserId>, changed: LogIndex) {
+        self.make_room(began.host);
+        self.by_id.insert(began.session, Session { began: began.clone(), user, is_open: true, changed });
     }
 
     /// Forgets the sessions of a removed host.
@@ -115,11 +132,12 @@ pub(in crate::decide) fn end(
 
 impl Canonical for Session {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { began: SignedIn { session: _, host, address, at, by }, is_open, changed } = self;
+        let Self { began: SignedIn { session: _, host, address, at, by }, user, is_open, changed } = self;
         host.put(out);
         address.put(out);
         at.put(out);
         by.put(out);
+        user.map(UserId::get).put(out);
         is_open.put(out);
         changed.put(out);
     }

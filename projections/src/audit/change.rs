@@ -1,0 +1,117 @@
+//! What an event changed, field by field. [`Event::fields`] has no secrets, so no change has one.
+
+use log_format::event::{AccountEvent, Event, FeedEvent, Field, Kind, SettingChange, SettingsEvent, Text};
+
+use super::action::{account, audited, texts};
+
+/// Stands for a secret.
+const HIDDEN: &str = "***";
+/// The fields with which an event names its user.
+const PERSON: [&str; 4] = ["user", "email", "name", "partitions"];
+
+/// One field of a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    /// The target's name, if the record's targets changed in different ways.
+    pub of: Option<String>,
+    /// The field's name.
+    pub field: String,
+    /// `None`: it had no value, or the log does not say which.
+    pub before: Option<String>,
+    /// `None`: it is gone.
+    pub after: Option<String>,
+}
+
+impl Change {
+    pub(super) fn to(field: &str, after: String) -> Self {
+        Self { of: None, field: field.to_owned(), before: None, after: Some(after) }
+    }
+
+    fn of_field(Field { name, value }: &Field) -> Self {
+        Self::to(name, texts(value).join(", "))
+    }
+
+    fn reversed(self) -> Self {
+        Self { before: self.after, after: self.before, ..self }
+    }
+}
+
+/// The changes that an event states by itself.
+pub(super) fn changes(event: &Event) -> Vec<Change> {
+    let kind = event.kind();
+    let Some(audited) = audited(kind).filter(|_| kind != Kind::ChangeRequested) else { return Vec::new() };
+    let all: Vec<Change> = without_keys(event).fields().iter().map(Change::of_field).collect();
+    let is_named = |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
+    let own = all.iter().filter(|change| !is_named(&change.field)).cloned();
+    let beside_user = own.clone().filter(|change| !PERSON.contains(&change.field.as_str()));
+    let mut states = all.split(|change| change.field == "state");
+    let hidden = |field| Change::to(field, HIDDEN.to_owned());
+    match account(event) {
+        Some(AccountEvent::UserChanged(_)) => differences(states.nth(1), states.next()),
+        Some(AccountEvent::RoleDefined(defined)) if defined.before.is_some() => {
+            differences(states.next_back(), states.next())
+        }
+        Some(AccountEvent::UserCreated(_)) => own.collect(),
+        Some(AccountEvent::UserRemoved(_) | AccountEvent::RoleRemoved(_)) => {
+            own.map(Change::reversed).collect()
+        }
+        Some(AccountEvent::PasswordSet(_)) => beside_user.chain([hidden("password")]).collect(),
+        Some(AccountEvent::TotpEnrolled(_)) => beside_user.chain([hidden("second_factor")]).collect(),
+        Some(AccountEvent::TotpRemoved(_)) => vec![hidden("second_factor").reversed()],
+        Some(AccountEvent::AuditRetentionSet(_)) => differences(all.get(1..), all.get(..1)),
+        Some(AccountEvent::RequestNoted(_)) => Vec::new(),
+        Some(_) => beside_user.collect(),
+        None if kind == Kind::SettingsChanged => own.map(by_rule).collect(),
+        None if kind == Kind::AddressReleased => {
+            let state =
+                Change { before: Some("true".to_owned()), ..Change::to("blocked", "false".to_owned()) };
+            [state].into_iter().chain(own).collect()
+        }
+        None if kind == Kind::AddressDelisted => {
+            own.map(|change| if change.field == "list" { change.reversed() } else { change }).collect()
+        }
+        None => own.collect(),
+    }
+}
+
+/// Compares the same fields of two states.
+fn differences(before: Option<&[Change]>, after: Option<&[Change]>) -> Vec<Change> {
+    let pairs = before.unwrap_or_default().iter().zip(after.unwrap_or_default());
+    let changed = pairs.filter(|(old, new)| old.after != new.after);
+    changed.map(|(old, new)| Change { before: old.after.clone(), ..new.clone() }).collect()
+}
+
+/// Each rule's mode is a setting of its own.
+fn by_rule(change: Change) -> Change {
+    match change.after.as_deref().and_then(|value| value.split_once('/')) {
+        Some((rule, mode)) if change.field == "rule" => Change::to(&format!("rules.{rule}"), mode.to_owned()),
+        Some(_) | None => change,
+    }
+}
+
+/// The event without the parts of URLs in which services put their keys.
+pub(super) fn without_keys(event: &Event) -> Event {
+    let mut event = event.clone();
+    if let Event::Settings(SettingsEvent::Changed(changed)) = &mut event {
+        for change in &mut changed.changes {
+            if let SettingChange::Webhook(url) = change {
+                *url = hidden_behind(url, &['/', '?']);
+            }
+        }
+    }
+    if let Event::Feed(FeedEvent::Subscribed(subscribed)) = &mut event {
+        subscribed.url = hidden_behind(&subscribed.url, &['?']);
+    }
+    event
+}
+
+/// Hides a password, which old logs may hold, and everything behind the first of these marks.
+fn hidden_behind(url: &Text, marks: &[char]) -> Text {
+    let text = url.visible();
+    let Some((scheme, rest)) = text.split_once("://") else { return url.clone() };
+    let rest =
+        rest.split_once('@').filter(|(user, _)| !user.contains(['/', '?'])).map_or(rest, |(_, rest)| rest);
+    let kept = rest.split_inclusive(marks).next().unwrap_or_default();
+    let hidden = if kept == rest { "" } else { HIDDEN };
+    Text::new(format!("{scheme}://{kept}{hidden}").as_bytes())
+}

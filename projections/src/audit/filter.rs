@@ -1,0 +1,149 @@
+//! Which records a reader wants, and may see.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::envelope::Envelope;
+use log_format::event::{AccessEvent, Event, SettingsEvent};
+use log_format::time::Timestamp;
+
+use super::action::{events, main_event, network};
+use super::record::{Outcome, Record};
+use super::who::{Author, Who, WhoKind};
+use crate::address::canonical_network;
+use crate::decide::{Accounts, Rights, SYSTEM};
+
+/// The conditions for a record; without any, every record matches.
+#[derive(Clone, Default)]
+pub struct Filter {
+    /// Its reader, who must have all its partitions; `None`: one who has all that there are.
+    pub reader: Option<Reader>,
+    /// Its author's e-mail address or name, in lower case.
+    pub user: Option<String>,
+    /// What it mentions.
+    pub sought: Option<Sought>,
+    /// How it ended.
+    pub result: Option<Outcome>,
+    /// Whether what the cluster did by itself is left out.
+    pub is_without_automatic: bool,
+    /// It is from this time or later.
+    pub since: Timestamp,
+    /// It is from this time or earlier.
+    pub until: Option<Timestamp>,
+}
+
+/// A reader's partitions, each with the time at which it was added. Earlier records with its name
+/// belong to a removed partition.
+#[derive(Debug, Clone)]
+pub struct Reader(BTreeMap<String, Timestamp>);
+
+impl Reader {
+    /// `None` if the rights reach all partitions.
+    pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
+        let own = accounts.partitions().filter(|name| rights.reaches(name));
+        let own = own.map(|name| (name.to_owned(), accounts.partition_since(name)));
+        (!rights.reaches_all()).then(|| Self(own.collect()))
+    }
+
+    fn sees(&self, record: &Record) -> bool {
+        let has = |name| self.0.get(name).is_some_and(|since| *since <= record.at);
+        !record.partitions.is_empty() && record.partitions.iter().all(has)
+    }
+}
+
+/// A word of a search.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Sought {
+    /// A target or a source within this network, or a network around it.
+    Network(IpNet),
+    /// A part of an action, a target, a source or a token's name, in lower case.
+    Text(String),
+}
+
+impl Sought {
+    /// Reads an address, a network, or any other text.
+    pub fn parse(text: &str) -> Self {
+        parse_network(text).map_or_else(|| Self::Text(text.to_lowercase()), Self::Network)
+    }
+}
+
+/// The time of the oldest record that is kept for so many days; `None`: for ever.
+pub fn kept_since(days: Option<u32>, now: Timestamp) -> Timestamp {
+    days.map_or(Timestamp::ZERO, |days| now.before(Duration::from_secs(u64::from(days) * 86_400)))
+}
+
+impl Filter {
+    /// The conditions that an entry shows before its record is made, which costs far more.
+    pub(super) fn fits_entry(&self, envelope: &Envelope) -> bool {
+        let at = envelope.accepted_at;
+        let Some(main) = main_event(envelope).filter(|_| self.meets_times(at, at)) else { return false };
+        let author = Author::of(envelope, main);
+        let is_mentioned = match &self.sought {
+            Some(Sought::Network(asked)) => {
+                networks(envelope, &author).iter().any(|own| asked.contains(own) || own.contains(asked))
+            }
+            Some(Sought::Text(_)) | None => true,
+        };
+        is_mentioned
+            && (author.kind != WhoKind::System || self.wants_automatic())
+            && self.result.is_none_or(|result| result == Outcome::of(main))
+            && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
+    }
+
+    /// The other conditions.
+    pub(super) fn fits_record(&self, record: &Record) -> bool {
+        let is_mentioned = match &self.sought {
+            Some(Sought::Text(text)) => {
+                let targets = record.targets.iter().map(|target| &target.name);
+                let others = [&record.source, &record.actor.token_id, &record.actor.token_name];
+                record.action.contains(text)
+                    || targets
+                        .chain(others.into_iter().flatten())
+                        .any(|own| own.to_lowercase().contains(text))
+            }
+            Some(Sought::Network(_)) | None => true,
+        };
+        is_mentioned && self.reader.as_ref().is_none_or(|reader| reader.sees(record))
+    }
+
+    pub(super) fn meets_times(&self, first: Timestamp, last: Timestamp) -> bool {
+        self.since <= last && self.until.is_none_or(|until| first <= until)
+    }
+
+    /// The cluster acts by itself only in the partition `system`.
+    pub(super) fn wants_automatic(&self) -> bool {
+        !self.is_without_automatic && self.reader.as_ref().is_none_or(|reader| reader.0.contains_key(SYSTEM))
+    }
+}
+
+/// The names by which an author is found.
+pub(super) fn names(who: Who) -> impl Iterator<Item = String> {
+    who.email.into_iter().chain([who.name]).map(|name| name.to_lowercase())
+}
+
+/// The addresses by which an entry is found: its targets, its sources, and the end of its path.
+pub(super) fn networks(envelope: &Envelope, author: &Author<'_>) -> Vec<IpNet> {
+    let mut networks: Vec<IpNet> = author.source.map(IpNet::from).into_iter().collect();
+    for event in events(envelope) {
+        match (event, network(event)) {
+            (Event::Settings(SettingsEvent::EndpointNamed(named)), _) => networks.push(named.network),
+            (Event::Settings(SettingsEvent::EndpointUnnamed(named)), _) => networks.push(named.network),
+            (Event::Access(AccessEvent::SignInsFailed(failed)), _) => {
+                networks.extend(failed.addresses.iter().copied().map(IpNet::from));
+            }
+            (_, network) => networks.extend(network),
+        }
+    }
+    if let Some(request) = author.caller.and_then(|caller| caller.request.as_deref()) {
+        let path = request.path.visible().to_lowercase();
+        let end = path.rsplit('/').next().unwrap_or_default();
+        networks.extend(parse_network(&end.replace("%3a", ":").replace("%2f", "/").replace("%2e", ".")));
+    }
+    networks
+}
+
+fn parse_network(text: &str) -> Option<IpNet> {
+    text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok().map(canonical_network)
+}

@@ -1,0 +1,237 @@
+//! The audit record of an entry.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use log_format::envelope::Envelope;
+use log_format::event::{AccountEvent, Event, HttpRequest, Kind, RequestNoted};
+use log_format::ids::{HostId, LogIndex};
+use log_format::time::Timestamp;
+
+use super::action::{Target, account, action, audited, events, main_event, targets};
+use super::change::{Change, without_keys};
+use super::values::Values;
+use super::who::{Author, Who};
+use crate::decide::SYSTEM;
+use crate::read::HostsView;
+
+/// Events that a record's sentence describes; an import has a thousand.
+const MAX_SENTENCES: usize = 3;
+/// A note that waited longer than this for a leader says when its request came.
+const LATE: Duration = Duration::from_secs(5);
+
+/// Who did what. All texts are safe to show, and none is a secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Record {
+    /// The entry.
+    pub seq: LogIndex,
+    /// When the leader accepted it.
+    pub at: Timestamp,
+    /// The host that took the request.
+    pub host: HostId,
+    /// That host's name today.
+    pub host_name: String,
+    /// Such as `address.unblock`.
+    pub action: &'static str,
+    /// The same for people.
+    pub sentence: String,
+    /// The author.
+    pub actor: Who,
+    /// The author's address.
+    pub source: Option<String>,
+    /// The request to the API.
+    pub request: Option<Request>,
+    /// A reader needs all of these partitions; empty: all that there are.
+    pub partitions: Vec<String>,
+    /// What it is about.
+    pub targets: Vec<Target>,
+    /// What changed.
+    pub changes: Vec<Change>,
+    /// How it ended.
+    pub result: Outcome,
+    /// The answer's status, for a request that changed nothing in the cluster.
+    pub http_status: Option<u16>,
+    /// The code of the problem.
+    pub error_code: Option<String>,
+}
+
+/// A request to the API.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    /// Its id in the answer.
+    pub id: String,
+    /// Such as `DELETE`.
+    pub method: String,
+    /// Such as `/blocks/{address}`.
+    pub route: String,
+    /// Such as `/api/v1/blocks/192.0.2.1`.
+    pub path: String,
+    /// The client's User-Agent.
+    pub user_agent: String,
+}
+
+/// How an action ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    /// It was done.
+    Success,
+    /// Credentials, rights or a rule did not allow it.
+    Denied,
+    /// The request was malformed, or could not be carried out.
+    Error,
+}
+
+impl Outcome {
+    /// Every outcome.
+    pub const ALL: [Self; 3] = [Self::Success, Self::Denied, Self::Error];
+
+    /// The name in API and exports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Success => "success",
+            Self::Denied => "denied",
+            Self::Error => "error",
+        }
+    }
+
+    pub(super) fn of(main: &Event) -> Self {
+        match (main.kind(), note(main).map(|noted| noted.status)) {
+            // Outside its partitions a caller gets 404.
+            (Kind::SignInsFailed | Kind::TotpFailed, _) | (_, Some(401 | 403 | 404 | 409 | 429)) => {
+                Self::Denied
+            }
+            (Kind::FeedFailed, _) | (_, Some(400..)) => Self::Error,
+            _ => Self::Success,
+        }
+    }
+}
+
+impl Record {
+    /// The record of an entry; `None` if it holds only observations or bookkeeping. `values` has
+    /// noted the entries before it.
+    pub fn of(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
+        let main = main_event(envelope)?;
+        let author = Author::of(envelope, main);
+        let is_told = |kind| audited(kind).is_some() && kind != Kind::ChangeRequested;
+        let mut told: Vec<&Event> = events(envelope).filter(|event| is_told(event.kind())).collect();
+        told.sort_by_key(|event| event.kind() != main.kind());
+        let mut seen = BTreeSet::new();
+        let targets =
+            told.iter().flat_map(|event| targets(event)).filter(|target| seen.insert(target.clone()));
+        let mut record = Self {
+            seq,
+            at: envelope.accepted_at,
+            host: envelope.origin.host,
+            host_name: hosts.get(envelope.origin.host).map(|row| row.name.visible()).unwrap_or_default(),
+            action: action(main),
+            sentence: sentence(&told, hosts),
+            actor: author.who(),
+            source: author.source.map(|source| source.to_string()),
+            request: author.caller.and_then(|caller| caller.request.as_deref()).map(Request::of),
+            partitions: partitions(main, &author),
+            targets: targets.collect(),
+            changes: Vec::new(),
+            result: Outcome::of(main),
+            http_status: None,
+            error_code: None,
+        };
+        told.retain(|event| event.kind() == main.kind() || event.kind() != Kind::SessionsEnded);
+        record.changes = changes(seq, &told, values);
+        if let Some(request) = record.request.as_ref().filter(|_| record.targets.is_empty()) {
+            record.targets.push(Target { kind: "path", name: request.path.clone() });
+        }
+        if let Some(noted) = note(main) {
+            record.add_answer(noted);
+        }
+        Some(record)
+    }
+
+    fn add_answer(&mut self, noted: &RequestNoted) {
+        self.http_status = Some(noted.status);
+        self.error_code = Some(noted.code.visible()).filter(|code| !code.is_empty());
+        if LATE < self.at.since(noted.at) {
+            self.changes.push(Change::to("at", noted.at.to_string()));
+        }
+        if noted.left_out != 0 {
+            self.changes.push(Change::to("left_out", noted.left_out.to_string()));
+        }
+    }
+
+    /// About as many bytes as it has in an answer.
+    pub(super) fn size(&self) -> usize {
+        let length = |text: &Option<String>| text.as_ref().map_or(0, String::len);
+        let changes = self.changes.iter().map(|change| 96 + length(&change.before) + length(&change.after));
+        512 + self.sentence.len() + 64 * self.targets.len() + changes.sum::<usize>()
+    }
+}
+
+impl Request {
+    fn of(HttpRequest { id, method, route, path, user_agent }: &HttpRequest) -> Self {
+        let [id, method, route, path, user_agent] =
+            [id, method, route, path, user_agent].map(|text| text.visible());
+        Self { id, method, route, path, user_agent }
+    }
+}
+
+fn note(event: &Event) -> Option<&RequestNoted> {
+    if let AccountEvent::RequestNoted(noted) = account(event)? { Some(noted) } else { None }
+}
+
+fn sentence(told: &[&Event], hosts: &HostsView) -> String {
+    let first = told.iter().take(MAX_SENTENCES).map(|event| hosts.describe(&without_keys(event)));
+    let first = first.collect::<Vec<_>>().join(" ");
+    match told.len() {
+        0 => "The request was accepted and changed nothing.".to_owned(),
+        1..=MAX_SENTENCES => first,
+        all => format!("{first} And {} more.", all - MAX_SENTENCES),
+    }
+}
+
+/// Changes that all events share are listed once; otherwise each names its target.
+fn changes(seq: LogIndex, told: &[&Event], values: &Values) -> Vec<Change> {
+    let each = told.iter().map(|event| (*event, values.changes(seq, event)));
+    let mut each: Vec<_> = each.filter(|(_, changes)| !changes.is_empty()).collect();
+    if each.is_sorted_by(|(_, one), (_, next)| one == next) {
+        return each.pop().map(|(_, changes)| changes).unwrap_or_default();
+    }
+    let named = each.into_iter().flat_map(|(event, changes)| {
+        let of = targets(event).into_iter().next().map(|target| target.name);
+        changes.into_iter().map(move |change| Change { of: of.clone(), ..change })
+    });
+    named.collect()
+}
+
+/// The partitions of what was changed. A request that changed nothing belongs to its user's.
+fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
+    let of_author = || author.user.map(|user| user.partitions.clone()).unwrap_or_default();
+    let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
+        true => Vec::new(),
+        false => one.iter().chain(other).cloned().collect::<BTreeSet<_>>().into_iter().collect(),
+    };
+    let Some(event) = account(main) else {
+        let is_personal = matches!(main.kind(), Kind::ChangeRequested | Kind::SessionsEnded);
+        return if is_personal { of_author() } else { vec![SYSTEM.to_owned()] };
+    };
+    match event {
+        AccountEvent::PartitionCreated(event) => vec![event.partition.clone()],
+        AccountEvent::PartitionRemoved(event) => vec![event.partition.clone()],
+        AccountEvent::RoleDefined(event) => {
+            let before = event.before.as_ref().unwrap_or(&event.role);
+            both(std::slice::from_ref(&before.partition), std::slice::from_ref(&event.role.partition))
+        }
+        AccountEvent::RoleRemoved(event) => vec![event.role.partition.clone()],
+        AccountEvent::UserCreated(event) => event.profile.partitions.clone(),
+        AccountEvent::UserChanged(event) => both(&event.before.partitions, &event.after.partitions),
+        AccountEvent::UserRemoved(event) => event.user.partitions.clone(),
+        AccountEvent::PasswordLinkIssued(event) => event.user.partitions.clone(),
+        AccountEvent::PasswordSet(event) => event.user.partitions.clone(),
+        AccountEvent::TotpEnrolled(event) => event.user.partitions.clone(),
+        AccountEvent::TotpRemoved(event) => event.user.partitions.clone(),
+        AccountEvent::TotpFailed(event) => event.user.partitions.clone(),
+        AccountEvent::UserSignedIn(event) => event.user.partitions.clone(),
+        AccountEvent::ApiTokenCreated(event) => event.user.partitions.clone(),
+        AccountEvent::ApiTokensRevoked(event) => event.user.partitions.clone(),
+        AccountEvent::CallerIdentified(_) | AccountEvent::RequestNoted(_) => of_author(),
+        AccountEvent::ApiTokensUsed(_) | AccountEvent::AuditRetentionSet(_) => vec![SYSTEM.to_owned()],
+    }
+}

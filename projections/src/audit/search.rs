@@ -1,0 +1,275 @@
+//! Finds records in a log of any length, with bounded work for each call.
+//!
+//! A search passes chapters by the times in their seals, and by the summaries that earlier searches
+//! left in the [`Index`]. The index lives in memory only: losing it costs time and nothing else.
+
+use std::collections::BTreeMap;
+
+use log_format::chapter::Part;
+use log_format::envelope::Envelope;
+use log_format::event::Class;
+use log_format::ids::LogIndex;
+use log_format::seal::Seal;
+use log_format::time::Timestamp;
+
+use super::filter::Filter;
+use super::record::Record;
+use super::summary::Summary;
+use super::values::Values;
+use crate::read::{HostsView, SortOrder};
+
+/// Entries of a span: a usual chapter fits, although it is cut a little late.
+const SPAN: u64 = 32_768;
+/// Once a call has read so many entries it begins no further span.
+const MAX_READ: u64 = 4 * SPAN;
+/// Opening a chapter's files costs as much as reading so many entries.
+const OPENING: u64 = 256;
+/// Once its records have so many bytes a call ends.
+const MAX_BYTES: usize = 2 << 20;
+/// Sealed spans with a summary; those of the oldest give way.
+const MAX_SUMMARIES: usize = 4_096;
+
+/// An entry with its events.
+pub type Entry = (LogIndex, Envelope);
+
+/// The committed log, as a search reads it.
+pub trait Log {
+    /// Why it cannot be read.
+    type Error;
+
+    /// The seals of its chapters, in order.
+    fn seals(&self) -> &[Seal];
+
+    /// Its last entry.
+    fn last(&self) -> LogIndex;
+
+    /// The entries of a span, in order. Events of the class `Attack` may be left out.
+    fn read(&self, span: &Span<'_>) -> Result<Vec<Entry>, Self::Error>;
+}
+
+/// Entries that are read together: a chapter, or a part of a long one or of the unsealed log.
+#[derive(Debug, Clone, Copy)]
+pub struct Span<'a> {
+    /// The first entry.
+    pub first: LogIndex,
+    /// The last entry.
+    pub last: LogIndex,
+    /// The chapter's seal.
+    pub seal: Option<&'a Seal>,
+}
+
+impl<'a> Span<'a> {
+    /// A chapter.
+    pub fn of(seal: &'a Seal) -> Self {
+        Self { first: seal.first.index, last: seal.last.index, seal: Some(seal) }
+    }
+
+    /// The spans that hold these entries, in order. Sealed ones are the same for every range.
+    pub fn all(log: &'a impl Log, from: LogIndex, upto: LogIndex) -> Vec<Self> {
+        let upto = upto.min(log.last());
+        let unsealed = Self { first: sealed_upto(log).next().max(from), last: upto, seal: None };
+        let spans = log.seals().iter().map(Self::of).chain([unsealed]).flat_map(Self::parts);
+        spans.filter(|span| from <= span.last && span.first <= upto).collect()
+    }
+
+    fn parts(self) -> impl Iterator<Item = Self> {
+        (self.first.get()..=self.last.get()).step_by(SPAN as usize).map(move |first| Self {
+            first: LogIndex::new(first),
+            last: LogIndex::new(first.saturating_add(SPAN - 1)).min(self.last),
+            ..self
+        })
+    }
+
+    fn cost(&self) -> u64 {
+        self.last.get().saturating_sub(self.first.get()) + OPENING
+    }
+}
+
+/// Which records to find.
+#[derive(Clone)]
+pub struct Query {
+    /// The first entry.
+    pub from: LogIndex,
+    /// The last entry.
+    pub upto: LogIndex,
+    /// Which come first.
+    pub order: SortOrder,
+    /// The limit.
+    pub most: usize,
+    /// The conditions.
+    pub filter: Filter,
+}
+
+impl Query {
+    /// The records from an entry on, the oldest first, as many as one call finds.
+    pub fn onwards(from: LogIndex, filter: Filter) -> Self {
+        Self { from, upto: LogIndex::new(u64::MAX), order: SortOrder::Ascending, most: usize::MAX, filter }
+    }
+
+    /// Leaves out the records before a time.
+    pub fn keep_since(&mut self, since: Timestamp) {
+        self.filter.since = self.filter.since.max(since);
+    }
+}
+
+/// What one call found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Found {
+    /// In the order of the query. There may be none although the search goes on.
+    pub records: Vec<Record>,
+    /// The entry at which the search goes on; `None`: it is complete.
+    pub next: Option<LogIndex>,
+    /// The last entry under a seal.
+    pub sealed_upto: LogIndex,
+    /// The last entry of the log.
+    pub as_of: LogIndex,
+}
+
+/// What searches have learnt about one log.
+#[derive(Debug)]
+pub struct Index {
+    /// By the span's first entry.
+    summaries: BTreeMap<LogIndex, Summary>,
+    values: Values,
+    /// The last entry that `values` has noted.
+    noted: LogIndex,
+}
+
+impl Default for Index {
+    fn default() -> Self {
+        Self { summaries: BTreeMap::new(), values: Values::of_new_cluster(), noted: LogIndex::new(0) }
+    }
+}
+
+impl Index {
+    /// Finds records. Every call makes progress, also one that ends where it began.
+    pub fn find<L: Log>(&mut self, log: &L, query: &Query, hosts: &HostsView) -> Result<Found, L::Error> {
+        let mut found =
+            Found { records: Vec::new(), next: None, sealed_upto: sealed_upto(log), as_of: log.last() };
+        let (mut read, mut noted, mut bytes) = (0, 0, 0);
+        let mut reached = Timestamp::MAX;
+        let wanted = query.from..=query.upto.min(log.last());
+        for span in in_order(Span::all(log, query.from, query.upto), query.order) {
+            let is_backwards = query.order == SortOrder::Descending;
+            // A client sends `next` in place of its time, so a call must not end before that time.
+            let is_late = is_backwards
+                && query.filter.until.is_some_and(|until| {
+                    until < span.seal.map_or(reached, |seal| seal.last_accepted.min(reached))
+                });
+            let most = if is_late { u64::MAX } else { MAX_READ };
+            if is_backwards && self.may_fit(&span, &query.filter) {
+                self.summarise_upto(log, &span, &mut read, most)?;
+            }
+            if !self.may_fit(&span, &query.filter) {
+                continue;
+            }
+            if most <= read {
+                let next = if is_backwards { span.last.min(query.upto) } else { span.first };
+                return Ok(Found { next: Some(next), ..found });
+            }
+            let passed = span
+                .seal
+                .filter(|_| is_backwards)
+                .map_or(0, |seal| span.first.get() - seal.first.index.get());
+            read += passed + span.cost();
+            for (seq, envelope) in in_order(self.read(log, &span)?, query.order) {
+                reached = envelope.accepted_at;
+                if !wanted.contains(&seq) || !query.filter.fits_entry(&envelope) {
+                    continue;
+                }
+                let mut record = Record::of(seq, &envelope, &self.values, hosts);
+                if !record.as_ref().is_some_and(|record| query.filter.fits_record(record)) {
+                    continue;
+                }
+                let is_full = query.most <= found.records.len() || MAX_BYTES <= bytes;
+                if is_full {
+                    return Ok(Found { next: Some(seq), ..found });
+                }
+                if self.noted < seq && Values::are_needed(&envelope) {
+                    self.note_upto(log, span.last, &mut noted)?;
+                    if self.noted < seq {
+                        return Ok(Found { next: Some(seq), ..found });
+                    }
+                    record = Record::of(seq, &envelope, &self.values, hosts);
+                }
+                bytes += record.as_ref().map_or(0, Record::size);
+                found.records.extend(record);
+            }
+        }
+        Ok(found)
+    }
+
+    fn may_fit(&self, span: &Span<'_>, filter: &Filter) -> bool {
+        span.seal.is_none_or(|seal| {
+            filter.meets_times(seal.first_accepted, seal.last_accepted)
+                && self.summaries.get(&span.first).is_none_or(|summary| summary.may_fit(filter))
+        })
+    }
+
+    /// A chapter can only be unpacked from its start. So before a search goes backwards through a
+    /// long one, it reads it forwards once, as far as the call may read.
+    fn summarise_upto<L: Log>(
+        &mut self,
+        log: &L,
+        span: &Span<'_>,
+        read: &mut u64,
+        most: u64,
+    ) -> Result<(), L::Error> {
+        let Some(seal) = span.seal.filter(|seal| span.last < seal.last.index) else { return Ok(()) };
+        for part in Span::of(seal).parts().take_while(|part| part.first <= span.first) {
+            let has_room = *read < most && self.summaries.len() < MAX_SUMMARIES;
+            if has_room && !self.summaries.contains_key(&part.first) {
+                self.read(log, &part)?;
+                *read += part.cost();
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads a span, and learns from it.
+    fn read<L: Log>(&mut self, log: &L, span: &Span<'_>) -> Result<Vec<Entry>, L::Error> {
+        let entries = log.read(span)?;
+        if span.seal.is_some() {
+            let summary = || Summary::of(entries.iter().map(|(_, envelope)| envelope));
+            self.summaries.entry(span.first).or_insert_with(summary);
+            if MAX_SUMMARIES < self.summaries.len() {
+                self.summaries.pop_first();
+            }
+        }
+        if (span.first..=span.last).contains(&self.noted.next()) {
+            for (index, envelope) in entries.iter().filter(|(index, _)| self.noted < *index) {
+                self.values.note(*index, envelope);
+            }
+            self.noted = span.last;
+        }
+        Ok(entries)
+    }
+
+    /// Notes the values up to an entry, or as far as the call may read: one span at least.
+    fn note_upto<L: Log>(&mut self, log: &L, upto: LogIndex, read: &mut u64) -> Result<(), L::Error> {
+        for span in Span::all(log, self.noted.next(), upto) {
+            let part = span.seal.and_then(|seal| seal.parts.get(Part::Class(Class::Audit).place()));
+            if part.is_some_and(|part| part.leaves == 0) {
+                self.noted = span.last;
+                continue;
+            }
+            self.read(log, &span)?;
+            *read += span.cost();
+            if MAX_READ <= *read {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn sealed_upto(log: &impl Log) -> LogIndex {
+    log.seals().last().map_or(LogIndex::new(0), |seal| seal.last.index)
+}
+
+fn in_order<T>(mut items: Vec<T>, order: SortOrder) -> Vec<T> {
+    if order == SortOrder::Descending {
+        items.reverse();
+    }
+    items
+}

@@ -1,0 +1,101 @@
+//! What a chapter may hold, so that a search can pass it without reading it.
+
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use ipnet::IpNet;
+use log_format::envelope::Envelope;
+use log_format::time::Timestamp;
+
+use super::action::main_event;
+use super::filter::{Filter, Sought, names, networks};
+use super::record::Outcome;
+use super::who::{Author, WhoKind};
+
+/// With these two, about one chapter in a hundred is read in vain.
+const BITS_PER_KEY: usize = 10;
+const PROBES: u64 = 5;
+/// Words of a summary, at least and at most. Beyond 32 KiB more chapters are read in vain.
+const WORDS: (usize, usize) = (8, 4_096);
+
+/// What a search can ask a summary for.
+#[derive(Hash)]
+enum Key<'a> {
+    Record,
+    NotAutomatic,
+    Result(&'a str),
+    User(&'a str),
+    Network(IpNet),
+}
+
+/// A Bloom filter of a chapter's records: it may claim too much, never too little.
+#[derive(Debug)]
+pub(super) struct Summary {
+    words: Vec<u64>,
+    /// The prefix lengths of its networks.
+    lengths: BTreeSet<u8>,
+    /// The times of its first and last record.
+    first: Timestamp,
+    last: Timestamp,
+}
+
+impl Summary {
+    pub(super) fn of<'a>(entries: impl Iterator<Item = &'a Envelope>) -> Self {
+        let (mut hashes, mut lengths) = (BTreeSet::new(), BTreeSet::new());
+        let (mut first, mut last) = (Timestamp::MAX, Timestamp::ZERO);
+        for envelope in entries {
+            let Some(main) = main_event(envelope) else { continue };
+            (first, last) = (first.min(envelope.accepted_at), envelope.accepted_at);
+            let author = Author::of(envelope, main);
+            hashes.extend([Key::Record, Key::Result(Outcome::of(main).name())].map(hash));
+            hashes.extend((author.kind != WhoKind::System).then_some(Key::NotAutomatic).map(hash));
+            hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
+            for network in networks(envelope, &author) {
+                lengths.insert(network.prefix_len());
+                hashes.insert(hash(Key::Network(network.trunc())));
+            }
+        }
+        let count = (hashes.len() * BITS_PER_KEY / 64).clamp(WORDS.0, WORDS.1);
+        let mut words = vec![0; count];
+        for (place, bit) in hashes.into_iter().flat_map(|hash| probes(hash, count)) {
+            if let Some(word) = words.get_mut(place) {
+                *word |= bit;
+            }
+        }
+        Self { words, lengths, first, last }
+    }
+
+    /// Whether a record of the chapter may match.
+    pub(super) fn may_fit(&self, filter: &Filter) -> bool {
+        let is_mentioned = match &filter.sought {
+            Some(Sought::Network(asked)) if asked.prefix_len() == asked.max_prefix_len() => {
+                let mut around =
+                    self.lengths.iter().filter_map(|length| IpNet::new(asked.addr(), *length).ok());
+                around.any(|network| self.may_have(Key::Network(network.trunc())))
+            }
+            Some(_) | None => true,
+        };
+        is_mentioned
+            && filter.meets_times(self.first, self.last)
+            && self.may_have(if filter.wants_automatic() { Key::Record } else { Key::NotAutomatic })
+            && filter.result.is_none_or(|result| self.may_have(Key::Result(result.name())))
+            && filter.user.as_ref().is_none_or(|user| self.may_have(Key::User(user)))
+    }
+
+    fn may_have(&self, key: Key<'_>) -> bool {
+        let mut probes = probes(hash(key), self.words.len());
+        probes.all(|(place, bit)| self.words.get(place).is_some_and(|word| word & bit != 0))
+    }
+}
+
+fn hash(key: Key<'_>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    key.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// The words and bits of a hash.
+fn probes(hash: u64, words: usize) -> impl Iterator<Item = (usize, u64)> {
+    let bits = (0..PROBES).map(move |probe| hash.wrapping_add(probe * (hash >> 32 | 1)));
+    bits.map(move |bit| ((bit / 64) as usize % words, 1 << (bit % 64)))
+}

@@ -1,0 +1,104 @@
+//! The values that settings had before a change. Their events state only the new ones.
+
+use std::collections::BTreeMap;
+
+use log_format::envelope::Envelope;
+use log_format::event::{Actor, Event, Kind, Rule, SettingChange, SettingsChanged};
+use log_format::ids::LogIndex;
+
+use super::action::{Target, events, targets};
+use super::change::{Change, changes};
+use crate::decide::Settings;
+
+/// Changes that are remembered, of some 400 bytes each. Later ones have no value before.
+const MAX_CHANGES: usize = 100_000;
+
+/// The fields of a target, by name.
+type State = BTreeMap<String, String>;
+
+/// The states of settings, feeds, telephone systems and hosts after each change. The default knows
+/// no state: it suits a part of a log.
+#[derive(Debug, Clone, Default)]
+pub struct Values {
+    states: BTreeMap<(Target, LogIndex), State>,
+    /// The first entry that found no room.
+    full_at: Option<LogIndex>,
+}
+
+impl Values {
+    /// The values before a log's first entry.
+    pub fn of_new_cluster() -> Self {
+        let settings = Settings::default();
+        let rules = Rule::ALL.map(|rule| SettingChange::RuleMode { rule, mode: settings.mode_of(rule) });
+        let mut changes = vec![
+            SettingChange::SipPorts(settings.sip_ports),
+            SettingChange::BadRegistrationsPerMinute(settings.bad_registrations_per_minute),
+            SettingChange::BlockSeconds(settings.block_seconds),
+            SettingChange::BlockThreshold(settings.block_threshold),
+            SettingChange::BlockedUserAgents(settings.blocked_user_agents),
+            SettingChange::Mode(settings.mode),
+            SettingChange::BlockScope(settings.block_scope),
+            SettingChange::Geo(settings.geo),
+            SettingChange::FeedQuorum(settings.feed_quorum),
+            SettingChange::Webhook(settings.webhook),
+        ];
+        changes.extend(rules);
+        let mut values = Self::default();
+        values.note_event(LogIndex::new(0), &SettingsChanged { by: Actor::System, changes }.into());
+        values
+    }
+
+    /// Remembers what an entry sets. Entries come in order.
+    pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
+        events(envelope).filter(|event| is_followed(event)).for_each(|event| self.note_event(index, event));
+    }
+
+    fn note_event(&mut self, index: LogIndex, event: &Event) {
+        let Some(target) = targets(event).into_iter().next() else { return };
+        if MAX_CHANGES <= self.states.len() {
+            self.full_at.get_or_insert(index);
+            return;
+        }
+        let set = changes(event).into_iter().filter(|change| change.field != "on_trial_until");
+        let state = self.states.entry((target, index)).or_default();
+        state.extend(set.filter_map(|change| Some((change.field, change.after?))));
+    }
+
+    /// Whether an entry's record needs all entries before it to be noted.
+    pub(super) fn are_needed(envelope: &Envelope) -> bool {
+        events(envelope).any(is_followed)
+    }
+
+    /// An event's changes with the values before.
+    pub(super) fn changes(&self, index: LogIndex, event: &Event) -> Vec<Change> {
+        let mut changes = changes(event);
+        if !is_followed(event) || self.full_at.is_some_and(|full| full < index) {
+            return changes;
+        }
+        let Some(target) = targets(event).into_iter().next() else { return changes };
+        let earlier = self.states.range((target.clone(), LogIndex::new(0))..(target, index));
+        // A removal sets no field, and ends all values.
+        let earlier = earlier.rev().map(|(_, state)| state).take_while(|state| !state.is_empty());
+        if changes.is_empty() {
+            let gone = earlier.clone().next().into_iter().flat_map(State::keys);
+            changes.extend(gone.map(|field| Change { after: None, ..Change::to(field, String::new()) }));
+        }
+        for change in &mut changes {
+            change.before = earlier.clone().find_map(|state| state.get(&change.field)).cloned();
+        }
+        changes
+    }
+}
+
+/// All of these have the class `Audit`, so chapters without that class need not be read.
+fn is_followed(event: &Event) -> bool {
+    matches!(
+        event.kind(),
+        Kind::SettingsChanged
+            | Kind::EndpointNamed
+            | Kind::EndpointUnnamed
+            | Kind::FeedSubscribed
+            | Kind::FeedUnsubscribed
+            | Kind::HostModeSet
+    )
+}

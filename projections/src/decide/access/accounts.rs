@@ -1,0 +1,296 @@
+//! Users, roles, partitions and API tokens, folded from the log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use log_format::codec;
+use log_format::event::{
+    AccountEvent, ApiTokenCreated, ApiTokenId, Factor, Narrowing, PasswordLink, Person, Profile, Role,
+    Sealed, TokenUse, TotpEnrolled, UserCreated, UserStatus,
+};
+use log_format::ids::{SecretId, UserId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::api_tokens::MAX_API_TOKENS;
+use super::roles::{ADMINISTRATOR, BUILT_IN, SYSTEM};
+use super::values::plain_email;
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// After this many wrong codes in a row, only a recovery code is accepted.
+const MAX_WRONG_CODES: u8 = 8;
+
+/// Everything that decides who may do what.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Accounts {
+    pub(super) users: BTreeMap<UserId, User>,
+    by_email: BTreeMap<String, UserId>,
+    /// Without the built-in ones.
+    pub(super) roles: BTreeMap<String, Role>,
+    /// Without [`SYSTEM`]; each with the time at which it was added.
+    pub(super) partitions: BTreeMap<String, Timestamp>,
+    pub(super) tokens: BTreeMap<ApiTokenId, ApiToken>,
+    audit_days: Option<u32>,
+}
+
+/// A user.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct User {
+    /// Never changes.
+    pub id: UserId,
+    /// Role, partitions and names.
+    pub profile: Profile,
+    /// The hash of the password; `None` until an invited user has set one.
+    pub password: Option<Sealed>,
+    /// The link that waits for its use.
+    pub link: Option<PasswordLink>,
+    /// The second factor.
+    pub totp: Option<Totp>,
+    /// When the user was added.
+    pub created_at: Timestamp,
+    /// When the user last signed in, and from where.
+    pub signed_in: Option<(Timestamp, IpAddr)>,
+    /// Expired ones too, until a new one needs the place.
+    pub(super) tokens: BTreeSet<ApiTokenId>,
+}
+
+/// A user's second factor.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Totp {
+    /// The authenticator's seed.
+    pub seed: Sealed,
+    /// The hashes of the unused recovery codes.
+    pub recovery_codes: Vec<[u8; 32]>,
+    /// The last step that was accepted.
+    pub(super) step: u64,
+    wrong_codes: u8,
+}
+
+/// An API token that was not revoked.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ApiToken {
+    /// Its public name.
+    pub id: ApiTokenId,
+    /// Its owner.
+    pub user: UserId,
+    /// What it is for.
+    pub name: String,
+    /// SHA-256 of the whole token.
+    pub hash: [u8; 32],
+    /// Its limits.
+    pub narrowing: Narrowing,
+    /// When it was created.
+    pub created_at: Timestamp,
+    /// The last use that a host reported.
+    pub last_used: Option<TokenUse>,
+}
+
+impl User {
+    /// Whether the user may sign in.
+    pub fn is_active(&self) -> bool {
+        self.profile.status == UserStatus::Active
+    }
+
+    /// The user as events name them.
+    pub fn person(&self) -> Person {
+        self.profile.person(self.id)
+    }
+
+    fn spend(&mut self, factor: Factor) {
+        let Some(totp) = &mut self.totp else { return };
+        match factor {
+            Factor::None => return,
+            Factor::Step(step) => totp.step = step,
+            Factor::RecoveryCode(hash) => totp.recovery_codes.retain(|code| *code != hash),
+        }
+        totp.wrong_codes = 0;
+    }
+}
+
+impl Totp {
+    /// Whether only a recovery code is accepted.
+    pub const fn is_locked(&self) -> bool {
+        MAX_WRONG_CODES <= self.wrong_codes
+    }
+}
+
+impl ApiToken {
+    /// Whether its time is not over.
+    pub fn is_active(&self, now: Timestamp) -> bool {
+        self.narrowing.until.is_none_or(|until| now < until)
+    }
+}
+
+impl Accounts {
+    /// All users, by e-mail address.
+    pub fn users(&self) -> impl Iterator<Item = &User> {
+        self.by_email.values().filter_map(|id| self.users.get(id))
+    }
+
+    /// One user.
+    pub fn user(&self, id: UserId) -> Option<&User> {
+        self.users.get(&id)
+    }
+
+    /// The user with an e-mail address, however it is typed.
+    pub fn user_by_email(&self, email: &str) -> Option<&User> {
+        self.users.get(self.by_email.get(&plain_email(email))?)
+    }
+
+    /// The user whose password the link with this hash may set.
+    pub fn user_by_link(&self, hash: &[u8; 32], now: Timestamp) -> Option<&User> {
+        let is_it = |link: &PasswordLink| link.hash == *hash && now < link.until;
+        self.users.values().find(|user| user.is_active() && user.link.as_ref().is_some_and(is_it))
+    }
+
+    /// The active users with the role of an administrator.
+    pub fn administrators(&self) -> impl Iterator<Item = &User> {
+        self.users.values().filter(|user| user.is_active() && user.profile.role == ADMINISTRATOR)
+    }
+
+    /// All roles, the built-in ones first.
+    pub fn roles(&self) -> impl Iterator<Item = &Role> {
+        BUILT_IN.iter().chain(self.roles.values())
+    }
+
+    /// One role.
+    pub fn role(&self, name: &str) -> Option<&Role> {
+        self.roles.get(name).or_else(|| BUILT_IN.iter().find(|role| role.name == name))
+    }
+
+    /// All partitions, [`SYSTEM`] first.
+    pub fn partitions(&self) -> impl Iterator<Item = &str> {
+        [SYSTEM].into_iter().chain(self.partitions.keys().map(String::as_str))
+    }
+
+    /// Whether a partition exists.
+    pub fn has_partition(&self, name: &str) -> bool {
+        name == SYSTEM || self.partitions.contains_key(name)
+    }
+
+    /// When a partition was added. Earlier audit records with its name belong to a removed one.
+    pub fn partition_since(&self, name: &str) -> Timestamp {
+        self.partitions.get(name).copied().unwrap_or_default()
+    }
+
+    /// One token, which may be expired.
+    pub fn token(&self, id: ApiTokenId) -> Option<&ApiToken> {
+        self.tokens.get(&id)
+    }
+
+    /// A user's active tokens.
+    pub fn tokens_of<'a>(&'a self, user: &'a User, now: Timestamp) -> impl Iterator<Item = &'a ApiToken> {
+        user.tokens.iter().filter_map(|id| self.tokens.get(id)).filter(move |token| token.is_active(now))
+    }
+
+    /// The keys of the secrets that are in use.
+    pub fn secret_keys(&self) -> BTreeSet<SecretId> {
+        let sealed = self
+            .users
+            .values()
+            .flat_map(|user| user.password.iter().chain(user.totp.iter().map(|totp| &totp.seed)));
+        sealed.map(|sealed| sealed.key).collect()
+    }
+
+    /// How long audit records are kept; `None`: for ever.
+    pub const fn audit_days(&self) -> Option<u32> {
+        self.audit_days
+    }
+
+    pub(crate) fn evolve(&mut self, event: &AccountEvent, at: Timestamp) {
+        match event.clone() {
+            AccountEvent::PartitionCreated(created) => _ = self.partitions.insert(created.partition, at),
+            AccountEvent::PartitionRemoved(removed) => _ = self.partitions.remove(&removed.partition),
+            AccountEvent::RoleDefined(new) => _ = self.roles.insert(new.role.name.clone(), new.role),
+            AccountEvent::RoleRemoved(removed) => _ = self.roles.remove(&removed.role.name),
+            AccountEvent::UserCreated(UserCreated { user: id, profile, password, link }) => {
+                self.by_email.insert(profile.email.clone(), id);
+                self.users
+                    .insert(id, User { id, profile, password, link, created_at: at, ..User::default() });
+            }
+            AccountEvent::UserChanged(changed) => self.set_profile(changed.user, *changed.after),
+            AccountEvent::UserRemoved(removed) => {
+                self.users.remove(&removed.user.id);
+                self.by_email.remove(&removed.user.email);
+            }
+            AccountEvent::PasswordLinkIssued(new) => {
+                self.change(&new.user, |user| user.link = Some(new.link))
+            }
+            AccountEvent::PasswordSet(set) => self.change(&set.user, |user| {
+                (user.password, user.link) = (Some(set.password), None);
+                user.spend(set.factor);
+            }),
+            AccountEvent::TotpEnrolled(TotpEnrolled { user, seed, step, recovery_codes }) => {
+                self.change(&user, |user| {
+                    user.totp = Some(Totp { seed, recovery_codes, step, wrong_codes: 0 })
+                });
+            }
+            AccountEvent::TotpRemoved(removed) => self.change(&removed.user, |user| user.totp = None),
+            AccountEvent::TotpFailed(failed) => self.change(&failed.user, |user| {
+                user.totp.iter_mut().for_each(|totp| totp.wrong_codes = totp.wrong_codes.saturating_add(1));
+            }),
+            AccountEvent::UserSignedIn(signed) => self.change(&signed.user, |user| {
+                user.signed_in = Some((at, signed.began.address));
+                user.spend(signed.factor);
+            }),
+            AccountEvent::ApiTokenCreated(created) => self.add_token(created, at),
+            AccountEvent::ApiTokensRevoked(revoked) => {
+                revoked.tokens.iter().for_each(|id| self.remove_token(&revoked.user, *id));
+            }
+            AccountEvent::ApiTokensUsed(used) => used.uses.into_iter().for_each(|used| self.note_use(used)),
+            AccountEvent::AuditRetentionSet(set) => self.audit_days = set.days,
+            AccountEvent::CallerIdentified(_) | AccountEvent::RequestNoted(_) => {}
+        }
+    }
+
+    fn change(&mut self, person: &Person, change: impl FnOnce(&mut User)) {
+        if let Some(user) = self.users.get_mut(&person.id) {
+            change(user);
+        }
+    }
+
+    fn set_profile(&mut self, id: UserId, profile: Profile) {
+        let Some(user) = self.users.get_mut(&id) else { return };
+        // The link may have gone to the wrong address, or to a person who has left.
+        if profile.email != user.profile.email || profile.status == UserStatus::Suspended {
+            user.link = None;
+        }
+        self.by_email.remove(&user.profile.email);
+        self.by_email.insert(profile.email.clone(), id);
+        user.profile = profile;
+    }
+
+    fn add_token(&mut self, created: ApiTokenCreated, created_at: Timestamp) {
+        let ApiTokenCreated { user, token: id, name, hash, narrowing } = created;
+        // The leader found room, so of a full set the token that ends first has expired.
+        let full = self.users.get(&user.id).filter(|user| MAX_API_TOKENS <= user.tokens.len());
+        let held = full.into_iter().flat_map(|user| &user.tokens);
+        if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.narrowing.until?, *id))).min()
+        {
+            self.remove_token(&user, expired);
+        }
+        self.change(&user, |user| _ = user.tokens.insert(id));
+        self.tokens
+            .insert(id, ApiToken { id, user: user.id, name, hash, narrowing, created_at, last_used: None });
+    }
+
+    fn remove_token(&mut self, owner: &Person, id: ApiTokenId) {
+        self.tokens.remove(&id);
+        self.change(owner, |user| _ = user.tokens.remove(&id));
+    }
+
+    fn note_use(&mut self, used: TokenUse) {
+        if let Some(token) = self.tokens.get_mut(&used.token)
+            && token.last_used.as_ref().is_none_or(|last| last.at <= used.at)
+        {
+            token.last_used = Some(used);
+        }
+    }
+}
+
+/// Every collection here is ordered, so the saved bytes are canonical.
+impl Canonical for Accounts {
+    fn put(&self, out: &mut CanonicalHasher) {
+        codec::encode_state(self).ok().put(out);
+    }
+}

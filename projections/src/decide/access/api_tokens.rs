@@ -1,0 +1,74 @@
+//! The rules for API tokens. The leader decides one command after the other, so the limit is exact.
+
+use log_format::event::{ApiTokenCreated, ApiTokensRevoked, ApiTokensUsed, Event, Privilege};
+
+use super::accounts::User;
+use super::reach::allow;
+use super::refused::Refused;
+use super::rules::{Decided, Rules};
+use super::values::check_text;
+
+/// Maximum active tokens of one user.
+pub const MAX_API_TOKENS: usize = 10;
+/// Maximum networks from which one token works.
+const MAX_NETWORKS: usize = 64;
+
+impl Rules<'_> {
+    pub(super) fn create_token(&self, mut created: ApiTokenCreated) -> Decided {
+        let user = self.own_or_managed(created.user.id, Privilege::TokenAdmin)?;
+        self.rights.need_a_person()?;
+        allow(!self.rights.lacks_second_factor, "your role needs a second factor; set it up first")?;
+        check_text("name", &created.name)?;
+        if created.name.is_empty() {
+            return Err(Refused::invalid(
+                "name",
+                "",
+                "is empty; say what the token is for, such as monitoring",
+            ));
+        }
+        let (narrowing, owned) = (&mut created.narrowing, self.accounts.rights_of(user, None));
+        self.check_partitions(&mut narrowing.partitions)?;
+        if let Some(foreign) = narrowing.partitions.iter().find(|name| !owned.reaches(name)) {
+            return Err(Refused::invalid("partitions", foreign, "is not a partition of the token's owner"));
+        }
+        if let Some(extra) = narrowing.networks.get(MAX_NETWORKS) {
+            let advice = format!("is too many; name {MAX_NETWORKS} at most");
+            return Err(Refused::invalid("networks", &extra.to_string(), advice));
+        }
+        if !user.is_active() {
+            return Err(Refused::Suspended(user.profile.email.clone()));
+        }
+        if self.accounts.token(created.token).is_some() {
+            return Err(Refused::Exists("token", created.token.to_string()));
+        }
+        if MAX_API_TOKENS <= self.accounts.tokens_of(user, self.now).count() {
+            return Err(Refused::TokenLimit);
+        }
+        Ok(vec![ApiTokenCreated { user: user.person(), ..created }.into()])
+    }
+
+    pub(super) fn revoke_tokens(&self, ApiTokensRevoked { user, tokens }: ApiTokensRevoked) -> Decided {
+        let user = self.own_or_managed(user.id, Privilege::TokenAdmin)?;
+        if let Some(unknown) = tokens.iter().find(|id| !user.tokens.contains(id)) {
+            return Err(Refused::NotFound("token", unknown.to_string()));
+        }
+        if tokens.is_empty() {
+            return Ok(revoke_all(user).into_iter().collect());
+        }
+        Ok(vec![ApiTokensRevoked { user: user.person(), tokens }.into()])
+    }
+
+    pub(super) fn note_uses(&self, ApiTokensUsed { mut uses }: ApiTokensUsed) -> Decided {
+        self.need_a_host()?;
+        uses.truncate(ApiTokensUsed::MAX_USES);
+        // A time in the future would hide later uses.
+        uses.iter_mut().for_each(|used| used.at = used.at.min(self.now));
+        Ok(vec![ApiTokensUsed { uses }.into()])
+    }
+}
+
+/// Revokes the tokens that a user has at this entry.
+pub(super) fn revoke_all(user: &User) -> Option<Event> {
+    let tokens: Vec<_> = user.tokens.iter().copied().collect();
+    (!tokens.is_empty()).then(|| ApiTokensRevoked { user: user.person(), tokens }.into())
+}

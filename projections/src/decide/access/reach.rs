@@ -1,0 +1,198 @@
+//! What a caller may do: role, partitions and token together. Nothing is allowed by default.
+//!
+//! The host that takes a request and the leader ask the same functions. An object outside the
+//! caller's partitions is not found; one inside them is forbidden without the privilege.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{ApiTokenId, Credential, CredentialKind, Privilege, Role};
+use log_format::ids::UserId;
+use log_format::time::Timestamp;
+
+use super::accounts::{Accounts, ApiToken, User};
+use super::refused::Refused;
+use super::roles::{SYSTEM, is_of_system, only_reads, privileges_of};
+use super::sessions::Sessions;
+use crate::decide::Rejection;
+
+/// The rights of a caller at one entry of the log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rights {
+    /// The user; `None` for the cluster itself and for a host's own administrator.
+    pub user: Option<UserId>,
+    /// The API token, if the caller showed one.
+    pub token: Option<ApiTokenId>,
+    /// Whether the role needs a second factor that the user has not set up. Then no privilege
+    /// applies.
+    pub lacks_second_factor: bool,
+    is_read_only: bool,
+    privileges: BTreeSet<Privilege>,
+    /// `None`: all.
+    partitions: Option<BTreeSet<String>>,
+}
+
+impl Accounts {
+    /// The rights behind a credential, if it still opens anything.
+    pub fn rights(
+        &self,
+        sessions: &Sessions,
+        credential: &Credential,
+        now: Timestamp,
+    ) -> Result<Rights, Rejection> {
+        let Credential { kind, id, address } = *credential;
+        let active = |id| self.user(id).filter(|user| user.is_active());
+        match kind {
+            CredentialKind::Session if sessions.has_ended(id) => Err(Rejection::SessionEnded),
+            // An unknown session passes: a one-time password needs no leader, so its report may
+            // come later.
+            CredentialKind::Session | CredentialKind::LocalToken => Ok(Rights::all()),
+            CredentialKind::UserSession => {
+                let user = sessions.user_of(id).and_then(active).ok_or(Rejection::SessionEnded)?;
+                Ok(self.rights_of(user, None))
+            }
+            CredentialKind::ApiToken => {
+                let token = self.token(ApiTokenId::of(id)).filter(|token| {
+                    let networks = &token.narrowing.networks;
+                    token.is_active(now)
+                        && (networks.is_empty() || networks.iter().any(|network| network.contains(&address)))
+                });
+                let user = token.and_then(|token| active(token.user)).ok_or(Refused::TokenEnded)?;
+                Ok(self.rights_of(user, token))
+            }
+        }
+    }
+
+    /// The rights of an active user, in a session or with a token.
+    pub fn rights_of(&self, user: &User, token: Option<&ApiToken>) -> Rights {
+        let role = self.role(&user.profile.role);
+        let lacks_second_factor =
+            token.is_none() && user.totp.is_none() && role.is_some_and(|role| role.needs_second_factor);
+        let is_read_only = token.is_some_and(|token| token.narrowing.is_read_only);
+        let applies =
+            |privilege: &Privilege| !lacks_second_factor && (!is_read_only || only_reads(*privilege));
+        let limits =
+            [&user.profile.partitions].into_iter().chain(token.map(|token| &token.narrowing.partitions));
+        let limits = limits.filter(|names| !names.is_empty()).map(|names| BTreeSet::from_iter(names.clone()));
+        Rights {
+            user: Some(user.id),
+            token: token.map(|token| token.id),
+            lacks_second_factor,
+            is_read_only,
+            privileges: role.into_iter().flat_map(privileges_of).filter(applies).collect(),
+            partitions: limits.reduce(|own, narrowed| &own & &narrowed),
+        }
+    }
+}
+
+impl Rights {
+    /// Every right: those of a host's own administrator.
+    pub fn all() -> Self {
+        let privileges = Privilege::ALL.into();
+        Self {
+            user: None,
+            token: None,
+            lacks_second_factor: false,
+            is_read_only: false,
+            privileges,
+            partitions: None,
+        }
+    }
+
+    /// Whether the caller reaches every partition, also future ones.
+    pub const fn reaches_all(&self) -> bool {
+        self.partitions.is_none()
+    }
+
+    /// Whether the caller reaches a partition.
+    pub fn reaches(&self, partition: &str) -> bool {
+        self.partitions.as_ref().is_none_or(|own| own.contains(partition))
+    }
+
+    /// Whether the caller reaches all of these partitions; an empty list means all that there are.
+    pub fn covers(&self, partitions: &[String]) -> bool {
+        self.reaches_all() || (!partitions.is_empty() && partitions.iter().all(|name| self.reaches(name)))
+    }
+
+    /// Whether the caller can use a privilege.
+    pub fn has(&self, privilege: Privilege) -> bool {
+        self.need(privilege).is_ok()
+    }
+
+    /// Refuses a caller who cannot use a privilege.
+    pub fn need(&self, privilege: Privilege) -> Result<(), Refused> {
+        if is_of_system(privilege) && !self.reaches(SYSTEM) {
+            return Err(Refused::OutsideSystem);
+        }
+        if self.privileges.contains(&privilege) {
+            return Ok(());
+        }
+        if !only_reads(privilege) {
+            self.need_to_write()?;
+        }
+        Err(Refused::Forbidden(format!(
+            "your role lacks the privilege {}; ask an administrator",
+            privilege.name()
+        )))
+    }
+
+    /// Refuses a read-only token.
+    pub fn need_to_write(&self) -> Result<(), Refused> {
+        allow(!self.is_read_only, "this API token is read-only; use another one")
+    }
+
+    /// Refuses every token: a stolen one must not make credentials that outlive it.
+    pub fn need_a_person(&self) -> Result<(), Refused> {
+        let advice = "an API token cannot create tokens or change passwords and second factors; \
+                      use the console, or the command line on a host";
+        allow(self.token.is_none(), advice)
+    }
+
+    /// Whether a user exists for the caller. Users of all partitions belong to [`SYSTEM`].
+    pub fn sees(&self, user: &User) -> bool {
+        let partitions = &user.profile.partitions;
+        self.user == Some(user.id)
+            || partitions.iter().any(|name| self.reaches(name))
+            || (partitions.is_empty() && self.reaches(SYSTEM))
+    }
+
+    /// Whether a role exists for the caller.
+    pub fn sees_role(&self, role: &Role) -> bool {
+        role.partition == SYSTEM || self.reaches(&role.partition)
+    }
+
+    /// Refuses a caller who may not act on a user. The user must have no right that the caller
+    /// lacks: a new password or token would hand it over.
+    pub fn need_over(&self, accounts: &Accounts, user: &User, privilege: Privilege) -> Result<(), Refused> {
+        self.need(privilege)?;
+        self.need_partitions(&user.profile.partitions)?;
+        accounts.role(&user.profile.role).map_or(Ok(()), |role| self.need_privileges_of(role))
+    }
+
+    /// Whether the caller may see and end a session of this user. `None`: a one-time password
+    /// opened it, so it has every right.
+    pub fn rules_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
+        match user.and_then(|id| accounts.user(id)) {
+            Some(user) => {
+                self.user == Some(user.id) || self.need_over(accounts, user, Privilege::UserEdit).is_ok()
+            }
+            None => self.reaches_all() && self.privileges.len() == Privilege::ALL.len(),
+        }
+    }
+
+    pub(super) fn need_partitions(&self, partitions: &[String]) -> Result<(), Refused> {
+        allow(self.covers(partitions), "this concerns partitions that are not yours; ask an administrator")
+    }
+
+    pub(super) fn need_privileges_of(&self, role: &Role) -> Result<(), Refused> {
+        privileges_of(role).find(|privilege| !self.privileges.contains(privilege)).map_or(Ok(()), |lacking| {
+            let (role, lacking) = (&role.name, lacking.name());
+            Err(Refused::Forbidden(format!(
+                "the role {role} has {lacking}, which you lack; ask an administrator"
+            )))
+        })
+    }
+}
+
+pub(super) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {
+    if is_allowed { Ok(()) } else { Err(Refused::Forbidden(otherwise.to_owned())) }
+}

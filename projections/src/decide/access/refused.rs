@@ -1,0 +1,103 @@
+//! Why a caller may not do something, or a change of users, roles and tokens is refused.
+
+use log_format::event::Text;
+use thiserror::Error;
+
+use super::api_tokens::MAX_API_TOKENS;
+
+/// A refusal by the rules of access.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum Refused {
+    /// The caller reaches the object, but may not do this with it.
+    #[error("{0}")]
+    Forbidden(String),
+    /// The object does not exist, or is outside the caller's partitions.
+    #[error("there is no {0} {name} in your partitions", name = quoted(.1))]
+    NotFound(&'static str, String),
+    /// The object is in the partition `system`, which the caller does not reach.
+    #[error("hosts and protection are in the partition system, which is not one of yours")]
+    OutsideSystem,
+    /// The caller's token opens nothing.
+    #[error("this API token is unknown, revoked, expired, or not for this address; create a new one")]
+    TokenEnded,
+    /// A value is not allowed.
+    #[error("{field}: {} {advice}", quoted(.value))]
+    Invalid {
+        /// The field.
+        field: &'static str,
+        /// The value.
+        value: String,
+        /// What is wrong with it, and a right form.
+        advice: String,
+    },
+    /// The name is taken.
+    #[error("the {0} {name} exists already", name = quoted(.1))]
+    Exists(&'static str, String),
+    /// The cluster has as many as it can hold.
+    #[error("the cluster has {1} {0}, which is the limit; remove some first")]
+    Full(&'static str, usize),
+    /// Other objects name it.
+    #[error("{name} still has {1}; move or remove them first", name = quoted(.0))]
+    InUse(String, &'static str),
+    /// It comes with Palisade.
+    #[error("{} is built in and cannot be changed; add one of your own", quoted(.0))]
+    BuiltIn(String),
+    /// The cluster would have no administrator.
+    #[error("{} is the last active administrator; add another one first", quoted(.0))]
+    LastAdministrator(String),
+    /// The user is suspended.
+    #[error("{} is suspended; activate the user first", quoted(.0))]
+    Suspended(String),
+    /// Another change of the user came first.
+    #[error("{} was changed in the meantime; try again", quoted(.0))]
+    Changed(String),
+    /// The user has all tokens that one may have.
+    #[error("a user may have {MAX_API_TOKENS} API tokens; revoke a token first")]
+    TokenLimit,
+    /// The same for an unknown user, a suspended one and a wrong password.
+    #[error("the e-mail address or the password is wrong")]
+    WrongPassword,
+    /// The second factor is not accepted.
+    #[error(
+        "this code is wrong or was used; wait for the next one. After 8 wrong codes, use a recovery code"
+    )]
+    WrongCode,
+    /// The link sets no password.
+    #[error("this link is unknown, used or expired; ask an administrator for a new one")]
+    LinkVoid,
+}
+
+impl Refused {
+    /// The stable code for programs.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::Forbidden(_) => "forbidden",
+            Self::NotFound(..) | Self::OutsideSystem => "not_found",
+            Self::TokenEnded => "token_ended",
+            Self::Invalid { .. } => "invalid_value",
+            Self::Exists(..) => "already_exists",
+            Self::Full(..) => "list_full",
+            Self::InUse(..) => "still_in_use",
+            Self::BuiltIn(_) => "built_in",
+            Self::LastAdministrator(_) => "last_administrator",
+            Self::Suspended(_) => "user_suspended",
+            Self::Changed(_) => "user_changed",
+            Self::TokenLimit => "token_limit_reached",
+            Self::WrongPassword => "wrong_password",
+            Self::WrongCode => "wrong_code",
+            Self::LinkVoid => "link_void",
+        }
+    }
+
+    pub(in crate::decide) const fn field(&self) -> Option<&'static str> {
+        if let Self::Invalid { field, .. } = self { Some(*field) } else { None }
+    }
+
+    pub(super) fn invalid(field: &'static str, value: &str, advice: impl Into<String>) -> Self {
+        Self::Invalid { field, value: value.to_owned(), advice: advice.into() }
+    }
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", Text::new(text.as_bytes()).visible())
+}

@@ -1,0 +1,121 @@
+//! The built-in roles, and the rules for custom ones.
+
+use std::sync::LazyLock;
+
+use log_format::event::Privilege::{
+    AuditEdit, AuditExport, AuditRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead, PartitionEdit,
+    RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, TokenAdmin, UserEdit, UserRead,
+};
+use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
+
+use super::refused::Refused;
+use super::rules::{Decided, Rules};
+use super::values::check_name;
+
+/// The partition of hosts, protection and the cluster's settings.
+pub const SYSTEM: &str = "system";
+/// The role with every privilege in every partition.
+pub const ADMINISTRATOR: &str = "administrator";
+/// The roles that a user may have in all partitions at once.
+pub const GLOBAL_ROLES: [&str; 4] = [ADMINISTRATOR, "operator", "auditor", "viewer"];
+/// Maximum custom roles.
+const MAX_ROLES: usize = 4_096;
+
+pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
+    let (view, operate) = ([SipRead, HostRead, LogRead], [SipBlock, SipLists, HostOperate]);
+    let (audit, manage) = ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin]);
+    let role = |name: &str, groups: &[&[Privilege]]| Role {
+        name: name.to_owned(),
+        partition: SYSTEM.to_owned(),
+        privileges: groups.concat().iter().map(|privilege| privilege.name().to_owned()).collect(),
+        needs_second_factor: false,
+    };
+    [
+        role(ADMINISTRATOR, &[&Privilege::ALL]),
+        role("operator", &[&view, &operate]),
+        role("partition-admin", &[&view, &operate, &manage, &audit]),
+        role("partition-operator", &[&view, &operate]),
+        role("auditor", &[&view, &audit]),
+        role("viewer", &[&view]),
+    ]
+});
+
+/// Whether a role comes with Palisade.
+pub fn is_built_in(name: &str) -> bool {
+    BUILT_IN.iter().any(|role| role.name == name)
+}
+
+/// A role's privileges that this version knows.
+pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
+    role.privileges.iter().filter_map(|name| Privilege::from_name(name))
+}
+
+/// Whether a read-only token keeps a privilege.
+pub(super) const fn only_reads(privilege: Privilege) -> bool {
+    matches!(privilege, SipRead | HostRead | LogRead | UserRead | AuditRead | AuditExport)
+}
+
+/// Whether all objects of a privilege are in [`SYSTEM`].
+pub(super) const fn is_of_system(privilege: Privilege) -> bool {
+    match privilege {
+        SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit | HostMembers
+        | LogRead | PartitionEdit | AuditEdit => true,
+        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport => false,
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn define_role(&self, RoleDefined { mut role, before }: RoleDefined) -> Decided {
+        self.rights.need(RoleEdit)?;
+        check_name(&role.name)?;
+        let before = before.map(|_| self.custom_role(&role.name).cloned()).transpose()?;
+        match &before {
+            Some(before) => role.partition.clone_from(&before.partition),
+            None if self.accounts.role(&role.name).is_some() => {
+                return Err(Refused::Exists("role", role.name));
+            }
+            None if MAX_ROLES <= self.accounts.roles.len() => return Err(Refused::Full("roles", MAX_ROLES)),
+            None => self.check_partition("partition", &role.partition)?,
+        }
+        if let Some(unknown) = role.privileges.iter().find(|name| Privilege::from_name(name).is_none()) {
+            let known = Privilege::ALL.map(Privilege::name).join(", ");
+            return Err(Refused::invalid(
+                "privileges",
+                unknown,
+                format!("is not a privilege; use some of {known}"),
+            ));
+        }
+        role.privileges.sort();
+        role.privileges.dedup();
+        self.rights.need_privileges_of(&role)?;
+        for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
+            self.rights.need_partitions(&holder.profile.partitions)?;
+        }
+        Ok(if before.as_ref() == Some(&role) {
+            Vec::new()
+        } else {
+            vec![RoleDefined { role, before }.into()]
+        })
+    }
+
+    pub(super) fn remove_role(&self, name: &str) -> Decided {
+        self.rights.need(RoleEdit)?;
+        let role = self.custom_role(name)?.clone();
+        if self.accounts.users().any(|user| user.profile.role == name) {
+            return Err(Refused::InUse(role.name, "users"));
+        }
+        Ok(vec![RoleRemoved { role }.into()])
+    }
+
+    /// A role that the caller may change.
+    fn custom_role(&self, name: &str) -> Result<&Role, Refused> {
+        if is_built_in(name) {
+            return Err(Refused::BuiltIn(name.to_owned()));
+        }
+        let role = self.accounts.role(name).filter(|role| self.rights.sees_role(role));
+        let role = role.ok_or_else(|| Refused::NotFound("role", name.to_owned()))?;
+        self.rights.need_partitions(std::slice::from_ref(&role.partition))?;
+        self.rights.need_privileges_of(role)?;
+        Ok(role)
+    }
+}

@@ -1,0 +1,105 @@
+//! Finds the rule for a change of users, roles, partitions or tokens. The command names the event
+//! that it wants; the rule checks the caller's rights, and completes the event.
+
+use log_format::event::{AccountEvent, AuditRetentionSet, Event, Privilege, SessionEnd, SessionsEnded};
+use log_format::ids::{CredentialId, UserId};
+use log_format::time::Timestamp;
+
+use super::accounts::{Accounts, User};
+use super::reach::{Rights, allow};
+use super::refused::Refused;
+use super::sessions::Sessions;
+use crate::decide::{Caller, Rejection};
+
+/// The shortest time for which audit records are kept.
+const FEWEST_AUDIT_DAYS: u32 = 90;
+
+pub(super) type Decided = Result<Vec<Event>, Refused>;
+
+/// What the rules decide on.
+pub(super) struct Rules<'a> {
+    pub(super) accounts: &'a Accounts,
+    sessions: &'a Sessions,
+    pub(super) by: &'a Caller,
+    pub(super) rights: Rights,
+    /// The leader's clock: tokens, links and codes do not follow a log that is ahead.
+    pub(super) now: Timestamp,
+}
+
+impl Accounts {
+    /// The events that follow from a wanted one, or why it is refused.
+    pub fn decide(
+        &self,
+        sessions: &Sessions,
+        by: &Caller,
+        wanted: AccountEvent,
+        now: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let rights = by.credential.map(|credential| self.rights(sessions, &credential, now)).transpose()?;
+        let rules = Rules { accounts: self, sessions, by, rights: rights.unwrap_or_else(Rights::all), now };
+        Ok(match wanted {
+            AccountEvent::PartitionCreated(created) => rules.create_partition(created.partition),
+            AccountEvent::PartitionRemoved(removed) => rules.remove_partition(removed.partition),
+            AccountEvent::RoleDefined(defined) => rules.define_role(defined),
+            AccountEvent::RoleRemoved(removed) => rules.remove_role(&removed.role.name),
+            AccountEvent::UserCreated(created) => rules.create_user(created),
+            AccountEvent::UserChanged(changed) => rules.change_user(changed),
+            AccountEvent::UserRemoved(removed) => rules.remove_user(removed.user.id),
+            AccountEvent::PasswordLinkIssued(issued) => rules.issue_link(issued),
+            AccountEvent::PasswordSet(set) => rules.set_password(set),
+            AccountEvent::TotpEnrolled(enrolled) => rules.enrol(enrolled),
+            AccountEvent::TotpRemoved(removed) => rules.remove_factor(removed.user.id),
+            AccountEvent::TotpFailed(failed) => rules.count_wrong_code(failed.user.id),
+            AccountEvent::UserSignedIn(signed) => rules.sign_in(signed),
+            AccountEvent::ApiTokenCreated(created) => rules.create_token(created),
+            AccountEvent::ApiTokensRevoked(revoked) => rules.revoke_tokens(revoked),
+            AccountEvent::ApiTokensUsed(used) => rules.note_uses(used),
+            AccountEvent::CallerIdentified(_) => {
+                Err(Refused::Forbidden("only the leader names callers".to_owned()))
+            }
+            AccountEvent::RequestNoted(noted) => rules.need_a_host().map(|()| vec![noted.into()]),
+            AccountEvent::AuditRetentionSet(set) => rules.keep_audit_for(set.days),
+        }?)
+    }
+}
+
+impl Rules<'_> {
+    /// A user that the caller sees.
+    pub(super) fn user(&self, id: UserId) -> Result<&User, Refused> {
+        let found = self.accounts.user(id).filter(|user| self.rights.sees(user));
+        found.ok_or_else(|| Refused::NotFound("user", id.to_string()))
+    }
+
+    /// A user that the caller may act on with a privilege.
+    pub(super) fn managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
+        let user = self.user(id)?;
+        self.rights.need_over(self.accounts, user, privilege).map(|()| user)
+    }
+
+    pub(super) fn own_or_managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
+        if self.rights.user == Some(id) { self.user(id) } else { self.managed(id, privilege) }
+    }
+
+    pub(super) fn need_a_host(&self) -> Result<(), Refused> {
+        allow(self.by.credential.is_none(), "only a host reports that")
+    }
+
+    /// Ends a user's sessions, except one.
+    pub(super) fn end_sessions(&self, user: &User, except: Option<CredentialId>) -> Option<Event> {
+        let is_chosen =
+            |id: &CredentialId| Some(*id) != except && self.sessions.user_of(*id) == Some(user.id);
+        let sessions: Vec<_> = self.sessions.open().map(|began| began.session).filter(is_chosen).collect();
+        let by = self.by.actor.clone();
+        (!sessions.is_empty()).then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by }.into())
+    }
+
+    fn keep_audit_for(&self, days: Option<u32>) -> Decided {
+        self.rights.need(Privilege::AuditEdit)?;
+        if let Some(days) = days.filter(|days| *days < FEWEST_AUDIT_DAYS) {
+            let advice = format!("is too short; keep audit records for {FEWEST_AUDIT_DAYS} days at least");
+            return Err(Refused::invalid("days", &days.to_string(), advice));
+        }
+        let before = self.accounts.audit_days();
+        Ok(if days == before { Vec::new() } else { vec![AuditRetentionSet { days, before }.into()] })
+    }
+}

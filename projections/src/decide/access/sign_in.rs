@@ -1,0 +1,100 @@
+//! The rules for passwords and second factors. A host checks the secret; the leader checks that it
+//! is still the user's, and that a code or link is used once.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Factor, PasswordLinkIssued, PasswordSet, Privilege, TotpEnrolled, TotpFailed, TotpRemoved, UserSignedIn,
+};
+use log_format::ids::UserId;
+use log_format::time::Timestamp;
+
+use super::accounts::User;
+use super::reach::allow;
+use super::refused::Refused;
+use super::rules::{Decided, Rules};
+
+/// How long one code of an authenticator is shown.
+const STEP_SECONDS: u64 = 30;
+/// Steps by which a code may differ from the leader's clock: one for the phone, one for the host.
+/// A step far ahead would lock the user out until then.
+const MOST_STEPS_OFF: u64 = 2;
+
+/// The authenticator's step at a time.
+pub const fn totp_step(now: Timestamp) -> u64 {
+    Duration::from_nanos(now.nanos()).as_secs() / STEP_SECONDS
+}
+
+impl Rules<'_> {
+    pub(super) fn sign_in(&self, signed: UserSignedIn) -> Decided {
+        self.need_a_host()?;
+        let has_password = |user: &User| user.password.as_ref().is_some_and(|own| own.key == signed.password);
+        let user = self.accounts.user(signed.user.id).filter(|user| user.is_active() && has_password(user));
+        let user = user.ok_or(Refused::WrongPassword)?;
+        self.check_factor(user, signed.factor)?;
+        Ok(vec![UserSignedIn { user: user.person(), ..signed }.into()])
+    }
+
+    pub(super) fn issue_link(&self, issued: PasswordLinkIssued) -> Decided {
+        let user = self.managed(issued.user.id, Privilege::UserEdit)?;
+        self.rights.need_a_person()?;
+        allow(self.rights.user != Some(user.id), "change your own password under Account")?;
+        if !user.is_active() {
+            return Err(Refused::Suspended(user.profile.email.clone()));
+        }
+        Ok(vec![PasswordLinkIssued { user: user.person(), ..issued }.into()])
+    }
+
+    pub(super) fn set_password(&self, set: PasswordSet) -> Decided {
+        let user = match &set.link {
+            None => self.own(set.user.id)?,
+            Some(hash) => {
+                let user = self.accounts.user_by_link(hash, self.now).ok_or(Refused::LinkVoid)?;
+                self.check_factor(user, set.factor)?;
+                user
+            }
+        };
+        let ended = self.end_sessions(user, self.by.credential.map(|own| own.id));
+        Ok([PasswordSet { user: user.person(), ..set }.into()].into_iter().chain(ended).collect())
+    }
+
+    /// The user's other sessions end: they were opened without the second factor.
+    pub(super) fn enrol(&self, enrolled: TotpEnrolled) -> Decided {
+        let user = self.own(enrolled.user.id)?;
+        if user.totp.is_some() {
+            return Err(Refused::Exists("second factor of", user.profile.email.clone()));
+        }
+        let ended = self.end_sessions(user, self.by.credential.map(|own| own.id));
+        Ok([TotpEnrolled { user: user.person(), ..enrolled }.into()].into_iter().chain(ended).collect())
+    }
+
+    pub(super) fn remove_factor(&self, id: UserId) -> Decided {
+        let user = self.own_or_managed(id, Privilege::UserEdit)?;
+        self.rights.need_a_person()?;
+        Ok(user.totp.iter().map(|_| TotpRemoved { user: user.person() }.into()).collect())
+    }
+
+    pub(super) fn count_wrong_code(&self, id: UserId) -> Decided {
+        self.need_a_host()?;
+        let user = self.user(id)?;
+        let counting = user.totp.iter().filter(|totp| !totp.is_locked());
+        Ok(counting.map(|_| TotpFailed { user: user.person() }.into()).collect())
+    }
+
+    fn own(&self, id: UserId) -> Result<&User, Refused> {
+        self.rights.need_a_person()?;
+        allow(self.rights.user == Some(id), "only the user can do that")?;
+        self.user(id)
+    }
+
+    fn check_factor(&self, user: &User, factor: Factor) -> Result<(), Refused> {
+        let is_accepted = user.totp.as_ref().is_none_or(|totp| match factor {
+            Factor::None => false,
+            Factor::Step(step) => {
+                !totp.is_locked() && totp.step < step && step.abs_diff(totp_step(self.now)) <= MOST_STEPS_OFF
+            }
+            Factor::RecoveryCode(hash) => totp.recovery_codes.contains(&hash),
+        });
+        if is_accepted { Ok(()) } else { Err(Refused::WrongCode) }
+    }
+}

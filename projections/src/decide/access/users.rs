@@ -1,0 +1,108 @@
+//! The rules for adding, changing and removing users.
+
+use log_format::event::{Privilege, Profile, UserChanged, UserCreated, UserRemoved, UserStatus};
+use log_format::ids::UserId;
+
+use super::accounts::User;
+use super::api_tokens::revoke_all;
+use super::refused::Refused;
+use super::roles::{ADMINISTRATOR, GLOBAL_ROLES, SYSTEM};
+use super::rules::{Decided, Rules};
+use super::values::{check_email, check_text};
+
+/// Maximum users.
+const MAX_USERS: usize = 20_000;
+/// Roles that an error names as examples.
+const ROLES_SHOWN: usize = 12;
+
+impl Rules<'_> {
+    pub(super) fn create_user(&self, mut created: UserCreated) -> Decided {
+        self.rights.need(Privilege::UserEdit)?;
+        self.check_profile(created.user, &mut created.profile)?;
+        if self.accounts.user(created.user).is_some() {
+            return Err(Refused::Exists("user", created.profile.email));
+        }
+        if MAX_USERS <= self.accounts.users.len() {
+            return Err(Refused::Full("users", MAX_USERS));
+        }
+        Ok(vec![created.into()])
+    }
+
+    pub(super) fn change_user(&self, mut changed: UserChanged) -> Decided {
+        let user = self.managed(changed.user, Privilege::UserEdit)?;
+        self.check_profile(user.id, &mut changed.after)?;
+        if *changed.after == user.profile {
+            return Ok(Vec::new());
+        }
+        if *changed.before != user.profile {
+            return Err(Refused::Changed(user.profile.email.clone()));
+        }
+        let is_suspended = changed.after.status == UserStatus::Suspended;
+        if is_suspended || changed.after.role != ADMINISTRATOR {
+            self.keep_an_administrator(user)?;
+        }
+        let mut events = vec![changed.into()];
+        if is_suspended {
+            events.extend(revoke_all(user).into_iter().chain(self.end_sessions(user, None)));
+        }
+        Ok(events)
+    }
+
+    pub(super) fn remove_user(&self, id: UserId) -> Decided {
+        let user = self.managed(id, Privilege::UserEdit)?;
+        self.keep_an_administrator(user)?;
+        let removed = UserRemoved { user: user.person() }.into();
+        Ok([removed].into_iter().chain(revoke_all(user)).chain(self.end_sessions(user, None)).collect())
+    }
+
+    fn keep_an_administrator(&self, leaving: &User) -> Result<(), Refused> {
+        if self.accounts.administrators().map(|user| user.id).eq([leaving.id]) {
+            return Err(Refused::LastAdministrator(leaving.profile.email.clone()));
+        }
+        Ok(())
+    }
+
+    fn check_profile(&self, id: UserId, profile: &mut Profile) -> Result<(), Refused> {
+        let Profile { email, status: _, role, partitions, first_name, last_name, phone, fax } = profile;
+        check_email(email)?;
+        for (field, text) in
+            [("first_name", first_name), ("last_name", last_name), ("phone", phone), ("fax", fax)]
+        {
+            check_text(field, text)?;
+        }
+        self.check_grant(role, partitions)?;
+        if self.accounts.user_by_email(email).is_some_and(|other| other.id != id) {
+            return Err(Refused::Exists("user", email.clone()));
+        }
+        Ok(())
+    }
+
+    /// A caller grants only privileges and partitions that the caller has.
+    fn check_grant(&self, name: &str, partitions: &mut Vec<String>) -> Result<(), Refused> {
+        let visible = || self.accounts.roles().filter(|role| self.rights.sees_role(role));
+        let role = visible().find(|role| role.name == name).ok_or_else(|| {
+            let names: Vec<&str> = visible().take(ROLES_SHOWN).map(|role| role.name.as_str()).collect();
+            Refused::invalid("role", name, format!("is not a role; use one such as {}", names.join(", ")))
+        })?;
+        self.check_partitions(partitions)?;
+        if name == ADMINISTRATOR {
+            partitions.clear();
+        }
+        if partitions.is_empty() && !GLOBAL_ROLES.contains(&name) {
+            return Err(Refused::invalid(
+                "partitions",
+                name,
+                "is a role within partitions; name at least one",
+            ));
+        }
+        if role.partition != SYSTEM && partitions.iter().any(|given| *given != role.partition) {
+            return Err(Refused::invalid(
+                "role",
+                name,
+                format!("applies only in the partition {}", role.partition),
+            ));
+        }
+        self.rights.need_privileges_of(role)?;
+        self.rights.need_partitions(partitions)
+    }
+}

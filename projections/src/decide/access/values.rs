@@ -1,0 +1,75 @@
+//! The forms of names, e-mail addresses and free text.
+
+use log_format::event::Text;
+
+use super::refused::Refused;
+
+/// Bytes of a role's or partition's name, as of a DNS label.
+const LONGEST_NAME: usize = 63;
+/// Bytes of free text: a first and a last name together fit into a [`Text`].
+const LONGEST_TEXT: usize = 127;
+/// Bytes of an e-mail address (RFC 5321).
+const LONGEST_EMAIL: usize = 254;
+
+/// A role's or partition's name as it is stored: `Partition Admin` is `partition-admin`.
+pub fn plain_name(typed: &str) -> String {
+    typed.trim().to_ascii_lowercase().replace(' ', "-")
+}
+
+/// An e-mail address as it is stored.
+pub fn plain_email(typed: &str) -> String {
+    typed.trim().to_lowercase()
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), Refused> {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+    let has_form =
+        name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || "-_.".contains(next));
+    if has_form && name.len() <= LONGEST_NAME {
+        return Ok(());
+    }
+    let advice = format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in city-bank");
+    Err(Refused::invalid("name", name, advice))
+}
+
+pub(super) fn check_email(email: &str) -> Result<(), Refused> {
+    let is_special = |letter: char| letter.is_whitespace() || "@<>()[],;:\\\"".contains(letter);
+    let is_part = |part: &str| !part.contains(is_special) && part.split('.').all(|label| !label.is_empty());
+    let has_form = email.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain));
+    if has_form && email.len() <= LONGEST_EMAIL && is_visible(email) && email == plain_email(email) {
+        return Ok(());
+    }
+    Err(Refused::invalid("email", email, "is not an e-mail address such as ana@example.net"))
+}
+
+pub(super) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
+    if text.len() <= LONGEST_TEXT && is_visible(text) {
+        return Ok(());
+    }
+    Err(Refused::invalid(
+        field,
+        text,
+        format!("is not one line of up to {LONGEST_TEXT} bytes of visible text"),
+    ))
+}
+
+fn is_visible(text: &str) -> bool {
+    Text::new(text.as_bytes()).visible() == text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_of_people_pass_and_those_that_could_break_a_header_do_not() {
+        for email in ["ana@example.net", "o'neil+pbx@mail.example.ie", "žofia@príklad.sk", "root@localhost"]
+        {
+            assert_eq!(check_email(email), Ok(()));
+        }
+        for email in ["", "ana", "@b", "a@", "a@b@c", "a@b..c", "a b@c", "a@b\r\nbcc", "<a@b>", "a\u{202e}@b"]
+        {
+            assert!(check_email(email).is_err(), "{email:?}");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Describes an event about users and their rights in one plain sentence.
+
+use log_format::event::{
+    AccountEvent, CallerIdentified, Factor, Person, RequestNoted, Text, UserChanged, UserStatus,
+};
+
+use super::event_text::counted;
+use super::protection::sentence::{moment, quoted};
+
+pub(super) fn describe(event: &AccountEvent) -> String {
+    match event {
+        AccountEvent::PartitionCreated(new) => format!("The partition {} was added.", named(&new.partition)),
+        AccountEvent::PartitionRemoved(old) => {
+            format!("The partition {} was removed.", named(&old.partition))
+        }
+        AccountEvent::RoleDefined(new) => {
+            format!(
+                "The role {} was {}.",
+                named(&new.role.name),
+                if new.before.is_some() { "changed" } else { "added" }
+            )
+        }
+        AccountEvent::RoleRemoved(old) => format!("The role {} was removed.", named(&old.role.name)),
+        AccountEvent::UserCreated(new) => {
+            format!(
+                "The user {} was added with the role {}.",
+                named(&new.profile.email),
+                named(&new.profile.role)
+            )
+        }
+        AccountEvent::UserChanged(UserChanged { before, after, .. }) => {
+            let what = match after.status {
+                status if status == before.status => "changed",
+                UserStatus::Active => "activated",
+                UserStatus::Suspended => "suspended",
+            };
+            format!("The user {} was {what}.", named(&after.email))
+        }
+        AccountEvent::UserRemoved(old) => user(&old.user, "was removed"),
+        AccountEvent::PasswordLinkIssued(new) => {
+            user(&new.user, &format!("may set a password through a link until {}", moment(new.link.until)))
+        }
+        AccountEvent::PasswordSet(set) if set.link.is_some() => {
+            user(&set.user, "set a password through a link")
+        }
+        AccountEvent::PasswordSet(set) => user(&set.user, "changed the password"),
+        AccountEvent::TotpEnrolled(new) => user(&new.user, "set up a second factor"),
+        AccountEvent::TotpRemoved(old) => user(&old.user, "has no second factor any more"),
+        AccountEvent::TotpFailed(failed) => user(&failed.user, "gave a wrong second factor"),
+        AccountEvent::UserSignedIn(signed) => {
+            let with = match signed.factor {
+                Factor::None => "",
+                Factor::Step(_) => " with a second factor",
+                Factor::RecoveryCode(_) => " with a recovery code",
+            };
+            user(&signed.user, &format!("signed in from {}{with}", signed.began.address))
+        }
+        AccountEvent::ApiTokenCreated(new) => {
+            user(&new.user, &format!("got the API token {}", named(&new.name)))
+        }
+        AccountEvent::ApiTokensRevoked(old) => {
+            format!(
+                "Revoked {} of {}.",
+                counted(old.tokens.len() as u64, "API token"),
+                named(&old.user.email)
+            )
+        }
+        AccountEvent::ApiTokensUsed(used) => {
+            format!("A host accepted {}.", counted(used.uses.len() as u64, "API token"))
+        }
+        AccountEvent::CallerIdentified(caller) => {
+            let from = caller.user.as_ref().map(|user| named(&user.email));
+            format!(
+                "{} came from {}.",
+                request(caller),
+                from.as_deref().unwrap_or("a host's own administrator")
+            )
+        }
+        AccountEvent::RequestNoted(RequestNoted { address, caller, code, .. }) => {
+            let outcome =
+                if code.is_empty() { "succeeded".to_owned() } else { format!("failed: {}", quoted(code)) };
+            format!("{} from {address} {outcome}.", request(caller))
+        }
+        AccountEvent::AuditRetentionSet(set) => {
+            format!(
+                "Audit records are kept for {}.",
+                set.days.map_or("ever".to_owned(), |days| format!("{days} days"))
+            )
+        }
+    }
+}
+
+fn user(person: &Person, what: &str) -> String {
+    format!("The user {} {what}.", named(&person.email))
+}
+
+fn request(caller: &CallerIdentified) -> String {
+    let line =
+        caller.request.as_ref().map(|asked| [asked.method.as_bytes(), asked.path.as_bytes()].join(&b' '));
+    line.map_or("The request".to_owned(), |line| format!("The request {}", quoted(&Text::new(&line))))
+}
+
+fn named(text: &str) -> String {
+    quoted(&Text::new(text.as_bytes()))
+}
