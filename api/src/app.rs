@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
 use crate::limits::Limits;
+use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
 use crate::request::RequestIds;
 use crate::searches::Searches;
@@ -60,6 +61,7 @@ pub(crate) struct App {
     pub(crate) build: String,
     pub(crate) names: ServerNames,
     sign_ins: Mutex<SignIns>,
+    notes: Mutex<Notes>,
     /// Connections that were closed because no place was free.
     pub(crate) refused_connections: AtomicU64,
     pub(crate) subscribers: BTreeSet<IpNet>,
@@ -103,6 +105,7 @@ impl App {
             build,
             names: ServerNames::new(names, &transport),
             sign_ins: Mutex::default(),
+            notes: Mutex::default(),
             refused_connections: AtomicU64::new(0),
             subscribers,
             stop,
@@ -112,6 +115,11 @@ impl App {
     /// Sign-ins that wait for the log.
     pub(crate) fn sign_ins(&self) -> MutexGuard<'_, SignIns> {
         lock(&self.sign_ins)
+    }
+
+    /// Requests and uses of tokens that wait for the log.
+    pub(crate) fn notes(&self) -> MutexGuard<'_, Notes> {
+        lock(&self.notes)
     }
 
     /// The monotonic clock of sessions and back-off.

@@ -1,18 +1,31 @@
-//! Who may call what: the one place that checks a caller's permission.
+//! Who may call what: the one place that finds a caller and checks a route's permission.
+
+use std::time::Duration;
+
+use http::HeaderMap;
+use log_format::event::{Credential, CredentialKind, Privilege};
+use projections::decide::{Accounts, ApiToken, Caller, Refused, Rights};
+use subtle::ConstantTimeEq;
 
 use crate::app::App;
-use crate::auth::{self, Principal};
+use crate::auth::{self, LoginSession, SessionKey, Shown, api_token};
 use crate::error::{ApiError, Code};
 use crate::request::{Request, is_proxied};
 
-/// What a caller needs for a route. The administrator and this host's command line have every
-/// permission but [`Permission::UseHostShell`], which only the command line has.
+/// How long a host waits for the entry of a token that another host may just have created.
+const NEW_TOKEN_WAIT: Duration = Duration::from_secs(2);
+/// After this long without a leader, a host may have missed the end of a credential.
+const STALE_AFTER: Duration = Duration::from_secs(5);
+
+/// What a caller needs for a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Permission {
     /// None: signing in needs no credentials.
     Public,
-    /// Read and change everything.
-    Administer,
+    /// Any credential: the route shows and changes only what is the caller's.
+    SignedIn,
+    /// A privilege.
+    Has(Privilege),
     /// Make one-time passwords, as the user of this host's command line.
     UseHostShell,
     /// Read the published blocklist; networks of the configuration need no credentials for it.
@@ -21,44 +34,143 @@ pub(crate) enum Permission {
     ReadMetrics,
 }
 
-/// Finds the caller and checks that he has the permission. `None`: the route needs no credentials
-/// of this caller.
-pub(crate) fn authorize(
+/// A credential whose secret was checked. A stream keeps it, to notice when its rights end.
+#[derive(Debug, Clone)]
+pub(crate) struct Pass {
+    pub(crate) credential: Credential,
+    pub(crate) session: Option<(SessionKey, LoginSession)>,
+}
+
+/// An authenticated caller.
+#[derive(Debug, Clone)]
+pub(crate) struct Principal {
+    /// The name in the log.
+    pub(crate) name: String,
+    pub(crate) pass: Pass,
+    /// As they were when the request came.
+    pub(crate) rights: Rights,
+}
+
+impl Pass {
+    /// What it opens now.
+    pub(crate) fn rights(&self, app: &App) -> Option<Rights> {
+        let is_live = self.session.as_ref().is_none_or(|(key, _)| app.auth.is_live(key, app.clock()));
+        self.clone().admit(app).ok().filter(|_| is_live).map(|principal| principal.rights)
+    }
+
+    /// Asks the log what it opens.
+    pub(crate) fn admit(self, app: &App) -> Result<Principal, ApiError> {
+        if self.credential.kind == CredentialKind::LocalToken {
+            return Ok(Principal { name: auth::LOCAL.to_owned(), pass: self, rights: Rights::all() });
+        }
+        let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+        let rights = views.accounts.rights(&views.sessions, &self.credential, now)?;
+        let user = rights.user.and_then(|id| views.accounts.user(id));
+        let name = user.map_or(auth::ADMINISTRATOR, |user| &user.profile.email).to_owned();
+        Ok(Principal { name, pass: self, rights })
+    }
+}
+
+impl Principal {
+    /// The caller as commands name it.
+    pub(crate) fn caller(&self) -> Caller {
+        Caller { credential: Some(self.pass.credential), ..auth::actor(&self.name).into() }
+    }
+}
+
+/// Finds the caller. `None`: the route needs no credentials of this caller.
+pub(crate) async fn authenticate(
     app: &App,
     permission: Permission,
-    request: &Request,
+    request: &mut Request,
 ) -> Result<Option<Principal>, ApiError> {
-    let is_write = !request.method.is_safe();
+    let (is_write, address) = (!request.method.is_safe(), request.address());
     if is_write {
         auth::check_origin(&request.headers, app.auth.cookie())?;
     }
     if is_open(app, permission, request) {
         return Ok(None);
     }
-    let caller = app.auth.identify(&request.headers, app.clock());
-    let caller = caller.ok_or_else(|| ApiError::new(Code::Unauthenticated, advice(permission)))?;
-    // Every backup of a running host holds its local token.
-    if caller == Principal::LocalToken && (!request.connection.is_local || is_proxied(&request.headers)) {
-        let advice =
-            "the local token works only on the host itself, and through no proxy; sign in at /api/v1/session";
-        return Err(ApiError::new(Code::Unauthenticated, advice));
-    }
-    if let Principal::Session { key, session } = &caller {
-        if app.ports.reads.views().sessions.has_ended(session.record.session) {
-            return Err(ApiError::new(Code::Unauthenticated, "this session was ended; sign in again"));
-        }
+    let shown = app.auth.identify(&request.headers, app.clock());
+    let (kind, id, session) =
+        match shown.ok_or_else(|| ApiError::new(Code::Unauthenticated, advice(permission)))? {
+            // Every backup of a running host holds its local token.
+            Shown::LocalToken(_) if !request.connection.is_local || is_proxied(&request.headers) => {
+                let advice =
+                    "the local token works only on the host itself, and through no proxy; use an API token";
+                return Err(ApiError::new(Code::Unauthenticated, advice));
+            }
+            Shown::LocalToken(id) => (CredentialKind::LocalToken, id, None),
+            Shown::Session(key, session) => (session.kind, session.record.session, Some((key, *session))),
+            Shown::ApiToken(id, hash) => {
+                let is_known = || {
+                    let views = app.ports.reads.views();
+                    views.accounts.token(id).is_some_and(|token| token.hash.ct_eq(&hash).into())
+                };
+                if !is_known() {
+                    _ = tokio::time::timeout(NEW_TOKEN_WAIT, app.ports.reads.confirm()).await;
+                    is_known().then_some(()).ok_or(Refused::TokenEnded)?;
+                }
+                (CredentialKind::ApiToken, id.credential(), None)
+            }
+        };
+    let caller = Pass { credential: Credential { kind, id, address }, session }.admit(app)?;
+    if let Some((key, session)) = &caller.pass.session {
         if is_write {
             auth::check_token(&request.headers, session)?;
         }
-        app.auth.used_from(key, request.address());
-        if permission == Permission::UseHostShell {
-            return Err(ApiError::new(Code::LocalOnly, "run the palisade command on the host itself"));
-        }
+        // The firewall spares this address, so the user must be one who could unblock it anyway.
+        app.auth.used_from(key, Some(address).filter(|_| caller.rights.has(Privilege::SipBlock)));
     }
     Ok(Some(caller))
 }
 
-/// Whether the route needs no session or local token of this caller.
+/// Checks that a caller has a route's permission.
+pub(crate) fn permit(app: &App, permission: Permission, caller: &Principal) -> Result<(), ApiError> {
+    let privilege = match permission {
+        Permission::UseHostShell if caller.pass.credential.kind != CredentialKind::LocalToken => {
+            return Err(ApiError::new(Code::LocalOnly, "run the palisade command on the host itself"));
+        }
+        Permission::Public | Permission::SignedIn | Permission::UseHostShell => return Ok(()),
+        Permission::Has(privilege) => privilege,
+        Permission::ReadPublishedFeed => Privilege::SipRead,
+        Permission::ReadMetrics => Privilege::HostRead,
+    };
+    if caller.rights.lacks_second_factor {
+        return Err(ApiError::new(
+            Code::SecondFactorMissing,
+            "your role needs a second factor; set it up under Account",
+        ));
+    }
+    caller.rights.need(privilege)?;
+    let is_personal = [
+        Privilege::UserRead,
+        Privilege::TokenAdmin,
+        Privilege::AuditRead,
+        Privilege::AuditExport,
+        Privilege::LogRead,
+    ]
+    .contains(&privilege);
+    if is_personal && caller.rights.token.is_some() && STALE_AFTER <= app.ports.reads.cluster().staleness {
+        return Err(cut_off());
+    }
+    Ok(())
+}
+
+/// The token that a refused request showed in full, if it has only expired or is for other networks.
+pub(crate) fn refused_token<'a>(accounts: &'a Accounts, headers: &HeaderMap) -> Option<&'a ApiToken> {
+    let text = auth::bearer(headers)?;
+    accounts.token(api_token::id_of(text)?).filter(|token| token.hash.ct_eq(&api_token::hash(text)).into())
+}
+
+/// A host without a leader cannot know what a user may do.
+pub(crate) fn cut_off() -> ApiError {
+    let advice =
+        "this host reaches no leader, so it cannot check users; use another host, or a one-time password";
+    ApiError::new(Code::NoLeader, advice).retry_soon()
+}
+
+/// Whether the route needs no session or token of this caller.
 fn is_open(app: &App, permission: Permission, request: &Request) -> bool {
     match permission {
         Permission::Public => true,
@@ -67,20 +179,14 @@ fn is_open(app: &App, permission: Permission, request: &Request) -> bool {
             app.subscribers.iter().any(|network| network.contains(&address))
         }
         Permission::ReadMetrics => app.auth.is_monitoring(&request.headers),
-        Permission::Administer | Permission::UseHostShell => false,
+        Permission::SignedIn | Permission::Has(_) | Permission::UseHostShell => false,
     }
 }
 
 fn advice(permission: Permission) -> &'static str {
-    match permission {
-        Permission::ReadMetrics => {
-            "send the text of the file metrics-token in this host's data directory as a bearer token"
-        }
-        Permission::Public
-        | Permission::Administer
-        | Permission::UseHostShell
-        | Permission::ReadPublishedFeed => {
-            "sign in at /api/v1/session, or send this host's local token as a bearer token"
-        }
+    if permission == Permission::ReadMetrics {
+        "send the text of the file metrics-token in this host's data directory as a bearer token"
+    } else {
+        "sign in at /api/v1/session, or send an API token or this host's local token as a bearer token"
     }
 }

@@ -5,8 +5,8 @@
 //! |---|---|
 //! | 400 | the request cannot be read: query, path or JSON |
 //! | 401 | no valid credentials |
-//! | 403 | the credentials are valid, but do not allow the request (cross-site, local only) |
-//! | 404, 405 | no such route or object; the route has other methods |
+//! | 403 | the credentials are valid, but do not allow the request (role, token, cross-site) |
+//! | 404, 405 | no such route, or no such object in the caller's partitions; another method |
 //! | 409 | a rule of the cluster refuses it, or it would lock out the caller |
 //! | 412, 428 | `If-Match` names another version, or is missing |
 //! | 422 | the value of a field is not allowed |
@@ -19,9 +19,11 @@ use std::time::Duration;
 
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use projections::decide::Refusal;
+use projections::decide::{Refusal, Refused, Rejection};
 use serde_json::{Map, Value, json};
 use warp::reply::Response;
+
+use crate::ports::{NoRandomness, SecretError};
 
 /// The media type of every error (RFC 9457).
 pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
@@ -66,6 +68,20 @@ codes! {
     Unauthenticated = "unauthenticated", UNAUTHORIZED, "Sign in first";
     /// The password is wrong or was used already.
     WrongPassword = "wrong_password", UNAUTHORIZED, "Wrong password";
+    /// The password is right, and the user has a second factor.
+    SecondFactorRequired = "second_factor_required", UNAUTHORIZED, "A second factor is needed";
+    /// The second factor is wrong or was used already.
+    WrongFactor = "wrong_code", UNAUTHORIZED, "Wrong code";
+    /// The link sets no password.
+    LinkVoid = "link_void", UNAUTHORIZED, "This link does not work";
+    /// The caller's role or token does not allow it.
+    Forbidden = "forbidden", FORBIDDEN, "You may not do that";
+    /// The caller's role needs a second factor.
+    SecondFactorMissing = "second_factor_missing", FORBIDDEN, "Set up a second factor first";
+    /// A repeated request cannot get the secret of the first.
+    SecretNotRecoverable = "already_created_secret_not_recoverable", CONFLICT, "The secret was shown once";
+    /// A secret cannot be sealed or opened now.
+    SecretUnavailable = "secret_unavailable", SERVICE_UNAVAILABLE, "A key is not available";
     /// A write by cookie without the session's token, or from another site.
     CrossSite = "cross_site", FORBIDDEN, "This request did not come from the console";
     /// Only the host's own command line may call the route.
@@ -155,7 +171,12 @@ impl ApiError {
         }
         let error = match (code.as_str(), field) {
             ("version_conflict", _) => Self::new(Code::ChangedMeanwhile, detail),
-            ("session_ended", _) => Self::new(Code::Unauthenticated, detail),
+            ("forbidden", _) => Self::new(Code::Forbidden, detail),
+            ("not_found", _) => Self::new(Code::NotFound, detail),
+            ("wrong_password", _) => Self::new(Code::WrongPassword, detail),
+            ("wrong_code", _) => Self::new(Code::WrongFactor, detail),
+            ("link_void", _) => Self::new(Code::LinkVoid, detail),
+            ("session_ended" | "token_ended", _) => Self::new(Code::Unauthenticated, detail),
             ("disk_low", _) => Self::new(Code::DiskLow, detail),
             (_, Some(field)) => Self::new(Code::InvalidField, detail).with("field", field),
             (_, None) => {
@@ -216,6 +237,10 @@ impl ApiError {
         &self.0.code
     }
 
+    pub(crate) fn status(&self) -> StatusCode {
+        self.0.status
+    }
+
     /// What went wrong, for people.
     #[cfg(test)]
     pub(crate) fn detail(&self) -> &str {
@@ -253,6 +278,34 @@ impl ApiError {
             headers.insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
+    }
+}
+
+impl From<Rejection> for ApiError {
+    fn from(rejection: Rejection) -> Self {
+        Self::rejected(&(&rejection).into())
+    }
+}
+
+impl From<Refused> for ApiError {
+    fn from(refused: Refused) -> Self {
+        Rejection::from(refused).into()
+    }
+}
+
+impl From<SecretError> for ApiError {
+    fn from(SecretError(why): SecretError) -> Self {
+        Self::new(Code::SecretUnavailable, why).retry_soon()
+    }
+}
+
+impl From<NoRandomness> for ApiError {
+    fn from(error: NoRandomness) -> Self {
+        tracing::error!(
+            error = &error as &dyn std::error::Error,
+            "the operating system gives no random bytes"
+        );
+        Self::new(Code::Internal, "this host cannot draw random numbers; see its log")
     }
 }
 

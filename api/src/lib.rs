@@ -12,6 +12,7 @@
 //! Tests: beside the code, and in `src/tests/` over real connections.
 
 mod app;
+pub mod audit;
 mod auth;
 mod authorize;
 mod connections;
@@ -24,8 +25,10 @@ pub mod incidents;
 mod limits;
 mod list_file;
 mod metrics;
+mod notes;
 pub mod offline;
 pub mod ports;
+mod proofs;
 mod request;
 mod routes;
 mod searches;
@@ -40,6 +43,7 @@ mod tls;
 mod write;
 
 pub use app::Config;
+pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError};

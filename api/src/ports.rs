@@ -5,11 +5,13 @@
 //! host process implements both traits; the tests implement them over the real `decide` and the
 //! real read models.
 
+mod audit;
 mod cluster;
 mod commands;
 mod machine;
 mod metrics;
 mod past;
+mod secrets;
 mod tasks;
 
 use std::fmt;
@@ -27,6 +29,7 @@ use projections::read::{PanicOpened, ReadModels};
 use thiserror::Error;
 use tokio::sync::watch;
 
+pub use self::audit::*;
 pub use self::cluster::{
     ClusterView, ExemptBecause, ExemptNetwork, HostView, NamedBy, ProjectionView, RebuildEnd, RebuildView,
     Role, StateHash,
@@ -35,6 +38,7 @@ pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError,
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
+pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
 
 /// Has commands carried out.
@@ -159,6 +163,10 @@ pub struct Ports {
     pub submit: Arc<dyn Submit>,
     /// Everything shown.
     pub reads: Arc<dyn Reads>,
+    /// The audit log.
+    pub audit: Arc<dyn AuditLog>,
+    /// Hashes of passwords and seeds of second factors.
+    pub secrets: Arc<dyn Secrets>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,
 }

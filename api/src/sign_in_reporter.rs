@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use log_format::event::{Actor, SessionEnd, SessionsEnded};
+use log_format::event::{Actor, Kind, SessionEnd, SessionsEnded};
 use log_format::ids::HostId;
 use projections::decide::{Caller, CommandBody};
 
@@ -50,7 +50,7 @@ impl SignInReporter {
     }
 
     /// The next report that waits, or else the end of sessions that timed out or were lost in a
-    /// restart.
+    /// restart, or else a note.
     fn next(&self, host: HostId) -> Option<Report> {
         let (app, now) = (&self.app, self.app.clock());
         let mut sessions: Vec<_> = app
@@ -64,10 +64,17 @@ impl SignInReporter {
             .collect();
         let live = app.auth.live(now);
         sessions.retain(|id| live.iter().all(|live| live.session != *id));
+        let takes_notes = Kind::RequestNoted.level() <= app.ports.reads.views().level();
         let mut sign_ins = app.sign_ins();
         if sign_ins.next(now).is_none() && !sessions.is_empty() {
             let ended = SessionsEnded { sessions, cause: SessionEnd::Expired, by: Actor::System };
             sign_ins.push(Caller::SYSTEM, CommandBody::EndSessions(ended));
+        }
+        if takes_notes
+            && sign_ins.next(now).is_none()
+            && let Some(note) = app.notes().take(now)
+        {
+            sign_ins.push(Caller::SYSTEM, note);
         }
         sign_ins.next(now)
     }

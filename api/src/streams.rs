@@ -2,24 +2,20 @@
 
 use std::sync::Arc;
 
+use log_format::ids::CredentialId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::auth::SessionKey;
 use crate::connections::{Place, Places};
 use crate::limits::Limits;
 
-/// Who opened a stream.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Owner {
-    Session(SessionKey),
-    LocalToken,
-}
+/// Keeps a stream counted, for the host and for its user or credential.
+pub(crate) type StreamPlace = (OwnedSemaphorePermit, Place<CredentialId>);
 
 /// The open streams.
 #[derive(Debug)]
 pub(crate) struct Streams {
     free: Arc<Semaphore>,
-    by_owner: Places<Owner>,
+    by_owner: Places<CredentialId>,
 }
 
 impl Streams {
@@ -29,7 +25,7 @@ impl Streams {
     }
 
     /// Takes a place; `None` if the host is full, or the owner has `most` streams.
-    pub(crate) fn open(&self, owner: Owner, most: usize) -> Option<(OwnedSemaphorePermit, Place<Owner>)> {
+    pub(crate) fn open(&self, owner: CredentialId, most: usize) -> Option<StreamPlace> {
         Some((Arc::clone(&self.free).try_acquire_owned().ok()?, self.by_owner.take(owner, most)?))
     }
 }

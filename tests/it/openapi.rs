@@ -18,6 +18,7 @@ use crate::support::{Scratch, not_run};
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/schemathesis/bin/schemathesis");
 const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/golden/openapi.json");
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis.toml");
+const OF_STRANGER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis-stranger.toml");
 /// Time limit for all routes together.
 const SECONDS: u32 = 45;
 /// The checks of each response.
@@ -25,7 +26,23 @@ const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_co
 
 #[test]
 fn responses_match_the_openapi_document() {
-    let test = "openapi::responses_match_the_openapi_document";
+    run("openapi::responses_match_the_openapi_document", CONFIGURATION, |cluster, command| {
+        let token = fs::read_to_string(cluster.data(0).join(LOCAL_TOKEN)).unwrap();
+        command.args(["--header", &format!("Authorization: Bearer {}", token.trim())]);
+        // The event stream does not end.
+        command.args(["--phases", "coverage,fuzzing", "--exclude-path", "/events"]);
+        command.args(["--max-time", &SECONDS.to_string()]);
+    });
+}
+
+#[test]
+fn a_stranger_gets_nothing_but_refusals() {
+    run("openapi::a_stranger_gets_nothing_but_refusals", OF_STRANGER, |_, command| {
+        command.args(["--phases", "fuzzing", "--max-examples", "2"]);
+    });
+}
+
+fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Command)) {
     let named = std::env::var_os("PALISADE_SCHEMATHESIS").map(PathBuf::from);
     let program = named.unwrap_or_else(|| PathBuf::from(PROGRAM));
     if !program.exists() {
@@ -34,15 +51,12 @@ fn responses_match_the_openapi_document() {
     let cluster = Cluster::start(1);
     fill(&cluster);
     let (folder, client) = (Scratch::new("schemathesis"), cluster.api(0));
-    let token = fs::read_to_string(cluster.data(0).join(LOCAL_TOKEN)).unwrap();
     let mut command = Command::new(program);
-    command.args(["--config-file", CONFIGURATION, "run", DOCUMENT, "--url", &client.url()]);
-    command.args(["--header", &format!("Authorization: Bearer {}", token.trim())]);
-    command.args(["--checks", CHECKS, "--seed", "1", "--phases", "coverage,fuzzing"]);
+    command.args(["--config-file", configuration, "run", DOCUMENT, "--url", &client.url()]);
+    command.args(["--checks", CHECKS, "--seed", "1"]);
     // A quick machine tries so many random paths that those with a slash count as too many.
     command.args(["--suppress-health-check", "filter_too_much"]);
-    // The event stream does not end.
-    command.args(["--max-time", &SECONDS.to_string(), "--exclude-path", "/events"]);
+    add_options(&cluster, &mut command);
     let output = command.current_dir(folder.path()).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
@@ -56,6 +70,8 @@ fn fill(cluster: &Cluster) {
         ("/blocks", json!({ "address": "203.0.113.1" })),
         ("/lists/deny", json!({ "items": [{ "network": "198.51.100.0/24" }] })),
         ("/lists/allow", json!({ "items": [{ "network": "192.0.2.0/24", "seconds": 3600 }] })),
+        ("/users", json!({ "email": "ben@example.net", "role": "viewer" })),
+        ("/users/ben@example.net/tokens", json!({ "name": "script" })),
     ] {
         let request = Request { method: "POST", path, key: "", body: &body };
         assert_eq!(cluster.api(0).send(&request).unwrap().status, 201, "{path}");

@@ -1,13 +1,15 @@
-//! Slows down password guessing, for each address and for all together. It delays but never locks,
-//! so that an attacker cannot lock the administrator out; for the same reason loopback has an
-//! allowance of its own.
+//! Slows down password guessing: for each address, for each account, and for all together. It
+//! delays but never locks, so that an attacker cannot lock the administrator out; for the same
+//! reason loopback has an allowance of its own.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use projections::decide::plain_email;
 use tokio::time::Instant;
 
+use super::digest;
 use crate::connections::Neighbourhood;
 
 /// Attempts of one address before it has to wait: enough for a few typing errors.
@@ -44,6 +46,9 @@ impl Attempts {
 #[derive(Debug, Default)]
 pub(super) struct BackOff {
     by_address: BTreeMap<Neighbourhood, Attempts>,
+    /// By the hash of what was typed, so that an unknown account behaves like a known one. The
+    /// allowances bound it: ten attempts a second within [`FORGET_AFTER`].
+    by_account: BTreeMap<[u8; 32], Attempts>,
     beyond_loopback: Allowance,
     loopback: Allowance,
 }
@@ -69,8 +74,21 @@ impl BackOff {
         Ok(())
     }
 
-    /// Forgets the attempts of an address that has signed in.
-    pub(super) fn forgive(&mut self, address: IpAddr) {
+    /// The same for an account, after its address was admitted.
+    pub(super) fn admit_account(&mut self, account: &str, now: Instant) -> Result<(), Duration> {
+        self.by_account.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
+        let attempts = self.by_account.entry(key_of(account)).or_insert(Attempts { count: 0, last: now });
+        let due = attempts.last + attempts.wait();
+        if now < due {
+            return Err(due - now);
+        }
+        *attempts = Attempts { count: attempts.count.saturating_add(1), last: now };
+        Ok(())
+    }
+
+    /// Forgets the attempts of an address that has signed in, and those at its account.
+    pub(super) fn forgive(&mut self, address: IpAddr, account: Option<&str>) {
+        account.map(|account| self.by_account.remove(&key_of(account)));
         self.by_address.remove(&Neighbourhood::of(address));
     }
 
@@ -81,6 +99,10 @@ impl BackOff {
             oldest.map(|key| self.by_address.remove(&key));
         }
     }
+}
+
+fn key_of(account: &str) -> [u8; 32] {
+    digest(&[plain_email(account).as_bytes()])
 }
 
 /// A token bucket of attempts.
@@ -110,6 +132,18 @@ mod tests {
 
     fn address(number: u8) -> IpAddr {
         IpAddr::from([198, 51, 100, number])
+    }
+
+    #[test]
+    fn an_account_waits_however_it_is_typed() {
+        let (mut back_off, now) = (BackOff::default(), Instant::now());
+        let tries = ["ana@a.net", "ANA@a.net", " ana@a.net", "ana@A.net", "ben@a.net"];
+        assert_eq!(
+            tries.map(|typed| back_off.admit_account(typed, now).is_ok()),
+            [true, true, true, false, true]
+        );
+        back_off.forgive(address(1), Some("ana@a.net"));
+        assert_eq!(back_off.admit_account("ana@a.net", now), Ok(()));
     }
 
     #[test]

@@ -1,16 +1,17 @@
-//! Who is calling: a cookie session of the console, or the local token of this host's command line.
-//!
-//! There is one administrator, who signs in with a one-time password that the host prints. No route
-//! is open by default.
+//! The secrets that callers show: a session's cookie, an API token, or the local token of this
+//! host's command line. What they open is decided in [`crate::authorize`].
 
+pub(crate) mod api_token;
 mod back_off;
 mod cross_site;
 mod names;
 mod one_time;
+pub(crate) mod password;
 mod secret;
 mod sessions;
 #[cfg(test)]
 mod tests;
+pub(crate) mod totp;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,10 +20,9 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use http::header::{AUTHORIZATION, COOKIE};
-use log_format::event::{Actor, Credential, CredentialKind, SignedIn, Text};
+use log_format::event::{Actor, ApiTokenId, CredentialKind, SignedIn, Text};
 use log_format::ids::{CredentialId, HostId};
 use log_format::time::Timestamp;
-use projections::decide::Caller;
 use tokio::time::Instant;
 
 use self::back_off::BackOff;
@@ -30,7 +30,7 @@ pub(crate) use self::cross_site::{check_origin, check_token};
 pub(crate) use self::names::ServerNames;
 use self::one_time::OneTimePasswords;
 pub use self::secret::{LocalToken, NotALocalToken};
-pub(crate) use self::secret::{digest, random_text};
+pub(crate) use self::secret::{digest, draw, random_text};
 pub(crate) use self::sessions::{LONGEST, LoginSession, SessionKey, Sessions};
 use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Random};
@@ -40,28 +40,22 @@ pub(crate) const ADMINISTRATOR: &str = "administrator";
 /// The name in the log of this host's command line.
 pub(crate) const LOCAL: &str = "local";
 
-/// An authenticated caller.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Principal {
-    /// A user of the console.
-    Session {
-        /// Where the session is kept.
-        key: SessionKey,
-        /// The session as it was when the request came.
-        session: LoginSession,
-    },
-    /// The command line on this host.
-    LocalToken,
+/// The credential of a request.
+pub(crate) enum Shown {
+    /// A live session of this host, as it was when the request came.
+    Session(SessionKey, Box<LoginSession>),
+    /// The token of this host's command line, by its public name.
+    LocalToken(CredentialId),
+    /// A text with the form of an API token, and its hash, which is not checked yet.
+    ApiToken(ApiTokenId, [u8; 32]),
 }
 
-impl Principal {
-    /// The name in the log.
-    pub(crate) fn name(&self) -> &'static str {
-        match self {
-            Self::Session { .. } => ADMINISTRATOR,
-            Self::LocalToken => LOCAL,
-        }
-    }
+/// From where, at which host and when a client signs in.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Arrival {
+    pub(crate) address: IpAddr,
+    pub(crate) host: HostId,
+    pub(crate) at: Timestamp,
 }
 
 /// Sessions, pending password and local token of one host.
@@ -69,6 +63,8 @@ pub(crate) struct Auth {
     sessions: Mutex<Sessions>,
     back_off: Mutex<BackOff>,
     passwords: OneTimePasswords,
+    /// For users' passwords. One-time passwords have their own, so they never wait behind guesses.
+    pub(crate) hasher: password::Hasher,
     token: LocalToken,
     /// The public name of `token`.
     token_id: CredentialId,
@@ -89,8 +85,9 @@ impl Auth {
             sessions: Mutex::new(Sessions::default()),
             back_off: Mutex::new(BackOff::default()),
             passwords: OneTimePasswords::new(&random)?,
+            hasher: password::Hasher::default(),
             token,
-            token_id: draw_id(&random)?,
+            token_id: CredentialId::new(draw(&random)?),
             metrics_token,
             cookie,
             random,
@@ -98,22 +95,15 @@ impl Auth {
     }
 
     /// Finds the caller. With a wrong bearer token a valid cookie does not count.
-    pub(crate) fn identify(&self, headers: &HeaderMap, now: Instant) -> Option<Principal> {
+    pub(crate) fn identify(&self, headers: &HeaderMap, now: Instant) -> Option<Shown> {
         if headers.contains_key(AUTHORIZATION) {
-            return self.token.is(bearer(headers)?).then_some(Principal::LocalToken);
+            let text = bearer(headers)?;
+            let api_token = api_token::id_of(text).map(|id| Shown::ApiToken(id, api_token::hash(text)));
+            return api_token.or_else(|| self.token.is(text).then_some(Shown::LocalToken(self.token_id)));
         }
         let key = SessionKey::of(self.cookie.find(headers)?);
         let session = lock(&self.sessions).touch(&key, now)?;
-        Some(Principal::Session { key, session })
-    }
-
-    /// The caller as commands name it.
-    pub(crate) fn caller(&self, principal: &Principal, address: IpAddr) -> Caller {
-        let (kind, id) = match principal {
-            Principal::Session { session, .. } => (CredentialKind::Session, session.record.session),
-            Principal::LocalToken => (CredentialKind::LocalToken, self.token_id),
-        };
-        Caller { actor: actor(principal.name()), credential: Some(Credential { kind, id, address }) }
+        Some(Shown::Session(key, Box::new(session)))
     }
 
     /// The kind of cookie, which follows the transport.
@@ -127,7 +117,7 @@ impl Auth {
     }
 
     /// Notes the address from which a session was used.
-    pub(crate) fn used_from(&self, key: &SessionKey, source: IpAddr) {
+    pub(crate) fn used_from(&self, key: &SessionKey, source: Option<IpAddr>) {
         lock(&self.sessions).used_from(key, source);
     }
 
@@ -142,33 +132,47 @@ impl Auth {
     }
 
     /// Opens a session for a pending password. A wrong password takes as long as the right one.
-    pub(crate) async fn sign_in(
-        &self,
-        password: String,
-        from: IpAddr,
-        host: HostId,
-        at: Timestamp,
-    ) -> Result<Opened, ApiError> {
-        let now = Instant::now();
-        lock(&self.back_off).admit(from, now).map_err(too_many)?;
-        if !self.passwords.spend(password, now).await? {
+    pub(crate) async fn sign_in(&self, password: String, arrival: Arrival) -> Result<Opened, ApiError> {
+        self.admit(arrival.address, None)?;
+        if !self.passwords.spend(password, Instant::now()).await? {
             return Err(ApiError::new(
                 Code::WrongPassword,
                 "ask this host for a new one-time password: palisade user one-time-password",
             ));
         }
-        lock(&self.back_off).forgive(from);
-        let id = secret::random_text(&self.random).map_err(no_randomness)?;
-        let csrf_token = secret::random_text(&self.random).map_err(no_randomness)?;
-        let session = draw_id(&self.random).map_err(no_randomness)?;
-        let record = SignedIn { session, host, address: from, at, by: actor(ADMINISTRATOR) };
-        let session = LoginSession::new(record, csrf_token, now);
+        self.forgive(arrival.address, None);
+        let opened = self.open(CredentialKind::Session, ADMINISTRATOR, arrival)?;
+        self.used_from(&opened.key, Some(arrival.address));
+        Ok(opened)
+    }
+
+    /// Counts an attempt of an address at an account, or says how long to wait.
+    pub(crate) fn admit(&self, from: IpAddr, account: Option<&str>) -> Result<(), ApiError> {
+        let (mut back_off, now) = (lock(&self.back_off), Instant::now());
+        back_off.admit(from, now).map_err(too_many)?;
+        account.map_or(Ok(()), |account| back_off.admit_account(account, now)).map_err(too_many)
+    }
+
+    /// Forgets the attempts after a right password.
+    pub(crate) fn forgive(&self, from: IpAddr, account: Option<&str>) {
+        lock(&self.back_off).forgive(from, account);
+    }
+
+    /// Opens a session.
+    pub(crate) fn open(
+        &self,
+        kind: CredentialKind,
+        name: &str,
+        arrival: Arrival,
+    ) -> Result<Opened, NoRandomness> {
+        let (Arrival { address, host, at }, now) = (arrival, Instant::now());
+        let record =
+            SignedIn { session: CredentialId::new(draw(&self.random)?), host, address, at, by: actor(name) };
+        let (id, session) =
+            (random_text(&self.random)?, LoginSession::new(kind, record, random_text(&self.random)?, now));
         let key = SessionKey::of(&id);
-        let mut sessions = lock(&self.sessions);
-        sessions.open(key.clone(), session.clone(), now);
-        sessions.used_from(&key, from);
-        drop(sessions);
-        Ok(Opened { cookie: self.cookie.set(&id), session })
+        lock(&self.sessions).open(key.clone(), session.clone(), now);
+        Ok(Opened { cookie: self.cookie.set(&id), key, session })
     }
 
     /// The live sessions of this host.
@@ -192,7 +196,7 @@ impl Auth {
 pub(crate) struct Opened {
     /// The `Set-Cookie` header.
     pub(crate) cookie: String,
-    /// The session.
+    pub(crate) key: SessionKey,
     pub(crate) session: LoginSession,
 }
 
@@ -238,29 +242,18 @@ impl Cookie {
     }
 }
 
-fn actor(name: &str) -> Actor {
+pub(crate) fn actor(name: &str) -> Actor {
     Actor::Administrator(Text::new(name.as_bytes()))
 }
 
-fn draw_id(random: &Random) -> Result<CredentialId, NoRandomness> {
-    let mut id = [0; 16];
-    random(&mut id)?;
-    Ok(CredentialId::new(id))
-}
-
 /// The token of an `Authorization` header.
-fn bearer(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
     headers.get(AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ")
 }
 
 fn too_many(wait: Duration) -> ApiError {
     let seconds = wait.as_secs().max(1);
     ApiError::new(Code::TooManyAttempts, format!("wait {seconds} s and try again")).retry_after(wait)
-}
-
-pub(crate) fn no_randomness(error: NoRandomness) -> ApiError {
-    tracing::error!(error = &error as &dyn std::error::Error, "the operating system gives no random bytes");
-    ApiError::new(Code::Internal, "this host cannot draw random numbers; see its log")
 }
 
 /// Ignores poisoning: no critical section here leaves its state half changed.

@@ -4,13 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use argon2::Argon2;
 use subtle::ConstantTimeEq;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::lock;
-use crate::error::{ApiError, Code};
+use super::password::{Hash, Hasher, Salt, hash};
+use crate::error::ApiError;
 use crate::ports::{NoRandomness, Random};
 
 /// Letters and digits that are hard to confuse on a terminal (Crockford's base 32, in lower case).
@@ -21,17 +20,10 @@ const CHARACTERS: usize = 25;
 const GROUP: usize = 5;
 /// Characters that are hashed at most: no password is longer.
 const LONGEST_INPUT: usize = 128;
-/// Hashes at once: each takes 19 MiB and some 30 ms of a core.
-const HASHES_AT_ONCE: usize = 2;
-/// How long an attempt waits for its turn to be hashed before the host answers that it is busy.
-const LONGEST_QUEUE: Duration = Duration::from_secs(5);
 /// How long a password waits for its use.
 pub(super) const VALID_FOR: Duration = Duration::from_secs(15 * 60);
 /// Passwords that are pending at once; another one replaces the oldest.
 pub(super) const MOST_PENDING: usize = 8;
-
-type Hash = [u8; 32];
-type Salt = [u8; 16];
 
 /// What is kept of an issued password.
 struct Pending {
@@ -44,7 +36,7 @@ pub(super) struct OneTimePasswords {
     pending: Mutex<VecDeque<Pending>>,
     /// One for all, so that an attempt costs one hash however many are pending.
     salt: Salt,
-    turns: Semaphore,
+    hasher: Hasher,
 }
 
 impl OneTimePasswords {
@@ -52,17 +44,12 @@ impl OneTimePasswords {
     pub(super) fn new(random: &Random) -> Result<Self, NoRandomness> {
         let mut salt = Salt::default();
         random(&mut salt)?;
-        Ok(Self { pending: Mutex::default(), salt, turns: Semaphore::new(HASHES_AT_ONCE) })
+        Ok(Self { pending: Mutex::default(), salt, hasher: Hasher::default() })
     }
 
     /// Makes a password. Only its hash is kept.
     pub(super) fn issue(&self, random: &Random, now: Instant) -> Result<String, NoRandomness> {
-        let mut draw = [0; CHARACTERS];
-        random(&mut draw)?;
-        let characters =
-            draw.map(|byte| char::from(ALPHABET.get(usize::from(byte % 32)).copied().unwrap_or(b'0')));
-        let groups: Vec<String> = characters.chunks(GROUP).map(|group| group.iter().collect()).collect();
-        let password = groups.join("-");
+        let password = draw_password(random)?;
         let hash = hash(&normalised(&password), &self.salt);
         let mut pending = lock(&self.pending);
         if MOST_PENDING <= pending.len() {
@@ -75,14 +62,8 @@ impl OneTimePasswords {
     /// Whether this is a pending password, which is then used up: of two callers at the same time
     /// one gets in.
     pub(super) async fn spend(&self, password: String, now: Instant) -> Result<bool, ApiError> {
-        let turn = tokio::time::timeout(LONGEST_QUEUE, self.turns.acquire()).await;
-        let Ok(Ok(_turn)) = turn else {
-            return Err(ApiError::new(Code::Busy, "too many attempts are waiting; try again")
-                .retry_after(LONGEST_QUEUE));
-        };
-        let (input, salt) = (normalised(&password), self.salt);
-        let computed = tokio::task::spawn_blocking(move || hash(&input, &salt)).await.ok().flatten();
-        Ok(computed.and_then(|computed| self.take(&computed)).is_some_and(|taken| now < taken.expires))
+        let computed = self.hasher.hash(normalised(&password), self.salt).await?;
+        Ok(self.take(&computed).is_some_and(|taken| now < taken.expires))
     }
 
     fn take(&self, hash: &Hash) -> Option<Pending> {
@@ -92,15 +73,18 @@ impl OneTimePasswords {
     }
 }
 
-/// Undoes what people change when they copy a password: hyphens, white space, capitals.
-fn normalised(password: &str) -> String {
-    let kept = password.chars().filter(|character| *character != '-' && !character.is_whitespace());
-    kept.take(LONGEST_INPUT).collect::<String>().to_ascii_lowercase()
+/// Draws a password that people can copy by hand.
+pub(super) fn draw_password(random: &Random) -> Result<String, NoRandomness> {
+    let mut draw = [0; CHARACTERS];
+    random(&mut draw)?;
+    let characters =
+        draw.map(|byte| char::from(ALPHABET.get(usize::from(byte % 32)).copied().unwrap_or(b'0')));
+    let groups: Vec<String> = characters.chunks(GROUP).map(|group| group.iter().collect()).collect();
+    Ok(groups.join("-"))
 }
 
-/// argon2id with the crate's defaults (19 MiB, two passes, one lane: OWASP's first choice).
-fn hash(password: &str, salt: &Salt) -> Option<Hash> {
-    let mut hash = Hash::default();
-    let hashed = Argon2::default().hash_password_into(password.as_bytes(), salt, &mut hash);
-    hashed.ok().map(|()| hash)
+/// Undoes what people change when they copy a password: hyphens, white space, capitals.
+pub(super) fn normalised(password: &str) -> String {
+    let kept = password.chars().filter(|character| *character != '-' && !character.is_whitespace());
+    kept.take(LONGEST_INPUT).collect::<String>().to_ascii_lowercase()
 }

@@ -16,9 +16,13 @@ const LENGTH: usize = 32;
 
 /// Thirty-two random bytes as base64url: 43 characters.
 pub(crate) fn random_text(random: &Random) -> Result<String, NoRandomness> {
-    let mut bytes = [0; LENGTH];
-    random(&mut bytes)?;
-    Ok(URL_SAFE_NO_PAD.encode(bytes))
+    Ok(URL_SAFE_NO_PAD.encode(draw::<LENGTH>(random)?))
+}
+
+/// Random bytes.
+pub(crate) fn draw<const N: usize>(random: &Random) -> Result<[u8; N], NoRandomness> {
+    let mut bytes = [0; N];
+    random(&mut bytes).map(|()| bytes)
 }
 
 /// SHA-256 over the parts, each preceded by its length, so that no two lists of parts share a

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::SignedIn;
+use log_format::event::{CredentialKind, SignedIn};
 use log_format::ids::CredentialId;
 use projections::decide::MAX_SESSIONS;
 use tokio::time::Instant;
@@ -16,6 +16,9 @@ use super::secret::digest;
 pub(crate) const LONGEST: Duration = Duration::from_secs(12 * 60 * 60);
 /// A session ends when unused for this long.
 pub(crate) const LONGEST_IDLE: Duration = Duration::from_secs(60 * 60);
+
+/// Sessions of one user at a host, so that no user displaces those of the others.
+const MOST_OF_USER: usize = 16;
 
 /// The key of a session: the hash of the id in its cookie. Only the browser has the id itself.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +40,8 @@ impl fmt::Debug for SessionKey {
 /// A user's session.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct LoginSession {
+    /// Whether a user or a one-time password opened it.
+    pub(crate) kind: CredentialKind,
     /// Its public name, user and beginning, as the log gets them.
     pub(crate) record: SignedIn,
     /// Every write must repeat it in a header, so that other sites cannot write.
@@ -49,8 +54,13 @@ pub(crate) struct LoginSession {
 
 impl LoginSession {
     /// A session that begins now.
-    pub(crate) const fn new(record: SignedIn, csrf_token: String, now: Instant) -> Self {
-        Self { record, csrf_token, began: now, used: now, source: None }
+    pub(crate) const fn new(
+        kind: CredentialKind,
+        record: SignedIn,
+        csrf_token: String,
+        now: Instant,
+    ) -> Self {
+        Self { kind, record, csrf_token, began: now, used: now, source: None }
     }
 
     /// How long it lasts from `now` on if it is used.
@@ -79,9 +89,13 @@ impl Sessions {
     /// Adds a session. If there are too many, the one unused for longest ends.
     pub(crate) fn open(&mut self, key: SessionKey, session: LoginSession, now: Instant) {
         self.by_key.retain(|_, session| session.is_live(now));
-        if MAX_SESSIONS <= self.by_key.len() {
-            let stalest =
-                self.by_key.iter().min_by_key(|(_, session)| session.used).map(|(key, _)| key.clone());
+        let is_own = |other: &LoginSession| {
+            other.kind == CredentialKind::UserSession && other.record.by == session.record.by
+        };
+        let has_most = MOST_OF_USER <= self.by_key.values().filter(|other| is_own(other)).count();
+        if has_most || MAX_SESSIONS <= self.by_key.len() {
+            let candidates = self.by_key.iter().filter(|(_, other)| !has_most || is_own(other));
+            let stalest = candidates.min_by_key(|(_, session)| session.used).map(|(key, _)| key.clone());
             stalest.map(|key| self.by_key.remove(&key));
         }
         self.by_key.insert(key, session);
@@ -104,9 +118,9 @@ impl Sessions {
     }
 
     /// Notes the address from which a session was used.
-    pub(crate) fn used_from(&mut self, key: &SessionKey, source: IpAddr) {
+    pub(crate) fn used_from(&mut self, key: &SessionKey, source: Option<IpAddr>) {
         if let Some(session) = self.by_key.get_mut(key) {
-            session.source = Some(source);
+            session.source = source;
         }
     }
 
@@ -136,7 +150,7 @@ mod tests {
         let (session, host, at) = Default::default();
         let record =
             SignedIn { session, host, address: [192, 0, 2, 1].into(), at, by: crate::auth::actor("ana") };
-        LoginSession::new(record, "token".to_owned(), now)
+        LoginSession::new(CredentialKind::Session, record, "token".to_owned(), now)
     }
 
     #[test]
@@ -146,8 +160,8 @@ mod tests {
         sessions.open(key.clone(), session(start), start);
         assert_eq!(sessions.sources(start), BTreeSet::new(), "the session was not used yet");
         let (one, two) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
-        sessions.used_from(&key, one);
-        sessions.used_from(&key, two);
+        sessions.used_from(&key, Some(one));
+        sessions.used_from(&key, Some(two));
         assert_eq!(sessions.sources(start), BTreeSet::from([two]));
         assert_eq!(sessions.sources(start + LONGEST_IDLE), BTreeSet::new());
     }

@@ -95,6 +95,7 @@ pub(crate) fn messages<'a>(
             Event::Membership(_)
             | Event::Chapter(_)
             | Event::Access(_)
+            | Event::Account(_)
             | Event::Feed(_)
             | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),

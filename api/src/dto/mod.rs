@@ -1,6 +1,7 @@
 //! The JSON of the API, converted by hand from and to the domain's types: its names and shapes are
 //! a promise of their own (`golden/openapi.json`).
 
+pub(crate) mod api_token;
 pub(crate) mod attack;
 pub(crate) mod backtest;
 pub(crate) mod block;
@@ -21,6 +22,7 @@ pub(crate) mod settings;
 pub(crate) mod setup;
 pub(crate) mod summary;
 pub(crate) mod task;
+pub(crate) mod user;
 
 use log_format::event::Text;
 use serde::Serialize;

@@ -8,12 +8,16 @@ use serde::{Deserialize, Serialize};
 use super::attack::HostName;
 use super::block::actor_name;
 use super::shown;
+use super::user::Me;
 
 /// `POST /session`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PostSession {
-    /// The one-time password as the host printed it.
+    /// The user; `None` with a one-time password.
+    pub(crate) email: Option<String>,
+    /// The second factor.
+    pub(crate) code: Option<String>,
     pub(crate) password: String,
 }
 
@@ -30,6 +34,7 @@ pub(crate) struct Session {
     pub(crate) host: String,
     /// Its version.
     pub(crate) version: String,
+    pub(crate) me: Me,
 }
 
 /// `POST /one-time-passwords`.

@@ -1,5 +1,6 @@
 //! The attack log: page by page, by source, and as a file.
 
+use log_format::event::Privilege;
 use projections::read::{AttackOrder, Found};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -17,9 +18,9 @@ use crate::error::ApiError;
 const ROWS_AT_ONCE: usize = 512;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/attacks", |call| Box::pin(list(call))),
-    Route::get("/attacks/sources", |call| Box::pin(sources(call))),
-    Route::get("/attacks/export", |call| Box::pin(export(call))),
+    Route::get("/attacks", |call| Box::pin(list(call))).may(Privilege::SipRead),
+    Route::get("/attacks/sources", |call| Box::pin(sources(call))).may(Privilege::SipRead),
+    Route::get("/attacks/export", |call| Box::pin(export(call))).may(Privilege::SipRead),
 ];
 
 #[derive(Deserialize)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use log_format::event::{AttackKind, Country, Sanction};
+use log_format::event::{AttackKind, Country, Privilege, Sanction};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::read::{
@@ -24,8 +24,8 @@ use crate::dto::page::{self, Behind, List};
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/blocks", |call| Box::pin(list(call))),
-    Route::get("/blocks/countries", |call| Box::pin(countries(call))),
+    Route::get("/blocks", |call| Box::pin(list(call))).may(Privilege::SipRead),
+    Route::get("/blocks/countries", |call| Box::pin(countries(call))).may(Privilege::SipRead),
 ];
 
 const SORTS: [(&str, DenylistSort); 4] = [

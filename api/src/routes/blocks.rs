@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{DenylistEvent, Event};
+use log_format::event::{DenylistEvent, Event, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::{BlockItem, CommandBody, block_id};
 use projections::read::{EntryFilter, SortOrder};
@@ -24,10 +24,10 @@ use crate::error::{ApiError, Code};
 use crate::ports::{At, EntryQuery, Reads, Tail};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post("/blocks", |call| Box::pin(block(call))),
-    Route::post("/blocks/batch", |call| Box::pin(block_all(call))),
-    Route::post("/blocks/remove", |call| Box::pin(unblock_all(call))),
-    Route::delete("/blocks/{address}", |call| Box::pin(unblock(call))),
+    Route::post("/blocks", |call| Box::pin(block(call))).may(Privilege::SipBlock),
+    Route::post("/blocks/batch", |call| Box::pin(block_all(call))).may(Privilege::SipBlock),
+    Route::post("/blocks/remove", |call| Box::pin(unblock_all(call))).may(Privilege::SipBlock),
+    Route::delete("/blocks/{address}", |call| Box::pin(unblock(call))).may(Privilege::SipBlock),
 ];
 
 async fn block(mut call: Call) -> Result<Response, ApiError> {
@@ -122,9 +122,12 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         Event::Denylist(DenylistEvent::AddressReleased(released)) => Some(released.source.into()),
         Event::Denylist(DenylistEvent::AddressDelisted(delisted)) => Some(delisted.network),
         Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => None,
-        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) | Event::Feed(_) | Event::Erased(_) => {
-            None
-        }
+        Event::Membership(_)
+        | Event::Chapter(_)
+        | Event::Access(_)
+        | Event::Account(_)
+        | Event::Feed(_)
+        | Event::Erased(_) => None,
     });
     Ok(released.collect())
 }

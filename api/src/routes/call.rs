@@ -3,24 +3,28 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use log_format::event::Actor;
-use log_format::ids::LogIndex;
-use projections::decide::{Caller, CommandBody};
+use log_format::event::{Actor, CredentialKind, HttpRequest};
+use log_format::ids::{CredentialId, LogIndex};
+use projections::decide::{Caller, CommandBody, Rights};
 use serde::de::DeserializeOwned;
 
 use crate::app::App;
-use crate::auth::Principal;
+use crate::auth;
+use crate::authorize::{Pass, Principal, cut_off};
 use crate::error::{ApiError, Code};
 use crate::request::Request;
+use crate::streams::StreamPlace;
 use crate::write::IdempotentWrite;
 
 /// The values of a path's braces, by the names in the braces.
 pub(super) type PathValues = Vec<(&'static str, String)>;
 
-/// A request whose caller has the permission that the route needs.
+/// A request with its caller. A handler gets it only if the caller has the permission of its route.
 pub(crate) struct Call {
     pub(super) app: Arc<App>,
     pub(super) request: Request,
+    /// The request as the audit log has it.
+    pub(super) asked: HttpRequest,
     caller: Option<Principal>,
     path_values: PathValues,
     /// The body or its hash, once it was read: it tells a repeated write from another one.
@@ -33,8 +37,9 @@ impl Call {
         request: Request,
         caller: Option<Principal>,
         path_values: PathValues,
+        asked: HttpRequest,
     ) -> Self {
-        Self { app, request, caller, path_values, body: Bytes::new() }
+        Self { app, request, asked, caller, path_values, body: Bytes::new() }
     }
 
     /// Who is calling; an error on a route that let the caller in without credentials.
@@ -42,14 +47,48 @@ impl Call {
         self.caller.as_ref().ok_or_else(|| ApiError::new(Code::Unauthenticated, "sign in at /api/v1/session"))
     }
 
-    /// The caller as events name him.
+    /// What the caller may do.
+    pub(super) fn rights(&self) -> Result<&Rights, ApiError> {
+        Ok(&self.caller()?.rights)
+    }
+
+    /// The caller's credential, for a stream.
+    pub(super) fn pass(&self) -> Result<Pass, ApiError> {
+        Ok(self.caller()?.pass.clone())
+    }
+
+    /// Asks the cluster whether a user's credential still holds, for a change that no leader checks.
+    pub(super) async fn confirm_caller(&mut self) -> Result<(), ApiError> {
+        if self.rights()?.user.is_some() {
+            self.app.ports.reads.confirm().await.ok_or_else(cut_off)?;
+            self.caller = Some(self.pass()?.admit(&self.app)?);
+        }
+        Ok(())
+    }
+
+    /// Takes one of the caller's places for streams.
+    pub(super) fn stream_place(&self) -> Result<StreamPlace, ApiError> {
+        let (credential, limits) = (self.caller()?.pass.credential, &self.app.limits);
+        let (owner, most) = match self.rights()?.user {
+            // More sessions and tokens give a user no more of the host's places.
+            Some(user) => (CredentialId::new(user.get()), 2 * limits.streams_per_session),
+            None if credential.kind == CredentialKind::LocalToken => (credential.id, limits.streams),
+            None => (credential.id, limits.streams_per_session),
+        };
+        self.app.streams.open(owner, most).ok_or_else(|| {
+            ApiError::new(Code::TooManyStreams, "close another tab, or wait until a stream ends")
+                .retry_after(limits.heartbeat)
+        })
+    }
+
+    /// The caller as events name it.
     pub(super) fn actor(&self) -> Result<Actor, ApiError> {
         Ok(self.by()?.actor)
     }
 
     /// The caller with the credential, for the leader's check and the log.
     pub(super) fn by(&self) -> Result<Caller, ApiError> {
-        Ok(self.app.auth.caller(self.caller()?, self.request.address()))
+        Ok(Caller { request: Some(Box::new(self.asked.clone())), ..self.caller()?.caller() })
     }
 
     /// The value of `{name}` in the route's path.
@@ -69,6 +108,13 @@ impl Call {
         Ok(value)
     }
 
+    /// Reads a body with a password. It has no part in the command's id, which the log shows:
+    /// guesses could be tested against that. So each such request is a command of its own.
+    pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
+        self.set_body_hash(auth::draw(&self.app.ports.random)?);
+        Ok(self.request.json().await?.1)
+    }
+
     /// Notes the hash of a file that the handler has read from the body.
     pub(super) fn set_body_hash(&mut self, hash: [u8; 32]) {
         self.body = Bytes::copy_from_slice(&hash);
@@ -77,7 +123,7 @@ impl Call {
     /// The identity of this request as a write. Call it after the body was read.
     pub(super) fn write(&self) -> Result<IdempotentWrite, ApiError> {
         let Request { method, path, query, headers, .. } = &self.request;
-        let (caller, method) = (self.caller()?.name(), method.as_str());
+        let (caller, method) = (&self.caller()?.name, method.as_str());
         let request = [caller.as_bytes(), method.as_bytes(), path.as_bytes(), query.as_bytes(), &self.body];
         IdempotentWrite::new(headers, &self.app.keys, self.by()?, request)
     }

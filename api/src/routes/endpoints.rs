@@ -1,7 +1,7 @@
 //! The names of telephone systems.
 
 use http::StatusCode;
-use log_format::event::{EndpointNamed, EndpointUnnamed};
+use log_format::event::{EndpointNamed, EndpointUnnamed, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::CommandBody;
 use projections::read::{EndpointQuery, EndpointSort, TextFilter};
@@ -19,9 +19,9 @@ use crate::dto::settings::text;
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/endpoints", |call| Box::pin(list(call))),
-    Route::put("/endpoints/{network}", |call| Box::pin(name(call))),
-    Route::delete("/endpoints/{network}", |call| Box::pin(unname(call))),
+    Route::get("/endpoints", |call| Box::pin(list(call))).may(Privilege::SipRead),
+    Route::put("/endpoints/{network}", |call| Box::pin(name(call))).may(Privilege::SettingsEdit),
+    Route::delete("/endpoints/{network}", |call| Box::pin(unname(call))).may(Privilege::SettingsEdit),
 ];
 
 const SORTS: [(&str, EndpointSort); 4] = [

@@ -14,8 +14,9 @@ use std::sync::Arc;
 
 use futures_util::stream;
 use log_format::envelope::Envelope;
+use log_format::event::Privilege;
 use log_format::ids::{LogIndex, Position};
-use projections::decide::Endpoints;
+use projections::decide::{Endpoints, Rights};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::sync::{Notify, mpsc, watch};
@@ -26,20 +27,20 @@ use warp::sse;
 use super::call::Call;
 use super::route::Route;
 use crate::app::{App, stopped};
-use crate::auth::Principal;
+use crate::authorize::Pass;
 use crate::dto::block::Surroundings;
 use crate::dto::host;
 use crate::dto::live::{self, Message};
 use crate::dto::page::List;
-use crate::error::{ApiError, Code};
+use crate::error::ApiError;
 use crate::ports::{ClusterView, Tail};
-use crate::streams::Owner;
 
 /// Entries read from the log at once: few, so that a stream holds the host's locks only briefly.
 const ENTRIES_AT_ONCE: usize = 64;
 const LAST_EVENT_ID: &str = "last-event-id";
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/events", |call| Box::pin(open(call)))];
+pub(super) const ROUTES: &[Route] =
+    &[Route::get("/events", |call| Box::pin(open(call))).may(Privilege::SipRead)];
 
 /// What a client can subscribe to, by the message's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -101,17 +102,10 @@ struct Query {
 async fn open(call: Call) -> Result<Response, ApiError> {
     let Query { topics } = call.query()?;
     let (app, topics) = (Arc::clone(&call.app), parse_topics(topics.as_deref())?);
-    let (owner, most) = match call.caller()? {
-        Principal::Session { key, .. } => (Owner::Session(key.clone()), app.limits.streams_per_session),
-        Principal::LocalToken => (Owner::LocalToken, app.limits.streams),
-    };
-    let Some(places) = app.streams.open(owner.clone(), most) else {
-        let advice = "close another tab, or wait until a stream ends";
-        return Err(ApiError::new(Code::TooManyStreams, advice).retry_after(app.limits.heartbeat));
-    };
+    let (pass, places) = (call.pass()?, call.stream_place()?);
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
     let stream = EventStream {
-        owner,
+        pass,
         topics,
         messages: sender,
         applied: app.ports.reads.subscribe(),
@@ -151,7 +145,7 @@ struct Ended;
 /// One client's stream, from the log to the channel that its connection reads.
 struct EventStream {
     app: Arc<App>,
-    owner: Owner,
+    pass: Pass,
     topics: BTreeSet<Topic>,
     messages: mpsc::Sender<sse::Event>,
     applied: watch::Receiver<LogIndex>,
@@ -172,11 +166,12 @@ impl EventStream {
         let mut stop = self.app.stop.clone();
         let mut seen = None;
         loop {
-            self.check_owner()?;
+            let shows_hosts =
+                self.check_rights()?.has(Privilege::HostRead) && self.topics.contains(&Topic::Hosts);
             after = self.catch_up(after).await?;
             tokio::select! {
                 changed = self.applied.changed() => changed.map_err(|_| Ended)?,
-                _ = hosts.tick(), if self.topics.contains(&Topic::Hosts) => self.send_hosts(&mut seen).await?,
+                _ = hosts.tick(), if shows_hosts => self.send_hosts(&mut seen).await?,
                 _ = heartbeat.tick() => self.send(sse::Event::default().comment("").id(after.to_string())).await?,
                 () = self.messages.closed() => return Err(Ended),
                 () = stopped(&mut stop) => return Err(Ended),
@@ -212,6 +207,7 @@ impl EventStream {
             match self.app.ports.reads.events_after(after, ENTRIES_AT_ONCE) {
                 Tail::TooOld => after = self.resync().await?,
                 Tail::Entries { entries, upto } => {
+                    self.check_rights()?;
                     let view = self.app.ports.reads.cluster();
                     let (threshold, endpoints) = {
                         let views = self.app.ports.reads.views();
@@ -268,12 +264,9 @@ impl EventStream {
         self.send(message(Topic::Hosts.name(), &list)).await
     }
 
-    /// The streams of a session end with it.
-    fn check_owner(&self) -> Result<(), Ended> {
-        match &self.owner {
-            Owner::Session(key) if !self.app.auth.is_live(key, self.app.clock()) => Err(Ended),
-            Owner::Session(_) | Owner::LocalToken => Ok(()),
-        }
+    /// A stream ends with its credential, or with the right to read.
+    fn check_rights(&self) -> Result<Rights, Ended> {
+        self.pass.rights(&self.app).filter(|rights| rights.has(Privilege::SipRead)).ok_or(Ended)
     }
 
     /// Waits for room in the channel. A client that reads too slowly is disconnected; it can resume

@@ -1,6 +1,6 @@
 //! Why an address is blocked, or why not.
 
-use log_format::event::RuleMode;
+use log_format::event::{Privilege, RuleMode};
 use projections::read::LocalFacts;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -14,7 +14,8 @@ use crate::dto::explanation::{Explained, Naming};
 use crate::error::ApiError;
 use crate::offline;
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/ip/{address}", |call| Box::pin(show(call)))];
+pub(super) const ROUTES: &[Route] =
+    &[Route::get("/ip/{address}", |call| Box::pin(show(call))).may(Privilege::SipRead)];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

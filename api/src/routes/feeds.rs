@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use http::header::{ETAG, HeaderValue};
-use log_format::event::{FeedEvent, FeedSubscribed, FeedUnsubscribed, RuleMode};
+use log_format::event::{FeedEvent, FeedSubscribed, FeedUnsubscribed, Privilege, RuleMode};
 use projections::decide::{CommandBody, USUAL_FEED_SECONDS};
 use sha2::{Digest, Sha256};
 use warp::reply::Response;
@@ -19,10 +19,10 @@ use crate::entity_tag;
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/feeds", |call| Box::pin(list(call))),
-    Route::post("/feeds", |call| Box::pin(follow(call))),
-    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call))),
-    Route::delete("/feeds/{feed}", |call| Box::pin(unsubscribe(call))),
+    Route::get("/feeds", |call| Box::pin(list(call))).may(Privilege::SipRead),
+    Route::post("/feeds", |call| Box::pin(follow(call))).may(Privilege::SettingsEdit),
+    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call))).may(Privilege::SettingsEdit),
+    Route::delete("/feeds/{feed}", |call| Box::pin(unsubscribe(call))).may(Privilege::SettingsEdit),
     Route::get("/feed.txt", |call| Box::pin(publish(call)))
         .needs(Permission::ReadPublishedFeed)
         .audited(Audit::Nothing),

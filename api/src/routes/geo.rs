@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use log_format::event::GeoDatabaseChosen;
+use log_format::event::{GeoDatabaseChosen, Privilege};
 use projections::decide::CommandBody;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -19,9 +19,9 @@ use crate::error::{ApiError, Code};
 use crate::ports::{GeoSource, OnDoubt};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/geo", |call| Box::pin(show(call))),
-    Route::post("/geo/database", |call| Box::pin(upload(call))),
-    Route::post("/geo/fetch", |call| Box::pin(fetch(call))),
+    Route::get("/geo", |call| Box::pin(show(call))).may(Privilege::SipRead),
+    Route::post("/geo/database", |call| Box::pin(upload(call))).may(Privilege::SettingsEdit),
+    Route::post("/geo/fetch", |call| Box::pin(fetch(call))).may(Privilege::SettingsEdit),
 ];
 
 #[derive(Deserialize)]

@@ -1,7 +1,7 @@
 //! The cluster's hosts, as this one sees them.
 
 use http::StatusCode;
-use log_format::event::HostModeSet;
+use log_format::event::{HostModeSet, Privilege};
 use projections::decide::{CommandBody, HostState};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -17,9 +17,9 @@ use crate::dto::settings::{parse_mode, text};
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/hosts", |call| Box::pin(list(call))),
-    Route::put("/hosts/{host}/mode", |call| Box::pin(set_mode(call))),
-    Route::get("/cluster", |call| Box::pin(cluster(call))),
+    Route::get("/hosts", |call| Box::pin(list(call))).may(Privilege::HostRead),
+    Route::put("/hosts/{host}/mode", |call| Box::pin(set_mode(call))).may(Privilege::HostEdit),
+    Route::get("/cluster", |call| Box::pin(cluster(call))).may(Privilege::HostRead),
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::AddressList;
+use log_format::event::{AddressList, Privilege};
 use log_format::time::Timestamp;
 use projections::decide::{
     CommandBody, Expiry, ListItem, MAX_ALLOWED, MAX_BLOCK_SECONDS, MAX_DENIED, MAX_LISTED, too_wide,
@@ -38,8 +38,8 @@ const MOST_LINES: usize = 1_000_000;
 const ROWS_AT_ONCE: usize = 1_024;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post("/lists/{list}/import", |call| Box::pin(import(call))),
-    Route::get("/lists/{list}/export", |call| Box::pin(export(call))),
+    Route::post("/lists/{list}/import", |call| Box::pin(import(call))).may(Privilege::SipLists),
+    Route::get("/lists/{list}/export", |call| Box::pin(export(call))).may(Privilege::SipRead),
 ];
 
 #[derive(Deserialize)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::AddressList;
+use log_format::event::{AddressList, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::{CommandBody, Expiry, ListItem, MAX_BATCH};
 use projections::read::{
@@ -26,11 +26,11 @@ use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/lists/{list}", |call| Box::pin(show(call))),
-    Route::post("/lists/{list}", |call| Box::pin(add(call))),
-    Route::put("/lists/{list}/{network}", |call| Box::pin(change(call))),
-    Route::delete("/lists/{list}/{network}", |call| Box::pin(remove(call))),
-    Route::post("/lists/{list}/remove", |call| Box::pin(remove_several(call))),
+    Route::get("/lists/{list}", |call| Box::pin(show(call))).may(Privilege::SipRead),
+    Route::post("/lists/{list}", |call| Box::pin(add(call))).may(Privilege::SipLists),
+    Route::put("/lists/{list}/{network}", |call| Box::pin(change(call))).may(Privilege::SipLists),
+    Route::delete("/lists/{list}/{network}", |call| Box::pin(remove(call))).may(Privilege::SipLists),
+    Route::post("/lists/{list}/remove", |call| Box::pin(remove_several(call))).may(Privilege::SipLists),
 ];
 
 const SORTS: [(&str, ListSort); 3] =

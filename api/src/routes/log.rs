@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use http::StatusCode;
 use http::header::HeaderValue;
 use ipnet::IpNet;
-use log_format::event::Kind;
+use log_format::event::{Event, Kind, Privilege};
 use log_format::ids::{CommandId, HostId, LogIndex};
 use projections::read::EntryFilter;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,8 @@ use crate::dto::page;
 use crate::error::ApiError;
 use crate::ports::{EntriesFound, EntryQuery};
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/log", |call| Box::pin(list(call)))];
+pub(super) const ROUTES: &[Route] =
+    &[Route::get("/log", |call| Box::pin(list(call))).may(Privilege::LogRead)];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -62,7 +63,17 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let reads = &call.app.ports.reads;
     let now = reads.now().to_string();
     let found = reads.entries(EntryQuery { since, until, at, order, most: page.take, filter }).await;
-    let EntriesFound { entries, next, as_of } = found.map_err(past::problem)?;
+    let EntriesFound { mut entries, next, as_of } = found.map_err(past::problem)?;
+    let rights = call.rights()?;
+    // Events about people concern every partition.
+    if !(rights.reaches_all() && rights.has(Privilege::AuditRead)) {
+        entries.retain_mut(|(_, envelope)| {
+            envelope
+                .events
+                .retain(|recorded| !matches!(recorded.event, Event::Access(_) | Event::Account(_)));
+            !envelope.events.is_empty()
+        });
+    }
     let items = {
         let views = reads.views();
         entries.iter().map(|(index, envelope)| Entry::new(*index, envelope, &views.hosts)).collect()

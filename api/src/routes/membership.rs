@@ -1,7 +1,7 @@
 //! Who belongs to the cluster: join tokens, hosts that are removed, authorities, and who leads.
 
 use http::StatusCode;
-use log_format::event::HostRole;
+use log_format::event::{HostRole, Privilege};
 use log_format::ids::{HostId, JoinTokenId};
 use projections::decide::CommandBody;
 use warp::reply::Response;
@@ -17,13 +17,15 @@ use crate::error::{ApiError, Code};
 use crate::ports::SubmitError;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/join-tokens", |call| Box::pin(list(call))),
-    Route::post("/join-tokens", |call| Box::pin(issue(call))),
-    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke(call))),
-    Route::delete("/hosts/{host}", |call| Box::pin(remove(call))),
-    Route::post("/authorities", |call| Box::pin(rotate(call))),
-    Route::delete("/authorities/{authority}", |call| Box::pin(retire(call))),
-    Route::post("/cluster/transfer", |call| Box::pin(transfer(call))).audited(Audit::HostLog),
+    Route::get("/join-tokens", |call| Box::pin(list(call))).may(Privilege::HostMembers),
+    Route::post("/join-tokens", |call| Box::pin(issue(call))).may(Privilege::HostMembers),
+    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke(call))).may(Privilege::HostMembers),
+    Route::delete("/hosts/{host}", |call| Box::pin(remove(call))).may(Privilege::HostMembers),
+    Route::post("/authorities", |call| Box::pin(rotate(call))).may(Privilege::HostMembers),
+    Route::delete("/authorities/{authority}", |call| Box::pin(retire(call))).may(Privilege::HostMembers),
+    Route::post("/cluster/transfer", |call| Box::pin(transfer(call)))
+        .may(Privilege::HostOperate)
+        .audited(Audit::HostLog),
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {

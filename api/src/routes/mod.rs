@@ -4,12 +4,15 @@
 //! compete for the answer, gives wrong status codes as routes grow. No handler runs before its
 //! caller is authorized.
 
+mod api_tokens;
 mod attack_query;
 mod attacks;
+mod audit;
 mod block_list;
 mod blocks;
 mod call;
 mod consistency;
+mod dispatch;
 mod endpoints;
 mod events;
 mod explain;
@@ -19,13 +22,17 @@ mod hosts;
 mod import;
 mod lists;
 mod log;
+mod lookup;
+mod me;
 mod membership;
 mod openapi;
+mod partitions;
 mod past;
 mod preview;
 mod projections;
 mod read_context;
 mod respond;
+mod roles;
 mod route;
 mod selftest;
 mod session;
@@ -36,8 +43,8 @@ mod stats;
 mod summary;
 mod table;
 mod tasks;
+mod users;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue};
@@ -45,22 +52,26 @@ use http::{HeaderMap, Method};
 use warp::Filter;
 use warp::reply::Response;
 
-use self::call::Call;
-use self::route::Audit;
+use self::dispatch::dispatch;
 pub(crate) use self::route::Route;
 #[cfg(test)]
 pub(crate) use self::table::{PREFIX, routes};
 use crate::app::App;
-use crate::auth::Principal;
-use crate::authorize::{Permission, authorize};
+use crate::authorize::{Permission, authenticate, permit};
 use crate::error::{ApiError, Code};
 use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 24] = [
+const RESOURCES: [&[Route]; 30] = [
     session::ROUTES,
     sessions::ROUTES,
+    me::ROUTES,
+    users::ROUTES,
+    roles::ROUTES,
+    partitions::ROUTES,
+    api_tokens::ROUTES,
+    audit::ROUTES,
     summary::ROUTES,
     block_list::ROUTES,
     blocks::ROUTES,
@@ -121,9 +132,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
             Err(ApiError::new(Code::MethodNotAllowed, "files can only be read")
                 .allowing("GET, HEAD".to_owned()))
         }
-        Ok(()) if is_metrics => {
-            authorize(&app, Permission::ReadMetrics, &request).map(|_| metrics::show(&app))
-        }
+        Ok(()) if is_metrics => show_metrics(&app, request).await,
         Ok(()) => console::answer(&request.path, &request.headers),
     };
     let is_problem = result.is_err();
@@ -151,31 +160,9 @@ fn seal(headers: &mut HeaderMap) {
     headers.insert(CONTENT_SECURITY_POLICY, policy);
 }
 
-async fn dispatch(app: Arc<App>, request: Request) -> Result<Response, ApiError> {
-    let (route, path_values) = table::find(&request.method, &request.path)?;
-    let (request_id, from) = (request.id.clone(), request.address());
-    let caller = authorize(&app, route.permission, &request);
-    let name = caller.as_ref().ok().and_then(Option::as_ref).map_or("anonymous", Principal::name);
-    let answer = match caller {
-        Ok(caller) => (route.handler)(Call::new(app, request, caller, path_values)).await,
-        Err(error) => Err(error),
-    };
-    record(route, &request_id, name, from, answer.as_ref().map_or_else(ApiError::code, |_| "accepted"));
-    answer
-}
-
-fn record(row: &Route, request_id: &RequestId, caller: &str, from: IpAddr, outcome: &str) {
-    let (method, route) = (row.method.as_str(), row.path);
-    // A stranger can repeat other refusals without limit, and would fill the disk with them.
-    let is_bounded = caller != "anonymous"
-        || ["accepted", Code::WrongPassword.text(), Code::LocalOnly.text()].contains(&outcome);
-    match row.audit {
-        Audit::Nothing => tracing::trace!(%request_id, method, route, caller, outcome, "read"),
-        Audit::HostLog if is_bounded => {
-            tracing::info!(%request_id, method, route, caller, %from, outcome, "access to this host");
-        }
-        Audit::HostLog | Audit::Event => {
-            tracing::debug!(%request_id, method, route, caller, outcome, "write")
-        }
+async fn show_metrics(app: &App, mut request: Request) -> Result<Response, ApiError> {
+    if let Some(caller) = authenticate(app, Permission::ReadMetrics, &mut request).await? {
+        permit(app, Permission::ReadMetrics, &caller)?;
     }
+    Ok(metrics::show(app))
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
+use log_format::event::Privilege;
 use projections::backtest::{Backtest, model_of, standing};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -19,8 +20,9 @@ use crate::ports::{At, Backtested as Judged};
 /// How far it looks back by default.
 const USUAL: Duration = Duration::from_secs(86_400);
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::post("/settings/firewall/preview", |call| Box::pin(show(call))).audited(Audit::Nothing)];
+pub(super) const ROUTES: &[Route] = &[Route::post("/settings/firewall/preview", |call| Box::pin(show(call)))
+    .may(Privilege::SettingsEdit)
+    .audited(Audit::Nothing)];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,6 +1,7 @@
 //! The projections of this host.
 
 use http::StatusCode;
+use log_format::event::Privilege;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -12,8 +13,10 @@ use crate::dto::projection::{Projection, Rebuilding};
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/projections", |call| Box::pin(list(call))),
-    Route::post("/projections/rebuild", |call| Box::pin(rebuild(call))).audited(Audit::HostLog),
+    Route::get("/projections", |call| Box::pin(list(call))).may(Privilege::HostRead),
+    Route::post("/projections/rebuild", |call| Box::pin(rebuild(call)))
+        .may(Privilege::HostOperate)
+        .audited(Audit::HostLog),
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {

@@ -2,6 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use http::Method;
+use log_format::event::Privilege;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -16,7 +17,7 @@ pub(crate) type Handler = fn(Call) -> BoxFuture<'static, Result<Response, ApiErr
 pub(crate) enum Audit {
     /// Nothing: it only reads.
     Nothing,
-    /// A line in this host's log: it changes this host only.
+    /// A line in this host's log and a note in the cluster's: it has no event that names the caller.
     HostLog,
     /// An event in the cluster's log, which names the caller.
     Event,
@@ -33,7 +34,7 @@ pub(crate) struct Route {
     pub(crate) handler: Handler,
 }
 
-/// Every constructor asks for the administrator; [`Route::needs`] changes that.
+/// Every constructor admits only the host's command line, until [`Route::may`] or [`Route::needs`].
 impl Route {
     /// A read.
     pub(super) const fn get(path: &'static str, handler: Handler) -> Self {
@@ -54,7 +55,11 @@ impl Route {
     }
 
     const fn new(method: Method, path: &'static str, audit: Audit, handler: Handler) -> Self {
-        Self { method, path, permission: Permission::Administer, audit, handler }
+        Self { method, path, permission: Permission::UseHostShell, audit, handler }
+    }
+
+    pub(super) const fn may(self, privilege: Privilege) -> Self {
+        self.needs(Permission::Has(privilege))
     }
 
     pub(super) const fn needs(mut self, permission: Permission) -> Self {

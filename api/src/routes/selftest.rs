@@ -2,6 +2,7 @@
 //! them.
 
 use http::StatusCode;
+use log_format::event::Privilege;
 use log_format::ids::HostId;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -16,8 +17,10 @@ use crate::error::ApiError;
 use crate::ports::TestStep;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post("/selftest", |call| Box::pin(start(call))).audited(Audit::HostLog),
-    Route::get("/selftest", |call| Box::pin(show(call))),
+    Route::post("/selftest", |call| Box::pin(start(call)))
+        .may(Privilege::HostOperate)
+        .audited(Audit::HostLog),
+    Route::get("/selftest", |call| Box::pin(show(call))).may(Privilege::HostRead),
 ];
 
 #[derive(Deserialize)]

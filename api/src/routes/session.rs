@@ -1,10 +1,13 @@
-//! Signing in and out, and the one-time password for it.
+//! Signing in and out: as a user, or with a host's one-time password.
 
 use std::sync::Arc;
 
 use http::StatusCode;
 use http::header::{HeaderValue, SET_COOKIE};
-use log_format::event::SessionEnd;
+use log_format::event::{
+    CallerIdentified, Credential, CredentialKind, RequestNoted, SessionEnd, Text, UserSignedIn,
+};
+use projections::decide::{CommandBody, Refused, User};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -12,69 +15,121 @@ use super::respond;
 use super::route::{Audit, Route};
 use super::sessions::end_here;
 use crate::app::App;
-use crate::auth::{self, LoginSession, Principal};
-use crate::authorize::Permission;
+use crate::auth::{Arrival, LoginSession, Opened};
+use crate::authorize::{Pass, Permission, Principal};
 use crate::dto::session::{OneTimePassword, PostSession, Session};
+use crate::dto::user::Me;
 use crate::error::{ApiError, Code};
+use crate::proofs;
+
+/// Its requests have events of their own.
+pub(super) const PATH: &str = "/session";
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post("/session", |call| Box::pin(sign_in(call))).needs(Permission::Public).audited(Audit::HostLog),
-    Route::get("/session", |call| Box::pin(show(call))),
-    Route::delete("/session", |call| Box::pin(sign_out(call))).audited(Audit::HostLog),
+    Route::post(PATH, |call| Box::pin(sign_in(call))).needs(Permission::Public).audited(Audit::HostLog),
+    Route::get(PATH, |call| Box::pin(show(call))).needs(Permission::SignedIn),
+    Route::delete(PATH, |call| Box::pin(sign_out(call))).needs(Permission::SignedIn).audited(Audit::HostLog),
     Route::post("/one-time-passwords", |call| Box::pin(issue_password(call)))
         .needs(Permission::UseHostShell)
         .audited(Audit::HostLog),
 ];
 
 async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
-    let PostSession { password } = call.json().await?;
-    let (app, from) = (&call.app, call.request.address());
-    let (host, at) = (app.ports.reads.cluster().this, app.ports.reads.now());
-    let opened = app.auth.sign_in(password, from, host, at).await;
-    let opened = opened.inspect_err(|_| app.sign_ins().fail(host, from, at))?;
-    app.sign_ins().accept(opened.session.record.clone());
-    let response = respond::json(StatusCode::OK, &describe(&call.app, Some(&opened.session)))?;
-    with_cookie(response, &opened.cookie)
+    let PostSession { email, password, code } = call.secret_json().await?;
+    let (app, address) = (Arc::clone(&call.app), call.request.address());
+    let arrival = Arrival { address, host: app.ports.reads.cluster().this, at: app.ports.reads.now() };
+    let opened = match &email {
+        Some(email) => as_user(&app, email, password, code, arrival).await,
+        None => app.auth.sign_in(password, arrival).await,
+    };
+    let Opened { cookie, key, session } =
+        opened.inspect_err(|error| note_failure(&call, email.as_deref(), arrival, error))?;
+    match email {
+        Some(_) => app.sign_ins().accepted += 1,
+        None => app.sign_ins().accept(session.record.clone()),
+    }
+    let credential = Credential { kind: session.kind, id: session.record.session, address };
+    let caller = Pass { credential, session: Some((key, session)) }.admit(&app)?;
+    with_cookie(respond::json(StatusCode::OK, &describe(&app, &caller))?, &cookie)
+}
+
+/// Password and code come in one request, so there is no state between them that could be skipped.
+async fn as_user(
+    app: &App,
+    email: &str,
+    password: String,
+    code: Option<String>,
+    arrival: Arrival,
+) -> Result<Opened, ApiError> {
+    let find = || app.ports.reads.views().accounts.user_by_email(email).cloned();
+    // Guesses from elsewhere must not keep a user out at the usual place.
+    let is_usual = find().and_then(|user| user.signed_in).is_some_and(|(_, from)| from == arrival.address);
+    let account = format!("{} {}", if is_usual { "usual" } else { "other" }, email.trim());
+    app.auth.admit(arrival.address, Some(&account))?;
+    proofs::check_host(app).await?;
+    let user = find();
+    let key = proofs::check_password(app, user.as_ref(), password).await?;
+    let (user, password) = user.zip(key).ok_or(Refused::WrongPassword)?;
+    // The leader limits wrong codes.
+    app.auth.forgive(arrival.address, Some(&account));
+    let factor = proofs::check_factor(app, &user, code).await?;
+    // Opened first: a session that the log has and this host lacks is reported as expired.
+    let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, arrival)?;
+    let signed = UserSignedIn { user: user.person(), began: opened.session.record.clone(), password, factor };
+    let reported = proofs::report(app, CommandBody::account(signed)).await;
+    reported.inspect_err(|_| app.auth.close(|id| id == opened.session.record.session))?;
+    Ok(opened)
+}
+
+/// Only the address of a known user is recorded: an unknown one may be a mistyped password.
+fn note_failure(call: &Call, email: Option<&str>, arrival: Arrival, error: &ApiError) {
+    let (app, Arrival { address, host, at }) = (&call.app, arrival);
+    if error.code() == Code::SecondFactorRequired.text() {
+        return;
+    }
+    app.sign_ins().fail(host, address, at);
+    let user =
+        email.and_then(|email| app.ports.reads.views().accounts.user_by_email(email).map(User::person));
+    if user.is_some() && error.status() == StatusCode::UNAUTHORIZED {
+        let caller = CallerIdentified { user, token_name: None, request: Some(Box::new(call.asked.clone())) };
+        let (status, code) = (error.status().as_u16(), Text::new(error.code().as_bytes()));
+        app.notes().push(
+            RequestNoted { at, address, requested: None, caller, status, code, left_out: 0 },
+            app.clock(),
+        );
+    }
 }
 
 async fn show(call: Call) -> Result<Response, ApiError> {
-    let session = match call.caller()? {
-        Principal::Session { session, .. } => Some(session),
-        Principal::LocalToken => None,
-    };
-    respond::json(StatusCode::OK, &describe(&call.app, session))
+    respond::json(StatusCode::OK, &describe(&call.app, call.caller()?))
 }
 
 async fn sign_out(call: Call) -> Result<Response, ApiError> {
     let mut response = Response::new(Vec::new().into());
     *response.status_mut() = StatusCode::NO_CONTENT;
-    match call.caller()? {
-        Principal::Session { session, .. } => {
-            end_here(&call, &[session.record.session], SessionEnd::SignedOut)?;
-            with_cookie(response, &call.app.auth.cookie().clear())
-        }
-        Principal::LocalToken => Ok(response),
-    }
+    let Some((_, session)) = &call.caller()?.pass.session else { return Ok(response) };
+    end_here(&call, &[session.record.session], SessionEnd::SignedOut)?;
+    with_cookie(response, &call.app.auth.cookie().clear())
 }
 
 async fn issue_password(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let issued = tokio::task::spawn_blocking(move || app.auth.issue_password()).await;
-    let password = issued
-        .map_err(|_| ApiError::new(Code::Internal, "the password could not be made"))?
-        .map_err(auth::no_randomness)?;
+    let password = issued.map_err(|_| ApiError::new(Code::Internal, "the password could not be made"))??;
     respond::json(StatusCode::CREATED, &OneTimePassword { password })
 }
 
-/// A session, or the command line, which has none.
-fn describe(app: &App, session: Option<&LoginSession>) -> Session {
-    let expires = |session: &LoginSession| app.ports.reads.now().after(session.remaining(app.clock()));
+/// A session, or a caller with a token, who has none.
+fn describe(app: &App, caller: &Principal) -> Session {
+    let (now, session) = (app.ports.reads.now(), caller.pass.session.as_ref().map(|(_, session)| session));
+    let expires = |session: &LoginSession| now.after(session.remaining(app.clock())).to_string();
     Session {
-        name: session.map_or(auth::LOCAL, |_| auth::ADMINISTRATOR).to_owned(),
+        name: caller.name.clone(),
         csrf_token: session.map(|session| session.csrf_token.clone()),
-        expires_at: session.map(|session| expires(session).to_string()),
+        expires_at: session.map(expires),
         host: app.host_name.clone(),
         version: app.version.clone(),
+        me: Me::new(&caller.name, &caller.rights, &app.ports.reads.views().accounts, now),
     }
 }
 

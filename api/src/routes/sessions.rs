@@ -12,22 +12,22 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
-use crate::app::App;
 use crate::auth::LONGEST;
+use crate::authorize::Permission;
 use crate::dto::page::List;
 use crate::dto::session::{Ended, OpenSession};
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/sessions", |call| Box::pin(list(call))),
-    Route::delete("/sessions", |call| Box::pin(end_others(call))),
-    Route::delete("/sessions/{session}", |call| Box::pin(end_one(call))),
+    Route::get("/sessions", |call| Box::pin(list(call))).needs(Permission::SignedIn),
+    Route::delete("/sessions", |call| Box::pin(end_others(call))).needs(Permission::SignedIn),
+    Route::delete("/sessions/{session}", |call| Box::pin(end_one(call))).needs(Permission::SignedIn),
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; GET /log?kind=SignedIn lists earlier sign-ins";
     let context = ReadContext::of_present(&mut call, instead).await?;
-    let (own, now, mut open) = (own(&call)?, context.now(), open(&call.app));
+    let (own, now, mut open) = (own(&call)?, context.now(), open(&call)?);
     // A host that is down cannot report that its sessions are over.
     let cluster = context.cluster();
     let is_silent = |id| cluster.hosts.iter().any(|host| host.id == id && host.unknown_since.is_some());
@@ -38,15 +38,17 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn end_others(call: Call) -> Result<Response, ApiError> {
-    let (own, mut others) = (own(&call)?, open(&call.app));
+async fn end_others(mut call: Call) -> Result<Response, ApiError> {
+    call.confirm_caller().await?;
+    let (own, mut others) = (own(&call)?, open(&call)?);
     others.retain(|began| Some(began.session) != own);
     end(call, &others).await
 }
 
-async fn end_one(call: Call) -> Result<Response, ApiError> {
+async fn end_one(mut call: Call) -> Result<Response, ApiError> {
+    call.confirm_caller().await?;
     let text = call.path_value("session");
-    let found = open(&call.app).into_iter().find(|began| Some(began.session) == CredentialId::parse(text));
+    let found = open(&call)?.into_iter().find(|began| Some(began.session) == CredentialId::parse(text));
     let found = found.ok_or_else(|| {
         let advice = "`palisade user sessions` and GET /api/v1/sessions list them";
         ApiError::new(
@@ -83,14 +85,17 @@ pub(super) fn end_here(call: &Call, sessions: &[CredentialId], cause: SessionEnd
     Ok(())
 }
 
-/// This host's live sessions and those that the log has of other hosts, the newest first.
-fn open(app: &App) -> Vec<SignedIn> {
+/// This host's live sessions and those that the log has of other hosts, as far as the caller may
+/// end them. The newest come first.
+fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
+    let (app, rights) = (&call.app, call.rights()?);
     let (this, mut open) = (app.ports.reads.cluster().this, app.auth.live(app.clock()));
     let views = app.ports.reads.views();
     open.retain(|began| !views.sessions.has_ended(began.session));
     open.extend(views.sessions.open().filter(|began| began.host != this).cloned());
+    open.retain(|began| rights.rules_session_of(&views.accounts, views.sessions.user_of(began.session)));
     open.sort_by_key(|began| Reverse(began.at));
-    open
+    Ok(open)
 }
 
 fn own(call: &Call) -> Result<Option<CredentialId>, ApiError> {

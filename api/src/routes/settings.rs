@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
-use log_format::event::{GeoProtection, SettingChange};
+use log_format::event::{GeoProtection, Privilege, SettingChange};
 use projections::decide::{CommandBody, NO_TRIAL_NEEDED, Settings};
 use projections::{not_a_country, read_country};
 use serde::Deserialize;
@@ -21,10 +21,11 @@ use crate::dto::settings::{Changed, FirewallSettings, PutFirewallSettings, PutPr
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/settings/firewall", |call| Box::pin(show(call))),
-    Route::put("/settings/firewall", |call| Box::pin(change(call))),
-    Route::put("/settings/firewall/preset", |call| Box::pin(change_to_preset(call))),
-    Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call))),
+    Route::get("/settings/firewall", |call| Box::pin(show(call))).may(Privilege::SipRead),
+    Route::put("/settings/firewall", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
+    Route::put("/settings/firewall/preset", |call| Box::pin(change_to_preset(call)))
+        .may(Privilege::SettingsEdit),
+    Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call))).may(Privilege::SettingsEdit),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use http::HeaderMap;
+use log_format::event::Privilege;
 use projections::decide::precedence::Held;
 use projections::decide::{Verdict, precedence};
 use warp::reply::Response;
@@ -15,7 +16,8 @@ use crate::error::ApiError;
 use crate::ports::{DeviceView, ExemptBecause, MachineView};
 use crate::request::is_proxied;
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/setup", |call| Box::pin(show(call)))];
+pub(super) const ROUTES: &[Route] =
+    &[Route::get("/setup", |call| Box::pin(show(call))).may(Privilege::SettingsEdit)];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the machine as it is now";

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::Text;
+use log_format::event::{Privilege, Text};
 use projections::decide::Endpoints;
 use projections::read::{Bucket, Dimension, Shared};
 use serde::{Deserialize, Serialize};
@@ -21,10 +21,10 @@ use crate::error::ApiError;
 const HOUR: u64 = 3_600;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/stats/endpoints", |call| Box::pin(endpoints(call))),
-    Route::get("/stats/customers", |call| Box::pin(customers(call))),
-    Route::get("/stats/countries", |call| Box::pin(countries(call))),
-    Route::get("/stats/rate", |call| Box::pin(rate(call))),
+    Route::get("/stats/endpoints", |call| Box::pin(endpoints(call))).may(Privilege::SipRead),
+    Route::get("/stats/customers", |call| Box::pin(customers(call))).may(Privilege::SipRead),
+    Route::get("/stats/countries", |call| Box::pin(countries(call))).may(Privilege::SipRead),
+    Route::get("/stats/rate", |call| Box::pin(rate(call))).may(Privilege::SipRead),
 ];
 
 #[derive(Deserialize)]

@@ -1,5 +1,6 @@
 //! The dashboard's figures.
 
+use log_format::event::Privilege;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -8,7 +9,8 @@ use super::route::Route;
 use crate::dto::summary::Summary;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/summary", |call| Box::pin(show(call)))];
+pub(super) const ROUTES: &[Route] =
+    &[Route::get("/summary", |call| Box::pin(show(call))).may(Privilege::SipRead)];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;

@@ -1,5 +1,6 @@
 //! The background tasks of this host.
 
+use log_format::event::Privilege;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -9,7 +10,8 @@ use crate::dto::page::List;
 use crate::dto::task::Task;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/tasks", |call| Box::pin(list(call)))];
+pub(super) const ROUTES: &[Route] =
+    &[Route::get("/tasks", |call| Box::pin(list(call))).may(Privilege::HostRead)];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; the host's log has the problems of earlier runs";

@@ -42,7 +42,7 @@ async fn every_other_route_needs_credentials() {
 async fn only_signing_in_needs_no_credentials() {
     let open: Vec<_> =
         routes().filter(|route| route.permission == Permission::Public).map(|route| route.path).collect();
-    assert_eq!(open, ["/session"]);
+    assert_eq!(open, ["/session", "/password"]);
 }
 
 #[tokio::test]

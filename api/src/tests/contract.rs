@@ -44,15 +44,19 @@ fn the_document_has_the_permission_of_every_route() {
         let route = routes().find(|row| row.method.as_str() == method && row.path == path).unwrap();
         let expected = match route.permission {
             Permission::Public => json!([]),
-            Permission::Administer => json!([{ "session": [] }, { "local_token": [] }]),
+            Permission::SignedIn | Permission::Has(_) => {
+                json!([{ "session": [] }, { "local_token": [] }, { "api_token": [] }])
+            }
             Permission::UseHostShell => json!([{ "local_token": [] }]),
-            Permission::ReadPublishedFeed => json!([{}, { "session": [] }, { "local_token": [] }]),
+            Permission::ReadPublishedFeed => {
+                json!([{}, { "session": [] }, { "local_token": [] }, { "api_token": [] }])
+            }
             Permission::ReadMetrics => panic!("metrics have no route of the API"),
         };
         assert_eq!(operation["security"], expected, "{method} {path}");
         let refuses = |status: &str| operation["responses"].get(status).is_some();
         assert!(refuses("401"), "{method} {path}");
-        assert_eq!(refuses("403"), route.method != http::Method::GET, "{method} {path}");
+        assert!(refuses("403"), "{method} {path}");
     }
 }
 
@@ -65,7 +69,11 @@ fn every_code_is_documented_and_every_reference_resolves() {
         assert!(codes.contains(&json!(code.text())), "{}", code.text());
     }
     // The codes of the rules must be documented, too.
-    let rejections = include_str!("../../../projections/src/decide/rejection.rs").split("=> \"").skip(1);
+    let rejections = [
+        include_str!("../../../projections/src/decide/rejection.rs"),
+        include_str!("../../../projections/src/decide/access/refused.rs"),
+    ];
+    let rejections = rejections.iter().flat_map(|source| source.split("=> \"").skip(1));
     for code in rejections.map(|rest| rest.split('"').next().unwrap()) {
         assert!(codes.contains(&json!(code)), "{code}");
     }
@@ -90,7 +98,15 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 27] = [
+const READS: [(&str, &str); 35] = [
+    ("/me", "Me"),
+    ("/users", "UserList"),
+    ("/tokens", "ApiTokenList"),
+    ("/roles", "RoleList"),
+    ("/partitions", "PartitionList"),
+    ("/access/explain?user=ana@a.net&action=sip.read", "AccessExplained"),
+    ("/audit", "AuditRecordList"),
+    ("/audit/retention", "AuditRetention"),
     ("/session", "Session"),
     ("/sessions", "OpenSessionList"),
     ("/summary", "Summary"),
@@ -122,7 +138,8 @@ const READS: [(&str, &str); 27] = [
 
 #[tokio::test]
 async fn answers_have_exactly_the_documented_members() {
-    let host = Host::start();
+    let host = Host::with_partitions().await;
+    host.token(&host.user("ana@a.net", "viewer", &[]).await, json!({ "seconds": 60 })).await;
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let client = host.signed_in().await;
     for list in ["deny", "allow"] {

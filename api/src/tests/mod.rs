@@ -2,6 +2,8 @@
 //! loop.
 
 mod access;
+mod api_tokens;
+mod audit;
 mod blocks;
 mod contract;
 mod endpoints;
@@ -15,16 +17,20 @@ mod incidents;
 mod lists;
 mod live;
 mod log;
+mod matrix;
 mod membership;
 mod metrics;
 mod past;
+mod people;
 mod preview;
 mod projections;
 mod reads;
 mod reference;
 mod selftest;
 mod setup;
+mod sign_in;
 mod tasks;
+mod users;
 mod world;
 mod writes;
 

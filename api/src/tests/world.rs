@@ -655,6 +655,8 @@ impl Host {
         let ports = Ports {
             submit: Arc::clone(&world) as Arc<dyn Submit>,
             reads: Arc::clone(&world) as Arc<dyn Reads>,
+            audit: world.clone(),
+            secrets: Arc::new(super::people::Drawer::default()),
             random,
         };
         let (stop, stopped) = watch::channel(false);

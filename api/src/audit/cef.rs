@@ -1,0 +1,57 @@
+//! Records in the Common Event Format, version 0.
+
+use std::net::IpAddr;
+
+use log_format::ids::LogIndex;
+use projections::audit::{Outcome, Record};
+
+use super::json::{changes, target_names};
+
+/// The header has only our own words, so nothing in it needs an escape.
+pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
+    let Record { seq, at, action, actor, request, result, .. } = record;
+    let severity = match result {
+        Outcome::Success => 3,
+        Outcome::Error => 5,
+        Outcome::Denied => 6,
+    };
+    let (version, millis) = (env!("CARGO_PKG_VERSION"), at.nanos() / 1_000_000);
+    let mut line = format!(
+        "CEF:0|Palisade|Palisade|{version}|{action}|{action}|{severity}|externalId={seq} rt={millis}"
+    );
+    let (source, source_label) = match record.source.as_deref().map(str::parse) {
+        Some(Ok(IpAddr::V4(_))) => ("src", None),
+        Some(Ok(IpAddr::V6(_))) => ("c6a2", Some("source")),
+        Some(Err(_)) | None => ("shost", None),
+    };
+    for (key, label, value) in [
+        ("act", None, Some(*action)),
+        ("outcome", None, Some(result.name())),
+        ("reason", None, record.error_code.as_deref()),
+        ("dvchost", None, Some(&record.host_name)),
+        ("suser", None, Some(actor.email.as_ref().unwrap_or(&actor.name))),
+        ("suid", None, actor.user_id.as_deref()),
+        (source, source_label, record.source.as_deref()),
+        ("requestMethod", None, request.as_ref().map(|request| request.method.as_str())),
+        ("request", None, request.as_ref().map(|request| request.path.as_str())),
+        ("requestClientApplication", None, request.as_ref().map(|request| request.user_agent.as_str())),
+        ("cn1", Some("sealed"), Some(if *seq <= sealed { "1" } else { "0" })),
+        ("cn2", Some("httpStatus"), record.http_status.map(|status| status.to_string()).as_deref()),
+        ("cs1", Some("actorKind"), Some(actor.kind.name())),
+        ("cs2", Some("actorName"), Some(&actor.name)),
+        ("cs3", Some("tokenName"), actor.token_name.as_deref()),
+        ("cs4", Some("partitions"), Some(&record.partitions.join(" "))),
+        ("cs5", Some("targets"), Some(&target_names(record))),
+        ("cs6", Some("changes"), Some(&changes(record).to_string())),
+        ("msg", None, Some(&record.sentence)),
+    ] {
+        let Some(value) = value.filter(|value| !value.is_empty()) else { continue };
+        line.extend(label.map(|label| format!(" {key}Label={label}")));
+        line.extend([" ", key, "=", &escaped(value)]);
+    }
+    line
+}
+
+fn escaped(value: &str) -> String {
+    value.replace('\\', "\\\\").replace('=', "\\=").replace('\n', "\\n").replace('\r', "\\r")
+}

@@ -1,0 +1,71 @@
+//! Records without personal data. Whatever is not known to be harmless is replaced.
+
+use log_format::seal::hex;
+use projections::audit::{Change, Record, Request, Target, Who, WhoKind};
+use sha2::{Digest, Sha256};
+
+use super::json::target_names;
+
+/// Bytes of a pseudonym: ten million addresses share one with a chance of three in a million.
+const LENGTH: usize = 8;
+/// Kinds of targets whose names stay.
+const PLAIN_TARGETS: &[&str] = &["settings", "host", "chapter", "feed", "role", "authority", "geo-database"];
+/// Fields whose values stay, beside the modes of rules.
+const PLAIN_FIELDS: &str = "at attack bad_registrations_per_minute block_scope block_seconds block_threshold \
+    blocked blocked_user_agents blocks by_link cause count countries days entries evidence expires factor \
+    feed_quorum geo has_password host known_user_agent last left_out level link_until list mode \
+    needs_second_factor on_trial_until outcome password privileges read_only recovery_codes role rule \
+    sanction scope second_factor since sip_ports status strikes until";
+
+/// Gives equal texts equal pseudonyms. Without the key they cannot be compared with a guess.
+pub struct Pseudonyms([u8; 32]);
+
+impl Pseudonyms {
+    /// Takes a random key, which is never kept.
+    pub const fn new(key: [u8; 32]) -> Self {
+        Self(key)
+    }
+
+    /// Replaces people, addresses, partitions and free text.
+    pub fn apply(&self, record: Record) -> Record {
+        let hide = |text: String| self.of(&text);
+        let Who { kind, user_id, name, email, token_id, token_name } = record.actor;
+        let name = if kind == WhoKind::System { name } else { self.of(email.as_ref().unwrap_or(&name)) };
+        let [user_id, email, token_id, token_name] =
+            [user_id, email, token_id, token_name].map(|text| text.map(hide));
+        let target = |Target { kind, name }| Target {
+            kind,
+            name: if PLAIN_TARGETS.contains(&kind) { name } else { hide(name) },
+        };
+        let request = |request: Request| Request {
+            path: request.route.clone(),
+            user_agent: hide(request.user_agent),
+            ..request
+        };
+        let mut record = Record {
+            actor: Who { kind, user_id, name, email, token_id, token_name },
+            source: record.source.map(hide),
+            request: record.request.map(request),
+            partitions: record.partitions.into_iter().map(hide).collect(),
+            targets: record.targets.into_iter().map(target).collect(),
+            changes: record.changes.into_iter().map(|change| self.change(change)).collect(),
+            ..record
+        };
+        record.sentence = format!("{}: {} {}", record.actor.name, record.action, target_names(&record));
+        record
+    }
+
+    fn change(&self, Change { of, field, before, after }: Change) -> Change {
+        let is_plain = field.starts_with("rules.") || PLAIN_FIELDS.split(' ').any(|plain| plain == field);
+        let hide = |text: String| if is_plain { text } else { self.of(&text) };
+        Change { of: of.map(|of| self.of(&of)), field, before: before.map(hide), after: after.map(hide) }
+    }
+
+    fn of(&self, text: &str) -> String {
+        if text.is_empty() {
+            return String::new();
+        }
+        let hash = Sha256::new_with_prefix(self.0).chain_update(text).finalize();
+        format!("p-{}", hex(hash.get(..LENGTH).unwrap_or_default()))
+    }
+}

@@ -1,0 +1,96 @@
+//! Hashes and checks passwords with argon2id, a few at a time.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use argon2::Argon2;
+use subtle::ConstantTimeEq;
+use tokio::sync::Semaphore;
+
+use crate::error::{ApiError, Code};
+
+/// Characters of a user's password. Length is the only rule (NIST SP 800-63B).
+const CHARACTERS: RangeInclusive<usize> = 12..=256;
+/// Hashes at once: each takes 19 MiB and some 30 ms of a core.
+const HASHES_AT_ONCE: usize = 2;
+/// How long an attempt waits for its turn to be hashed before the host answers that it is busy.
+const LONGEST_QUEUE: Duration = Duration::from_secs(5);
+/// The first byte of a stored password, which names [`hash`] and its costs. Salt and hash follow.
+const SCHEME: u8 = 1;
+
+pub(super) type Hash = [u8; 32];
+pub(super) type Salt = [u8; 16];
+
+/// Hashes on other threads.
+pub(crate) struct Hasher {
+    turns: Arc<Semaphore>,
+}
+
+impl Default for Hasher {
+    fn default() -> Self {
+        Self { turns: Arc::new(Semaphore::new(HASHES_AT_ONCE)) }
+    }
+}
+
+impl Hasher {
+    /// What is stored of a new password.
+    pub(crate) async fn store(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
+        Ok([[SCHEME].as_slice(), &salt, &self.hash(password, salt).await?].concat())
+    }
+
+    /// Whether this is the stored password. With nothing stored it takes as long.
+    pub(crate) async fn matches(&self, password: String, stored: &[u8]) -> Result<bool, ApiError> {
+        let salt = stored.get(1..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
+        Ok(self.store(password, salt).await?.ct_eq(stored).into())
+    }
+
+    pub(super) async fn hash(&self, password: String, salt: Salt) -> Result<Hash, ApiError> {
+        let turn = tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.turns).acquire_owned()).await;
+        let Ok(Ok(turn)) = turn else {
+            return Err(ApiError::new(Code::Busy, "too many attempts are waiting; try again")
+                .retry_after(LONGEST_QUEUE));
+        };
+        // The thread keeps the turn, also if the client leaves.
+        let hashed = tokio::task::spawn_blocking(move || (hash(&password, &salt), turn)).await;
+        hashed
+            .ok()
+            .and_then(|(hash, _)| hash)
+            .ok_or_else(|| ApiError::new(Code::Internal, "the password could not be hashed"))
+    }
+}
+
+/// Refuses a new password without quoting it.
+pub(crate) fn check_length(password: &str) -> Result<(), ApiError> {
+    let (count, fewest, most) = (password.chars().count(), CHARACTERS.start(), CHARACTERS.end());
+    if CHARACTERS.contains(&count) {
+        return Ok(());
+    }
+    Err(ApiError::invalid_field(
+        "password",
+        format!("it has {count} characters; use {fewest} to {most}, such as four words"),
+    ))
+}
+
+/// argon2id with the crate's defaults (19 MiB, two passes, one lane: OWASP's first choice). A test
+/// notices if they change.
+pub(super) fn hash(password: &str, salt: &Salt) -> Option<Hash> {
+    let mut hash = Hash::default();
+    let hashed = Argon2::default().hash_password_into(password.as_bytes(), salt, &mut hash);
+    hashed.ok().map(|()| hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use argon2::{Algorithm, Params, Version};
+
+    use super::*;
+
+    #[test]
+    fn the_costs_are_those_of_stored_passwords() {
+        let (costs, mut expected) = (Params::new(19 * 1_024, 2, 1, None).unwrap(), Hash::default());
+        let first = Argon2::new(Algorithm::Argon2id, Version::V0x13, costs);
+        first.hash_password_into(b"word", &[7; 16], &mut expected).unwrap();
+        assert_eq!(hash("word", &[7; 16]), Some(expected));
+    }
+}

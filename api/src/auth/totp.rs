@@ -1,0 +1,80 @@
+//! The codes of an authenticator (RFC 6238: SHA-1, six digits, 30 seconds), and recovery codes.
+
+use data_encoding::BASE32_NOPAD;
+use log_format::time::Timestamp;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use projections::decide::totp_step;
+use ring::hmac;
+use subtle::ConstantTimeEq;
+
+use super::digest;
+use super::one_time::{draw_password, normalised};
+use crate::ports::{NoRandomness, Random};
+
+/// Recovery codes that a user gets.
+const RECOVERY_CODES: usize = 10;
+const IN_LABEL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'@').remove(b'.').remove(b'-').remove(b'_');
+
+/// 160 bits, as RFC 4226 recommends.
+pub(crate) type Seed = [u8; 20];
+
+/// A seed as people type it into an authenticator.
+pub(crate) fn seed_text(seed: &Seed) -> String {
+    BASE32_NOPAD.encode(seed)
+}
+
+/// Reads [`seed_text`].
+pub(crate) fn read_seed(text: &str) -> Option<Seed> {
+    BASE32_NOPAD.decode(text.as_bytes()).ok()?.try_into().ok()
+}
+
+/// The text of the QR code. The label has the e-mail address, to tell accounts apart.
+pub(crate) fn uri(seed: &Seed, email: &str) -> String {
+    format!(
+        "otpauth://totp/Palisade:{}?secret={}&issuer=Palisade",
+        utf8_percent_encode(email, IN_LABEL),
+        seed_text(seed)
+    )
+}
+
+/// The step of a code: that of now, or one beside it.
+pub(crate) fn step_of(seed: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
+    let (typed, step) = (normalised(typed), totp_step(now));
+    let is_it =
+        |step: &u64| code(seed, *step).is_some_and(|code| code.as_bytes().ct_eq(typed.as_bytes()).into());
+    (step.saturating_sub(1)..=step + 1).rfind(is_it)
+}
+
+/// The six digits of a step.
+pub(crate) fn code(seed: &[u8], step: u64) -> Option<String> {
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, seed), &step.to_be_bytes());
+    let start = usize::from(tag.as_ref().last()? & 0x0f);
+    let number = u32::from_be_bytes(*tag.as_ref().get(start..)?.first_chunk()?) & 0x7fff_ffff;
+    Some(format!("{:06}", number % 1_000_000))
+}
+
+pub(crate) fn draw_recovery_codes(random: &Random) -> Result<Vec<String>, NoRandomness> {
+    (0..RECOVERY_CODES).map(|_| draw_password(random)).collect()
+}
+
+/// A recovery code has 125 random bits, so it needs no slow hash.
+pub(crate) fn recovery_hash(typed: &str) -> [u8; 32] {
+    digest(&[b"recovery code", normalised(typed).as_bytes()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_codes_of_rfc_6238_are_accepted_one_step_early_and_late() {
+        for (seconds, code) in
+            [(1_111_111_109, "081 804"), (1_234_567_890, "005924"), (2_000_000_000, "279037")]
+        {
+            let at =
+                |off| step_of(b"12345678901234567890", code, Timestamp::from_seconds(seconds - 60 + off));
+            let step = Some(seconds / 30);
+            assert_eq!([0, 30, 60, 90, 120].map(at), [None, step, step, step, None]);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Seals and checks what users prove themselves with: passwords, links and second factors.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{Factor, HostRole, PasswordLink, Sealed, TotpFailed};
+use log_format::ids::{LogIndex, SecretId, UserId};
+use projections::decide::{Caller, CommandBody, Refused, Rejection, User};
+
+use crate::app::App;
+use crate::auth::{self, password, totp};
+use crate::authorize::cut_off;
+use crate::error::{ApiError, Code};
+use crate::write::IdempotentWrite;
+
+/// Refuses at a host that cannot check users: it has no keys, or may lack their latest changes.
+pub(crate) async fn check_host(app: &App) -> Result<(), ApiError> {
+    check_role(app)?;
+    app.ports.reads.confirm().await.map(drop).ok_or_else(cut_off)
+}
+
+fn check_role(app: &App) -> Result<(), ApiError> {
+    let host = app.ports.reads.cluster().this;
+    if app.ports.reads.views().hosts.get(host).is_some_and(|row| row.role == HostRole::SensorOnly) {
+        return Err(Rejection::SensorOnly { host }.into());
+    }
+    Ok(())
+}
+
+/// Hashes and seals a new password.
+pub(crate) async fn seal_password(app: &App, user: UserId, new: String) -> Result<Sealed, ApiError> {
+    check_role(app)?;
+    password::check_length(&new)?;
+    let stored = app.auth.hasher.store(new, auth::draw(&app.ports.random)?).await?;
+    Ok(app.ports.secrets.seal(stored, purpose("password", user)).await?)
+}
+
+pub(crate) async fn seal_seed(app: &App, user: UserId, seed: totp::Seed) -> Result<Sealed, ApiError> {
+    Ok(app.ports.secrets.seal(seed.to_vec(), purpose("seed", user)).await?)
+}
+
+/// The key of the user's password, if this is it. An unknown or suspended user costs a hash too.
+pub(crate) async fn check_password(
+    app: &App,
+    user: Option<&User>,
+    typed: String,
+) -> Result<Option<SecretId>, ApiError> {
+    let (key, stored) =
+        match user.filter(|user| user.is_active()).and_then(|user| Some((user.id, user.password.clone()?))) {
+            Some((id, sealed)) => {
+                (Some(sealed.key), app.ports.secrets.open(sealed, purpose("password", id)).await?)
+            }
+            None => (None, Vec::new()),
+        };
+    let is_right = app.auth.hasher.matches(typed, &stored).await?;
+    Ok(key.filter(|_| is_right))
+}
+
+/// Asks for the password within a session, with the back-off of a sign-in.
+pub(crate) async fn ask_again(
+    app: &App,
+    user: &User,
+    from: IpAddr,
+    field: &str,
+    typed: String,
+) -> Result<(), ApiError> {
+    app.auth.admit(from, Some(&user.profile.email))?;
+    let key = check_password(app, Some(user), typed).await?;
+    key.ok_or_else(|| ApiError::invalid_field(field, "this is not your password"))?;
+    app.auth.forgive(from, Some(&user.profile.email));
+    Ok(())
+}
+
+/// Reads a second factor; the leader checks that it is unused. A wrong one is counted in the log
+/// before the answer, so that the limit holds over all hosts.
+pub(crate) async fn check_factor(app: &App, user: &User, code: Option<String>) -> Result<Factor, ApiError> {
+    let Some(held) = &user.totp else { return Ok(Factor::None) };
+    let code = code.ok_or_else(|| {
+        let advice = format!("repeat the request with the authenticator's code for {}", user.profile.email);
+        ApiError::new(Code::SecondFactorRequired, advice)
+    })?;
+    let hash = totp::recovery_hash(&code);
+    if held.recovery_codes.contains(&hash) {
+        return Ok(Factor::RecoveryCode(hash));
+    }
+    let seed = app.ports.secrets.open(held.seed.clone(), purpose("seed", user.id)).await?;
+    if let Some(step) = totp::step_of(&seed, &code, app.ports.reads.now()) {
+        return Ok(Factor::Step(step));
+    }
+    report(app, CommandBody::account(TotpFailed { user: user.person() })).await?;
+    Err(Refused::WrongCode.into())
+}
+
+/// Submits what this host has checked. The client's `Idempotency-Key` has no part in it: with that,
+/// a used code would pass again.
+pub(crate) async fn report(app: &App, command: CommandBody) -> Result<LogIndex, ApiError> {
+    let write = IdempotentWrite::new(&http::HeaderMap::new(), &app.keys, Caller::SYSTEM, Default::default())?;
+    write.submit(&app.ports, command).await
+}
+
+/// Draws a link: what the log gets, and its secret.
+pub(crate) fn draw_link(app: &App, life: Duration) -> Result<(PasswordLink, String), ApiError> {
+    let secret = auth::random_text(&app.ports.random)?;
+    Ok((PasswordLink { hash: link_hash(&secret), until: app.ports.reads.now().after(life) }, secret))
+}
+
+pub(crate) fn link_hash(secret: &str) -> [u8; 32] {
+    auth::digest(&[b"password link", secret.as_bytes()])
+}
+
+/// Binds a ciphertext to its user. Stored secrets open only with the same text.
+fn purpose(what: &str, user: UserId) -> String {
+    format!("{what} of {user}")
+}

@@ -1,0 +1,117 @@
+//! API tokens: the caller's own, and those of other users.
+
+use std::cmp::Reverse;
+
+use http::StatusCode;
+use log_format::event::Privilege::TokenAdmin;
+use log_format::event::{ApiTokenCreated, ApiTokensRevoked};
+use projections::decide::{CommandBody, MAX_API_TOKENS, Refused, User};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::respond;
+use super::route::Route;
+use super::users::present;
+use crate::auth::api_token;
+use crate::authorize::Permission::SignedIn;
+use crate::dto::api_token::{PostApiToken, TokenCreated, TokenList, TokenShown};
+use crate::dto::page::{self, List};
+use crate::error::{ApiError, Code};
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/me/tokens", |call| Box::pin(list(call, Some(Call::own_user)))).needs(SignedIn),
+    Route::post("/me/tokens", |call| Box::pin(create(call, Call::own_user))).needs(SignedIn),
+    Route::delete("/me/tokens", |call| Box::pin(revoke_all(call, Call::own_user))).needs(SignedIn),
+    Route::delete("/me/tokens/{token}", |call| Box::pin(revoke(call, Some(Call::own_user)))).needs(SignedIn),
+    Route::get("/users/{user}/tokens", |call| Box::pin(list(call, Some(Call::path_user)))).may(TokenAdmin),
+    Route::post("/users/{user}/tokens", |call| Box::pin(create(call, Call::path_user))).may(TokenAdmin),
+    Route::delete("/users/{user}/tokens", |call| Box::pin(revoke_all(call, Call::path_user))).may(TokenAdmin),
+    Route::get("/tokens", |call| Box::pin(list(call, None))).may(TokenAdmin),
+    Route::delete("/tokens/{token}", |call| Box::pin(revoke(call, None))).may(TokenAdmin),
+];
+
+/// Finds the user whose tokens a route is about.
+type Owner = fn(&Call) -> Result<User, ApiError>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    #[serde(default)]
+    q: String,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Query { q, page, per } = call.query()?;
+    let (rights, now, page, part) =
+        (call.rights()?, context.now(), page::parse(page, per)?, q.to_lowercase());
+    let owner = owner.map(|find| find(&call)).transpose()?;
+    let is_chosen = |user: &&User| {
+        owner.as_ref().is_none_or(|owner| owner.id == user.id)
+            && (rights.user == Some(user.id) || rights.covers(&user.profile.partitions))
+    };
+    let list = context.view(|views| {
+        let owners = views.accounts.users().filter(is_chosen);
+        let mut found: Vec<_> = owners
+            .flat_map(|user| views.accounts.tokens_of(user, now).map(move |token| (token, user)))
+            .collect();
+        found.retain(|(token, user)| {
+            user.profile.email.contains(&part) || token.name.to_lowercase().contains(&part)
+        });
+        found.sort_by_key(|(token, _)| Reverse(token.created_at));
+        let items =
+            found.iter().skip(page.skip).take(page.take).map(|(token, user)| TokenShown::new(token, user));
+        List { total: found.len(), ..List::whole(items.collect(), views.applied(), now) }
+    });
+    context.json(&TokenList { list, limit: MAX_API_TOKENS })
+}
+
+async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
+    call.rights()?.need_a_person()?;
+    let owner = owner(&call)?;
+    let posted: PostApiToken = call.json().await?;
+    let (write, ports) = (call.write()?, &call.app.ports);
+    let (id, token) = api_token::draw_token(write.id, &ports.random)?;
+    let (hash, narrowing) = (api_token::hash(&token), posted.narrowing(ports.reads.now())?);
+    let name = posted.name.trim().to_owned();
+    let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, narrowing };
+    let index = write.submit(ports, CommandBody::account(created)).await.map_err(with_limit)?;
+    let views = ports.reads.views();
+    let stored = views.accounts.token(id).filter(|stored| stored.hash == hash).ok_or_else(|| {
+        let advice = format!(
+            "an earlier request created the token {id}, and got its secret; revoke it and create another"
+        );
+        ApiError::new(Code::SecretNotRecoverable, advice).with("token", id.to_string())
+    })?;
+    respond::json(
+        StatusCode::CREATED,
+        &TokenCreated { token, shown: TokenShown::new(stored, &owner), log_index: index.get() },
+    )
+}
+
+fn with_limit(error: ApiError) -> ApiError {
+    let code = Refused::TokenLimit.code();
+    if error.code() != code {
+        return error;
+    }
+    error
+        .with("error", code)
+        .with("limit", MAX_API_TOKENS)
+        .with("active", MAX_API_TOKENS)
+        .with("hint", "revoke a token first")
+}
+
+async fn revoke(call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {
+    let owner = owner.map(|find| find(&call)).transpose()?;
+    let (token, user) = call.find_token(call.path_value("token"), owner.as_ref())?;
+    let revoked = ApiTokensRevoked { user: user.person(), tokens: vec![token.id] };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(revoked)).await?)
+}
+
+async fn revoke_all(call: Call, owner: Owner) -> Result<Response, ApiError> {
+    let revoked = ApiTokensRevoked { user: owner(&call)?.person(), tokens: Vec::new() };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(revoked)).await?)
+}

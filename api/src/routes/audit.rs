@@ -1,0 +1,71 @@
+//! The audit log: page by page, as a file, and how long it is kept.
+
+mod export;
+mod search;
+
+use http::StatusCode;
+use log_format::event::{AuditRetentionSet, Privilege};
+use log_format::ids::LogIndex;
+use projections::audit::{Found, Query};
+use projections::decide::CommandBody;
+use projections::read::SortOrder;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use warp::reply::Response;
+
+use super::call::Call;
+use super::read_context::ReadContext;
+use super::route::{Audit, Route};
+use super::{past, respond};
+use crate::dto::page;
+use crate::error::ApiError;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/audit", |call| Box::pin(list(call))).may(Privilege::AuditRead),
+    Route::get("/audit/export", |call| Box::pin(export::open(call)))
+        .may(Privilege::AuditExport)
+        .audited(Audit::HostLog),
+    Route::get("/audit/retention", |call| Box::pin(retention(call))).may(Privilege::AuditRead),
+    Route::put("/audit/retention", |call| Box::pin(set_retention(call))).may(Privilege::AuditEdit),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ListQuery {
+    per: Option<usize>,
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let (context, query) = search::take(&mut call).await?;
+    let ListQuery { per } = call.query()?;
+    let query = Query { order: SortOrder::Descending, most: page::parse(None, per)?.take, ..query };
+    let found = call.app.ports.audit.records(query).await;
+    let Found { records, next, sealed_upto, as_of } = found.map_err(past::problem)?;
+    let items: Value = records.iter().map(|record| crate::audit::json(record, sealed_upto)).collect();
+    context.json(&json!({
+        "items": items,
+        "next": next.map(LogIndex::get),
+        "sealed_upto": sealed_upto.get(),
+        "as_of": as_of.get(),
+        "now": context.now().to_string(),
+    }))
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Retention {
+    /// It may be null, but not missing.
+    #[serde(deserialize_with = "Option::deserialize")]
+    days: Option<u32>,
+}
+
+async fn retention(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
+    context.json(&Retention { days: context.view(|views| views.accounts.audit_days()) })
+}
+
+async fn set_retention(mut call: Call) -> Result<Response, ApiError> {
+    let Retention { days } = call.json().await?;
+    let index = call.submit(CommandBody::account(AuditRetentionSet { days, before: None })).await?;
+    respond::written(StatusCode::OK, index)
+}

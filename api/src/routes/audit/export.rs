@@ -1,0 +1,188 @@
+//! The audit log as a file, written as fast as the client reads it. A file that cannot be completed
+//! ends with a broken connection, so that no client takes a part for the whole.
+
+#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each export")]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream;
+use http::header::{CONTENT_TYPE, HeaderValue};
+use log_format::event::Privilege;
+use log_format::ids::LogIndex;
+use projections::audit::{Filter, Found, Query, Reader};
+use projections::decide::Rights;
+use serde::Deserialize;
+use thiserror::Error;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use warp::reply::{Reply, Response};
+
+use super::search;
+use crate::app::{App, stopped};
+use crate::audit::{Format, Pseudonyms};
+use crate::authorize::Pass;
+use crate::error::{ApiError, Code};
+use crate::ports::Pieces;
+use crate::routes::call::Call;
+use crate::routes::past;
+
+const LAST_EVENT_ID: &str = "last-event-id";
+/// The pause of a stream that follows the log, which may grow thousands of times a second.
+const PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ExportQuery {
+    format: Option<String>,
+    from: Option<u64>,
+    #[serde(default)]
+    follow: bool,
+    #[serde(default)]
+    pseudonymise: bool,
+}
+
+/// What a file holds.
+enum Contents {
+    Proof(Pieces),
+    Records(Box<Records>),
+}
+
+struct Records {
+    query: Query,
+    format: Format,
+    pseudonyms: Option<Pseudonyms>,
+}
+
+/// The client left or lost its rights, the host stops, or the log cannot be read.
+#[derive(Debug, Error)]
+#[error("the export is not complete")]
+struct Broken;
+
+pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
+    let (context, mut query) = search::take(&mut call).await?;
+    let asked: ExportQuery = call.query()?;
+    let resumed = call.request.header(LAST_EVENT_ID).map(parse_last_id).transpose()?;
+    query.from = query.from.max(resumed.or(asked.from.map(LogIndex::new)).unwrap_or_default());
+    let (pass, place) = (call.pass()?, call.stream_place()?);
+    let (contents, format) = if asked.format.as_deref() == Some("proof") {
+        (Contents::Proof(proof(&call, query, &asked)?), Format::Jsonl)
+    } else {
+        let records = records(&call.app, query, &asked)?;
+        let format = records.format;
+        (Contents::Records(Box::new(records)), format)
+    };
+    let (out, mut pieces) = mpsc::channel(1);
+    let export = Export { app: Arc::clone(&call.app), pass, out };
+    tokio::spawn(async move {
+        let _place = place;
+        export.run(contents).await;
+    });
+    let mut response =
+        warp::reply::stream(stream::poll_fn(move |context| pieces.poll_recv(context))).into_response();
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(format.media_type()));
+    Ok(context.stamp(response))
+}
+
+/// The entry after the last record that the client has.
+fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
+    text.parse().map(|seq| LogIndex::new(seq).next()).map_err(|_| {
+        let advice = format!("'{text}' is not the seq of a record; send a number such as 4711");
+        ApiError::invalid_parameter(LAST_EVENT_ID, advice)
+    })
+}
+
+fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<Pieces, ApiError> {
+    if !call.rights()?.reaches_all() {
+        let advice = "a proof has the records of all partitions; ask for format=jsonl to get those of yours";
+        return Err(ApiError::new(Code::Forbidden, advice));
+    }
+    let Filter { user, sought, result, is_without_automatic, .. } = &query.filter;
+    let is_filtered = user.is_some() || sought.is_some() || result.is_some() || *is_without_automatic;
+    if is_filtered || asked.follow || asked.pseudonymise {
+        let advice = "a proof has whole chapters as they are; send only from, since and until with it";
+        return Err(ApiError::invalid_parameter("format", advice));
+    }
+    call.app.ports.audit.proof(query).map_err(past::problem)
+}
+
+fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, ApiError> {
+    let name = asked.format.as_deref().unwrap_or("jsonl");
+    let format = Format::from_name(name).ok_or_else(|| {
+        let advice = format!("'{name}' is not a format; use jsonl, csv, cef, ocsf or proof");
+        ApiError::invalid_parameter("format", advice)
+    })?;
+    if !asked.follow {
+        query.upto = query.upto.min(*app.ports.reads.subscribe().borrow());
+    } else if query.filter.until.is_some() || query.upto.get() != u64::MAX {
+        return Err(ApiError::invalid_parameter("follow", "send either follow or until"));
+    }
+    let mut key = [0; 32];
+    (app.ports.random)(&mut key).map_err(|_| ApiError::new(Code::Internal, "no random bytes"))?;
+    Ok(Records { query, format, pseudonyms: asked.pseudonymise.then_some(Pseudonyms::new(key)) })
+}
+
+struct Export {
+    app: Arc<App>,
+    pass: Pass,
+    out: mpsc::Sender<Result<Vec<u8>, Broken>>,
+}
+
+impl Export {
+    async fn run(self, contents: Contents) {
+        let written = async {
+            match contents {
+                Contents::Proof(pieces) => self.write_proof(pieces).await,
+                Contents::Records(records) => self.write_records(*records).await,
+            }
+        };
+        let mut stop = self.app.stop.clone();
+        let ended = tokio::select! {
+            ended = written => ended,
+            () = stopped(&mut stop) => Err(Broken),
+            () = self.out.closed() => Ok(()),
+        };
+        if let Err(broken) = ended {
+            let _ = self.out.send(Err(broken)).await; // The client may have left.
+        }
+    }
+
+    async fn write_proof(&self, mut pieces: Pieces) -> Result<(), Broken> {
+        while let Some(piece) = pieces.recv().await {
+            if !self.rights()?.reaches_all() {
+                return Err(Broken);
+            }
+            self.send(piece.map_err(|_| Broken)?).await?;
+        }
+        Ok(())
+    }
+
+    async fn write_records(&self, Records { mut query, format, pseudonyms }: Records) -> Result<(), Broken> {
+        let mut applied = self.app.ports.reads.subscribe();
+        self.send(format.heading().into()).await?;
+        while query.from <= query.upto {
+            // Entries behind this one may have changed the caller's rights.
+            let upto = query.upto.min(*applied.borrow_and_update());
+            let rights = self.rights()?;
+            query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);
+            let found = self.app.ports.audit.records(Query { upto, ..query.clone() }).await;
+            let Found { records, next, sealed_upto, .. } = found.map_err(|_| Broken)?;
+            self.send(format.lines(records, sealed_upto, pseudonyms.as_ref()).into()).await?;
+            query.from = next.unwrap_or(upto.next()).max(query.from);
+            if next.is_none() && upto < query.upto {
+                sleep(PAUSE).await;
+                // A token also ends while the log stands still.
+                let _ = timeout(self.app.limits.heartbeat, applied.changed()).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn rights(&self) -> Result<Rights, Broken> {
+        self.pass.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(Broken)
+    }
+
+    async fn send(&self, piece: Vec<u8>) -> Result<(), Broken> {
+        if piece.is_empty() { Ok(()) } else { self.out.send(Ok(piece)).await.map_err(|_| Broken) }
+    }
+}

@@ -1,0 +1,66 @@
+//! The parameters that the list and the export of the audit log share.
+
+use log_format::ids::LogIndex;
+use projections::audit::{Filter, Outcome, Query, Reader, Sought, kept_since};
+use serde::Deserialize;
+
+use crate::error::ApiError;
+use crate::ports::At;
+use crate::routes::call::Call;
+use crate::routes::past::parse_at;
+use crate::routes::read_context::ReadContext;
+
+/// The names of [`Shared`].
+const NAMES: [&str; 6] = ["user", "q", "since", "until", "result", "automatic"];
+
+#[derive(Deserialize)]
+struct Shared {
+    user: Option<String>,
+    q: Option<String>,
+    since: Option<String>,
+    until: Option<String>,
+    result: Option<String>,
+    automatic: Option<bool>,
+}
+
+/// Takes them out of the request. The query finds only records that are kept and that the caller
+/// may see.
+pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
+    let context = ReadContext::of_present(call, "send until for the records up to a time").await?;
+    let Shared { user, q, since, until, result, automatic } = call.query()?;
+    let is_other = |pair: &&str| !NAMES.contains(&pair.split('=').next().unwrap_or_default());
+    call.request.query = call.request.query.split('&').filter(is_other).collect::<Vec<_>>().join("&");
+    let given =
+        |text: Option<String>| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
+    let rights = call.rights()?;
+    let filter = Filter {
+        reader: context.view(|views| Reader::of(rights, &views.accounts)),
+        user: given(user).map(|user| user.to_lowercase()),
+        sought: given(q).as_deref().map(Sought::parse),
+        result: result.as_deref().map(parse_result).transpose()?,
+        is_without_automatic: automatic == Some(false),
+        since: kept_since(context.view(|views| views.accounts.audit_days()), context.now()),
+        until: None,
+    };
+    let mut query = Query::onwards(LogIndex::new(1), filter);
+    match since.map(|text| parse_at("since", &text)).transpose()? {
+        Some(At::Index(index)) => query.from = index,
+        Some(At::Time(time)) => query.keep_since(time),
+        None => {}
+    }
+    match until.map(|text| parse_at("until", &text)).transpose()? {
+        Some(At::Index(index)) => query.upto = index,
+        Some(At::Time(time)) => query.filter.until = Some(time),
+        None => {}
+    }
+    Ok((context, query))
+}
+
+fn parse_result(text: &str) -> Result<Outcome, ApiError> {
+    Outcome::ALL.into_iter().find(|result| result.name() == text).ok_or_else(|| {
+        ApiError::invalid_parameter(
+            "result",
+            format!("'{text}' is not a result; use success, denied or error"),
+        )
+    })
+}

@@ -1,0 +1,126 @@
+//! Takes a request through the checks to its handler, and records what no entry of the log would.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use http::header::AUTHORIZATION;
+use log_format::event::{CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse};
+use projections::decide::User;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::route::{Audit, Route};
+use super::{session, table};
+use crate::app::App;
+use crate::auth::{self, api_token};
+use crate::authorize::{Permission, Principal, authenticate, permit, refused_token};
+use crate::error::{ApiError, Code};
+use crate::request::Request;
+
+/// Bytes that are kept of the name of a token's client.
+const LONGEST_CLIENT: usize = 32;
+
+pub(super) async fn dispatch(app: Arc<App>, mut request: Request) -> Result<Response, ApiError> {
+    let (route, path_values) = table::find(&request.method, &request.path)?;
+    let asked = describe(route, &request);
+    let caller = authenticate(&app, route.permission, &mut request).await;
+    let known = caller.as_ref().ok().and_then(Option::as_ref);
+    let name = known.map(|caller| caller.name.clone());
+    let note = begin_note(&app, known, &request, asked.clone());
+    // A browser whose session is over is refused, too, and that is not worth a record.
+    let has_credential = known.is_some() || request.headers.contains_key(AUTHORIZATION);
+    let request_id = request.id.clone();
+    let admitted = match caller {
+        Ok(caller) => admit(route, Call::new(Arc::clone(&app), request, caller, path_values, asked)).await,
+        Err(error) => Err(error),
+    };
+    let is_turned_away = has_credential && admitted.is_err();
+    let answer = match admitted {
+        Ok(call) => (route.handler)(call).await,
+        Err(error) => Err(error),
+    };
+    let (status, code) =
+        answer.as_ref().map_or_else(|error| (error.status(), error.code()), |answer| (answer.status(), ""));
+    trace(route, request_id.as_str(), name.as_deref(), &note, code);
+    let is_noted = match status {
+        // Clients repeat these, and the change may yet take effect.
+        StatusCode::SERVICE_UNAVAILABLE => false,
+        StatusCode::FORBIDDEN => true,
+        _ if route.path == session::PATH => is_turned_away,
+        _ if answer.is_ok() => route.audit == Audit::HostLog,
+        _ => is_turned_away || route.audit != Audit::Nothing,
+    };
+    if is_noted {
+        let note = RequestNoted { status: status.as_u16(), code: Text::new(code.as_bytes()), ..note };
+        app.notes().push(note, app.clock());
+    }
+    answer
+}
+
+async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
+    if call.caller().is_err() {
+        return Ok(call); // The route is open.
+    }
+    let is_write = !route.method.is_safe() && route.audit != Audit::Nothing;
+    if is_write && route.audit == Audit::HostLog && matches!(route.permission, Permission::Has(_)) {
+        call.confirm_caller().await?;
+    }
+    if call.check_path().is_err() {
+        // Another host may just have created it.
+        call.app.ports.reads.confirm().await;
+        call.check_path()?;
+    }
+    permit(&call.app, route.permission, call.caller()?)?;
+    if is_write {
+        call.rights()?.need_to_write()?;
+    }
+    Ok(call)
+}
+
+fn describe(route: &Route, request: &Request) -> HttpRequest {
+    let agent = request.header("user-agent").unwrap_or_default();
+    let [id, method, route, path, user_agent] =
+        [request.id.as_str(), route.method.as_str(), route.path, &request.path, agent]
+            .map(|text| Text::new(api_token::before_token(text).as_bytes()));
+    HttpRequest { id, method, route, path, user_agent }
+}
+
+/// The note of a request without its outcome. Also notes the use of a token.
+fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: HttpRequest) -> RequestNoted {
+    let (at, address) = (app.ports.reads.now(), request.address());
+    let token = caller.and_then(|caller| caller.rights.token);
+    if let Some(token) = token {
+        let word = asked.user_agent.as_bytes().iter().copied().take_while(|byte| !b"/ ".contains(byte));
+        let client = Text::new(&word.take(LONGEST_CLIENT).collect::<Vec<u8>>());
+        app.notes().note_use(TokenUse { token, at, address, client });
+    }
+    let mut identified = CallerIdentified { request: Some(Box::new(asked)), ..CallerIdentified::default() };
+    if caller.is_none_or(|caller| caller.rights.user.is_some()) {
+        let accounts = &app.ports.reads.views().accounts;
+        let token = token.map_or_else(|| refused_token(accounts, &request.headers), |id| accounts.token(id));
+        let user = caller.map_or(token.map(|token| token.user), |caller| caller.rights.user);
+        identified.user = user.and_then(|id| accounts.user(id)).map(User::person);
+        identified.token_name = token.map(|token| token.name.clone());
+    }
+    let requested = caller
+        .map(|caller| ChangeRequested { by: auth::actor(&caller.name), credential: caller.pass.credential });
+    RequestNoted { at, address, requested, caller: identified, status: 0, code: Text::default(), left_out: 0 }
+}
+
+/// Writes a line into this host's own log.
+fn trace(row: &Route, request_id: &str, caller: Option<&str>, note: &RequestNoted, code: &str) {
+    let (method, route, from) = (row.method.as_str(), row.path, note.address);
+    // A stranger can repeat other refusals without limit, and would fill the disk with them.
+    let is_bounded =
+        caller.is_some() || ["", Code::WrongPassword.text(), Code::WrongFactor.text()].contains(&code);
+    let (caller, outcome) = (caller.unwrap_or("anonymous"), if code.is_empty() { "accepted" } else { code });
+    match row.audit {
+        Audit::Nothing => tracing::trace!(%request_id, method, route, caller, outcome, "read"),
+        Audit::HostLog if is_bounded => {
+            tracing::info!(%request_id, method, route, caller, %from, outcome, "access to this host");
+        }
+        Audit::HostLog | Audit::Event => {
+            tracing::debug!(%request_id, method, route, caller, outcome, "write")
+        }
+    }
+}

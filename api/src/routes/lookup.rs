@@ -1,0 +1,70 @@
+//! Finds users, roles and tokens as a caller sees them: outside the caller's partitions nothing exists.
+
+use log_format::event::{AccountEvent, ApiTokenId, Role};
+use log_format::ids::UserId;
+use projections::decide::{ApiToken, Refused, User, plain_name};
+
+use super::call::Call;
+use crate::auth::api_token::before_token;
+use crate::error::{ApiError, Code};
+
+impl Call {
+    /// The user with an id or an e-mail address.
+    pub(super) fn find_user(&self, name: &str) -> Result<User, ApiError> {
+        let (rights, accounts) = (self.rights()?, &self.app.ports.reads.views().accounts);
+        let user = UserId::parse(name).map_or_else(|| accounts.user_by_email(name), |id| accounts.user(id));
+        Ok(user
+            .filter(|user| rights.sees(user))
+            .cloned()
+            .ok_or_else(|| Refused::NotFound("user", name.to_owned()))?)
+    }
+
+    /// The user in the path.
+    pub(super) fn path_user(&self) -> Result<User, ApiError> {
+        self.find_user(self.path_value("user"))
+    }
+
+    /// The user who is calling.
+    pub(super) fn own_user(&self) -> Result<User, ApiError> {
+        let advice = "a host's own administrator has no account; sign in as a user, or name one under /users";
+        self.find_user(&self.rights()?.user.ok_or_else(|| ApiError::new(Code::NotFound, advice))?.to_string())
+    }
+
+    /// A token with its user, who must be `owner` if that is given.
+    pub(super) fn find_token(&self, id: &str, owner: Option<&User>) -> Result<(ApiToken, User), ApiError> {
+        let (rights, accounts) = (self.rights()?, &self.app.ports.reads.views().accounts);
+        let token = ApiTokenId::parse(id).and_then(|id| accounts.token(id));
+        let user = token.and_then(|token| accounts.user(token.user));
+        let user = user.filter(|user| rights.sees(user) && owner.is_none_or(|owner| owner.id == user.id));
+        Ok(token
+            .cloned()
+            .zip(user.cloned())
+            .ok_or_else(|| Refused::NotFound("token", before_token(id).to_owned()))?)
+    }
+
+    /// The role in the path.
+    pub(super) fn path_role(&self) -> Result<Role, ApiError> {
+        let (rights, name) = (self.rights()?, plain_name(self.path_value("role")));
+        let role = self.app.ports.reads.views().accounts.role(&name).cloned();
+        Ok(role.filter(|role| rights.sees_role(role)).ok_or(Refused::NotFound("role", name))?)
+    }
+
+    /// Refuses a path that names a user, role or token which the caller does not see.
+    pub(super) fn check_path(&self) -> Result<(), ApiError> {
+        let route = self.asked.route.as_bytes();
+        if route.starts_with(b"/users/") {
+            self.path_user()?;
+        } else if route.starts_with(b"/roles/") {
+            self.path_role()?;
+        } else if route.ends_with(b"/tokens/{token}") {
+            self.find_token(self.path_value("token"), None)?;
+        }
+        Ok(())
+    }
+
+    /// Asks the leader's rules on this host, before work that a refusal would waste.
+    pub(super) fn foresee(&self, wanted: impl Into<AccountEvent>) -> Result<(), ApiError> {
+        let (now, views) = (self.app.ports.reads.now(), self.app.ports.reads.views());
+        Ok(views.accounts.decide(&views.sessions, &self.by()?, wanted.into(), now).map(drop)?)
+    }
+}

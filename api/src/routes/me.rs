@@ -1,0 +1,132 @@
+//! The caller's own account: rights, password and second factor.
+
+use http::StatusCode;
+use log_format::event::{Factor, PasswordSet, TotpEnrolled, TotpRemoved};
+use projections::decide::{CommandBody, Refused, User};
+use serde::Deserialize;
+use serde_json::json;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::respond;
+use super::route::{Audit, Route};
+use super::users::present;
+use crate::auth::{self, totp};
+use crate::authorize::Permission::{Public, SignedIn};
+use crate::dto::user::Me;
+use crate::error::ApiError;
+use crate::proofs;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/me", |call| Box::pin(show(call))).needs(SignedIn),
+    Route::put("/me/password", |call| Box::pin(change_password(call))).needs(SignedIn),
+    Route::post("/me/totp", |call| Box::pin(offer_seed(call))).needs(SignedIn).audited(Audit::Nothing),
+    Route::put("/me/totp", |call| Box::pin(enrol(call))).needs(SignedIn),
+    Route::post("/me/totp/remove", |call| Box::pin(remove_factor(call))).needs(SignedIn),
+    Route::post("/password", |call| Box::pin(use_link(call))).needs(Public).audited(Audit::HostLog),
+];
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (caller, now) = (call.caller()?, context.now());
+    context.json(&context.view(|views| Me::new(&caller.name, &caller.rights, &views.accounts, now)))
+}
+
+/// The caller, who must be a user in a session.
+fn person(call: &Call) -> Result<User, ApiError> {
+    call.rights()?.need_a_person()?;
+    call.own_user()
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutPassword {
+    current: String,
+    password: String,
+}
+
+async fn change_password(mut call: Call) -> Result<Response, ApiError> {
+    let (user, from) = (person(&call)?, call.request.address());
+    let PutPassword { current, password } = call.secret_json().await?;
+    proofs::ask_again(&call.app, &user, from, "current", current).await?;
+    let password = proofs::seal_password(&call.app, user.id, password).await?;
+    let set = PasswordSet { user: user.person(), password, link: None, factor: Factor::None };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(set)).await?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostPassword {
+    link: String,
+    password: String,
+    code: Option<String>,
+}
+
+async fn use_link(mut call: Call) -> Result<Response, ApiError> {
+    let PostPassword { link, password, code } = call.secret_json().await?;
+    let (from, app, hash) = (call.request.address(), &call.app, proofs::link_hash(&link));
+    app.auth.admit(from, None)?;
+    proofs::check_host(app).await?;
+    let now = app.ports.reads.now();
+    let user = app.ports.reads.views().accounts.user_by_link(&hash, now).cloned().ok_or(Refused::LinkVoid)?;
+    app.auth.forgive(from, None);
+    auth::password::check_length(&password)?;
+    let factor = proofs::check_factor(app, &user, code).await?;
+    let password = proofs::seal_password(app, user.id, password).await?;
+    let set = PasswordSet { user: user.person(), password, link: Some(hash), factor };
+    let index = proofs::report(app, CommandBody::account(set)).await?;
+    respond::json(StatusCode::OK, &json!({ "email": user.profile.email, "log_index": index.get() }))
+}
+
+async fn offer_seed(call: Call) -> Result<Response, ApiError> {
+    let (user, seed) = (person(&call)?, auth::draw(&call.app.ports.random)?);
+    let offer = json!({ "secret": totp::seed_text(&seed), "uri": totp::uri(&seed, &user.profile.email) });
+    respond::json(StatusCode::OK, &offer)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutTotp {
+    password: String,
+    secret: String,
+    code: String,
+}
+
+async fn enrol(mut call: Call) -> Result<Response, ApiError> {
+    let (user, from) = (person(&call)?, call.request.address());
+    let PutTotp { password, secret, code } = call.secret_json().await?;
+    if user.totp.is_some() {
+        return Err(Refused::Exists("second factor of", user.profile.email).into());
+    }
+    let seed = totp::read_seed(&secret)
+        .ok_or_else(|| ApiError::invalid_field("secret", "send the one that POST /me/totp gave"))?;
+    proofs::ask_again(&call.app, &user, from, "password", password).await?;
+    let step = totp::step_of(&seed, &code, call.app.ports.reads.now()).ok_or_else(|| {
+        ApiError::invalid_field(
+            "code",
+            "it does not match; type the six digits again, and check the phone's clock",
+        )
+    })?;
+    let codes = totp::draw_recovery_codes(&call.app.ports.random)?;
+    let recovery_codes = codes.iter().map(|code| totp::recovery_hash(code)).collect();
+    let seed = proofs::seal_seed(&call.app, user.id, seed).await?;
+    let enrolled = TotpEnrolled { user: user.person(), seed, step, recovery_codes };
+    let index = call.submit(CommandBody::account(enrolled)).await?;
+    respond::json(StatusCode::OK, &json!({ "recovery_codes": codes, "log_index": index.get() }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostRemoval {
+    password: String,
+}
+
+async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
+    let (user, from) = (person(&call)?, call.request.address());
+    let PostRemoval { password } = call.secret_json().await?;
+    proofs::ask_again(&call.app, &user, from, "password", password).await?;
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(TotpRemoved { user: user.person() })).await?,
+    )
+}

@@ -1,0 +1,151 @@
+//! Roles, and why a user may do something.
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
+use projections::decide::{
+    AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in, plain_name,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use warp::reply::Response;
+
+use super::call::Call;
+use super::respond;
+use super::route::Route;
+use super::users::present;
+use crate::authorize::Permission::SignedIn;
+use crate::dto::page::List;
+use crate::error::ApiError;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/roles", |call| Box::pin(list(call))).needs(SignedIn),
+    Route::post("/roles", |call| Box::pin(add(call))).may(Privilege::RoleEdit),
+    Route::get("/roles/{role}", |call| Box::pin(show(call))).needs(SignedIn),
+    Route::put("/roles/{role}", |call| Box::pin(change(call))).may(Privilege::RoleEdit),
+    Route::delete("/roles/{role}", |call| Box::pin(remove(call))).may(Privilege::RoleEdit),
+    Route::get("/access/explain", |call| Box::pin(explain(call))).needs(SignedIn),
+];
+
+#[derive(Serialize)]
+struct RoleShown {
+    name: String,
+    partition: String,
+    privileges: Vec<String>,
+    needs_second_factor: bool,
+    built_in: bool,
+    global: bool,
+    users: usize,
+}
+
+/// The roles that a caller sees.
+fn visible(accounts: &Accounts, rights: &Rights) -> Vec<RoleShown> {
+    let mut holders = BTreeMap::<&String, usize>::new();
+    for user in accounts.users().filter(|user| rights.sees(user)) {
+        *holders.entry(&user.profile.role).or_default() += 1;
+    }
+    let shown = |Role { name, partition, privileges, needs_second_factor }| RoleShown {
+        built_in: is_built_in(&name),
+        global: GLOBAL_ROLES.contains(&name.as_str()),
+        users: holders.get(&name).copied().unwrap_or_default(),
+        name,
+        partition,
+        privileges,
+        needs_second_factor,
+    };
+    accounts.roles().filter(|role| rights.sees_role(role)).cloned().map(shown).collect()
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, now) = (call.rights()?, context.now());
+    context.json(&context.view(|views| List::whole(visible(&views.accounts, rights), views.applied(), now)))
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, name) = (call.rights()?, plain_name(call.path_value("role")));
+    let found =
+        context.view(|views| visible(&views.accounts, rights)).into_iter().find(|role| role.name == name);
+    context.json(&found.ok_or(Refused::NotFound("role", name))?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostRole {
+    name: String,
+    partition: Option<String>,
+    privileges: Vec<String>,
+    #[serde(default)]
+    needs_second_factor: bool,
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let PostRole { name, partition, privileges, needs_second_factor } = call.json().await?;
+    let (name, partition) = (plain_name(&name), plain_name(partition.as_deref().unwrap_or(SYSTEM)));
+    let defined =
+        RoleDefined { role: Role { name, partition, privileges, needs_second_factor }, before: None };
+    respond::written(StatusCode::CREATED, call.submit(CommandBody::account(defined)).await?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutRole {
+    privileges: Vec<String>,
+    needs_second_factor: Option<bool>,
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let PutRole { privileges, needs_second_factor } = call.json().await?;
+    let before = call.path_role()?;
+    let needs_second_factor = needs_second_factor.unwrap_or(before.needs_second_factor);
+    let defined = RoleDefined {
+        role: Role { privileges, needs_second_factor, ..before.clone() },
+        before: Some(before),
+    };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(defined)).await?)
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let removed = RoleRemoved { role: call.path_role()? };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Question {
+    user: String,
+    action: String,
+    target: Option<String>,
+    token: Option<String>,
+}
+
+async fn explain(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Question { user, action, target, token } = call.query()?;
+    let (user, rights, now) = (call.find_user(&user)?, call.rights()?, context.now());
+    if rights.user != Some(user.id) {
+        rights.need(Privilege::UserRead)?;
+    }
+    let privilege = Privilege::from_name(&action).ok_or_else(|| {
+        let known = Privilege::ALL.map(Privilege::name).join(", ");
+        ApiError::invalid_parameter(
+            "action",
+            format!("'{}' is not a privilege; use one of {known}", action.escape_debug()),
+        )
+    })?;
+    let partition = plain_name(target.as_deref().unwrap_or(SYSTEM));
+    if partition != SYSTEM
+        && !(rights.reaches(&partition) && context.view(|views| views.accounts.has_partition(&partition)))
+    {
+        return Err(Refused::NotFound("partition", partition).into());
+    }
+    let token = token.map(|id| call.find_token(&id, Some(&user))).transpose()?.map(|(token, _)| token);
+    let question = AccessQuestion { user: &user, token: token.as_ref(), privilege, partition: &partition };
+    let steps = context.view(|views| views.accounts.explain(question, now));
+    let shown =
+        steps.iter().map(|one| json!({ "step": one.step, "passed": one.passed, "sentence": one.sentence }));
+    context
+        .json(&json!({ "allowed": steps.iter().all(|step| step.passed), "steps": Value::from_iter(shown) }))
+}

@@ -1,0 +1,168 @@
+//! Users: listing, adding, changing and removing them.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use log_format::event::{
+    PasswordLinkIssued, Privilege, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
+};
+use log_format::ids::{LogIndex, UserId};
+use projections::decide::{CommandBody, Refused, User, plain_name};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::read_context::ReadContext;
+use super::respond;
+use super::route::Route;
+use crate::auth::digest;
+use crate::authorize::cut_off;
+use crate::dto::page::{self, List};
+use crate::dto::user::{Link, UserForm, UserShown, UserWritten};
+use crate::error::{ApiError, Code};
+use crate::proofs;
+
+/// How long the link of a user without a password works.
+const INVITATION: Duration = Duration::from_secs(24 * 3_600);
+/// How long a link works that replaces a password.
+const RESET: Duration = Duration::from_secs(15 * 60);
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/users", |call| Box::pin(list(call))).may(Privilege::UserRead),
+    Route::post("/users", |call| Box::pin(add(call))).may(Privilege::UserEdit),
+    Route::get("/users/{user}", |call| Box::pin(show(call))).may(Privilege::UserRead),
+    Route::put("/users/{user}", |call| Box::pin(change(call))).may(Privilege::UserEdit),
+    Route::delete("/users/{user}", |call| Box::pin(remove(call))).may(Privilege::UserEdit),
+    Route::post("/users/{user}/password-link", |call| Box::pin(issue_link(call))).may(Privilege::UserEdit),
+    Route::delete("/users/{user}/totp", |call| Box::pin(reset_factor(call))).may(Privilege::UserEdit),
+];
+
+/// Users, roles and tokens are shown only as they are now.
+pub(super) async fn present(call: &mut Call) -> Result<ReadContext, ApiError> {
+    ReadContext::of_present(call, "this endpoint shows the present; GET /audit lists the changes").await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    #[serde(default)]
+    q: String,
+    partition: Option<String>,
+    role: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Query { q, partition, role, page, per } = call.query()?;
+    let (rights, now, page, part) =
+        (call.rights()?, context.now(), page::parse(page, per)?, q.to_lowercase());
+    let [partition, role] = [partition, role].map(|name| name.as_deref().map(plain_name));
+    let fits = |user: &&User| {
+        rights.sees(user)
+            && partition
+                .as_ref()
+                .is_none_or(|name| rights.reaches(name) && user.profile.partitions.contains(name))
+            && role.as_ref().is_none_or(|name| user.profile.role == *name)
+            && (user.profile.email.contains(&part) || user.person().name.to_lowercase().contains(&part))
+    };
+    context.json(&context.view(|views| {
+        let found: Vec<&User> = views.accounts.users().filter(fits).collect();
+        let rows = found.iter().skip(page.skip).take(page.take);
+        let items = rows.map(|user| UserShown::new(user, rights, &views.accounts, now)).collect();
+        List { total: found.len(), ..List::whole(items, views.applied(), now) }
+    }))
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (user, rights, now) = (call.path_user()?, call.rights()?, context.now());
+    context.json(&context.view(|views| UserShown::new(&user, rights, &views.accounts, now)))
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let form: UserForm = call.secret_json().await?;
+    let profile = form.over(Profile::default())?;
+    call.set_body_hash(digest(&[format!("{profile:?}").as_bytes()]));
+    let write = call.write()?;
+    let user = UserId::new(write.id.get());
+    let mut created = UserCreated { user, profile, password: None, link: None };
+    // A sealed password leaves a key on every voter. A repeated request finds its user.
+    if call.foresee(created.clone()).is_err() {
+        call.app.ports.reads.confirm().await.ok_or_else(cut_off)?;
+        call.find_user(&user.to_string()).map(drop).or_else(|_| call.foresee(created.clone()))?;
+    }
+    let mut secret = None;
+    match form.password {
+        Some(password) => created.password = Some(proofs::seal_password(&call.app, user, password).await?),
+        None => (created.link, secret) = Some(proofs::draw_link(&call.app, INVITATION)?).unzip(),
+    }
+    let index = write.submit(&call.app.ports, CommandBody::account(created)).await?;
+    respond::json(StatusCode::CREATED, &written(&call, user, secret, index)?)
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let form: UserForm = call.json().await?;
+    if form.password.is_some() {
+        return Err(ApiError::invalid_field(
+            "password",
+            "only its user sets it; POST /users/{user}/password-link makes a link for that",
+        ));
+    }
+    let User { id: user, profile, .. } = call.path_user()?;
+    let changed =
+        UserChanged { user, after: Box::new(form.over(profile.clone())?), before: Box::new(profile) };
+    let index = call.submit(CommandBody::account(changed)).await?;
+    respond::json(StatusCode::OK, &written(&call, user, None, index)?)
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let removed = UserRemoved { user: call.path_user()?.person() };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
+}
+
+async fn issue_link(call: Call) -> Result<Response, ApiError> {
+    let user = call.path_user()?;
+    let (link, secret) =
+        proofs::draw_link(&call.app, if user.password.is_some() { RESET } else { INVITATION })?;
+    let index = call.submit(CommandBody::account(PasswordLinkIssued { user: user.person(), link })).await?;
+    respond::json(StatusCode::CREATED, &written(&call, user.id, Some(secret), index)?)
+}
+
+async fn reset_factor(call: Call) -> Result<Response, ApiError> {
+    let user = call.path_user()?.person();
+    if call.rights()?.user == Some(user.id) {
+        return Err(ApiError::new(
+            Code::Forbidden,
+            "turn your own second factor off under Account, with your password",
+        ));
+    }
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(TotpRemoved { user })).await?)
+}
+
+/// The user after a write, with the link for `secret`. The secret is in the fragment, which a
+/// browser sends to no server.
+fn written(
+    call: &Call,
+    id: UserId,
+    secret: Option<String>,
+    index: LogIndex,
+) -> Result<UserWritten, ApiError> {
+    let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
+    let user = views.accounts.user(id).ok_or_else(|| Refused::NotFound("user", id.to_string()))?;
+    let link = secret.map(|secret| match &user.link {
+        Some(link) if link.hash == proofs::link_hash(&secret) => {
+            Ok(Link { path: format!("/set-password#{secret}"), expires_at: link.until.to_string() })
+        }
+        Some(_) | None => Err(ApiError::new(
+            Code::SecretNotRecoverable,
+            "an earlier request did this, and got the link; make a new link",
+        )),
+    });
+    Ok(UserWritten {
+        user: UserShown::new(user, call.rights()?, &views.accounts, now),
+        link: link.transpose()?,
+        log_index: index.get(),
+    })
+}

@@ -1,0 +1,150 @@
+//! Every route with every role, inside and outside the partition, by session and by token.
+
+use http::Method;
+use serde_json::json;
+
+use super::world::{Client, Host};
+use crate::routes::{PREFIX, Route, routes};
+
+const ROLES: [(char, &str); 7] = [
+    ('A', "administrator"),
+    ('O', "operator"),
+    ('P', "partition-admin"),
+    ('p', "partition-operator"),
+    ('U', "auditor"),
+    ('V', "viewer"),
+    ('n', "nothing"),
+];
+const ALL: &str = "AOPpUVn";
+const VIEW: &str = "AOPpUV";
+const OPERATE: &str = "AOPp";
+
+/// The roles that may call a route, and whether its object is in the partition `system`. This is
+/// written apart from the route table on purpose: a new resource must be named in both.
+fn expected(route: &Route) -> (&'static str, bool) {
+    let is_read = route.method == Method::GET;
+    let by_method = |read, write| if is_read { read } else { write };
+    let has_object = route.path.contains('{');
+    match route.path.split('/').nth(1).unwrap() {
+        "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL, false),
+        "one-time-passwords" => ("", false),
+        _ if route.path.contains("/tokens") => ("AP", has_object),
+        "users" => (by_method("APU", "AP"), has_object),
+        "roles" => (by_method(ALL, "AP"), false),
+        "partitions" => (by_method(ALL, "A"), !is_read),
+        "audit" => (by_method("APU", "A"), !is_read),
+        "setup" | "join-tokens" | "authorities" => ("A", true),
+        "blocks" | "lists" | "cluster" | "projections" | "selftest" => (by_method(VIEW, OPERATE), true),
+        "summary" | "attacks" | "stats" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks"
+        | "settings" | "geo" | "log" | "events" => (by_method(VIEW, "A"), true),
+        other => panic!("say who may call /{other}"),
+    }
+}
+
+/// The route's path with objects that exist in `system`, as far as rights depend on them.
+async fn path_of(host: &Host, route: &Route) -> String {
+    let mut path = [PREFIX, route.path].concat().replace("{role}", "viewer").replace("{partition}", "system");
+    if path.contains("{user}") || path.contains("/tokens/{token}") {
+        let email = format!("{}@a.net", host.world.applied());
+        let form = json!({ "email": email, "role": "viewer", "partitions": ["system"] });
+        host.local().post("/api/v1/users", &form).await.ok();
+        let token =
+            host.local().post(&format!("/api/v1/users/{email}/tokens"), &json!({ "name": "a" })).await.ok();
+        path = path.replace("{user}", &email).replace("{token}", token["id"].as_str().unwrap());
+    }
+    path.replace("{address}", "192.0.2.1").replace("{list}", "deny")
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Via {
+    Session,
+    Token,
+    ReadOnlyToken,
+}
+
+/// 403, 404, or `None` if the caller gets through.
+fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> {
+    let ((roles, is_in_system), path) = (expected(route), route.path);
+    let is_public = route.method == Method::POST && ["/session", "/password"].contains(&path);
+    let makes_credentials = path.contains("totp")
+        || path.contains("password")
+        || (route.method == Method::POST && path.ends_with("/tokens"));
+    let needs_writing = route.method != Method::GET || !roles.contains('U');
+    let is_barred =
+        (via != Via::Session && makes_credentials) || (via == Via::ReadOnlyToken && needs_writing);
+    // An administrator is in every partition; only a token can be narrowed to one.
+    let is_outside = partition != "system" && (role != 'A' || via != Via::Session);
+    let is_foreign_token = path == "/me/tokens/{token}";
+    if is_outside && (is_in_system || is_foreign_token) {
+        Some(404)
+    } else if !is_public && (is_barred || !roles.contains(role)) {
+        Some(403)
+    } else {
+        // These paths name nothing of the caller.
+        (is_foreign_token || ["/sessions/{session}", "/feeds/{feed}/refresh"].contains(&path)).then_some(404)
+    }
+}
+
+async fn walk(host: &Host, client: Client, role: char, partition: &str, via: Via) {
+    let client = client.with("content-type", "application/json");
+    // Last comes the request that ends the caller's own credential.
+    let own = if via == Via::Session { "/session" } else { "/me/tokens" };
+    let mut routes: Vec<&Route> = routes().collect();
+    routes.sort_by_key(|route| route.method == Method::DELETE && route.path == own);
+    for route in routes {
+        let path = path_of(host, route).await;
+        let before = host.world.applied();
+        let status = client.open(route.method.clone(), &path, "{}").await.status().as_u16();
+        let refused = Some(status).filter(|status| matches!(status, 401 | 403 | 404 | 500..));
+        assert_eq!(
+            refused,
+            refusal(route, role, partition, via),
+            "{role} in {partition}, {via:?}: {} {path}",
+            route.method
+        );
+        assert!(refused.is_none() || host.world.applied() == before, "{path} wrote");
+    }
+}
+
+#[tokio::test]
+async fn every_route_admits_exactly_its_roles_within_their_partitions() {
+    for (role, name) in ROLES {
+        for partition in ["system", "bank"] {
+            let host = Host::with_partitions().await;
+            host.local().post("/api/v1/roles", &json!({ "name": "nothing", "privileges": [] })).await.ok();
+            for via in [Via::Session, Via::Token, Via::ReadOnlyToken] {
+                let mut client = host.user(&format!("{via:?}@a.net"), name, &[partition]).await;
+                if via != Via::Session {
+                    let narrowing =
+                        json!({ "partitions": [partition], "read_only": via == Via::ReadOnlyToken });
+                    client = host.token(&client, narrowing).await;
+                }
+                walk(&host, client, role, partition, via).await;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_explanation_agrees_with_the_rights() {
+    let host = Host::with_partitions().await;
+    for (_, role) in &ROLES[..6] {
+        for partition in ["system", "bank"] {
+            let email = format!("{role}@{partition}");
+            let client = host.user(&email, role, &[partition]).await;
+            let me = client.get("/api/v1/me").await.ok();
+            for action in log_format::event::Privilege::ALL.map(|privilege| privilege.name()) {
+                let mut is_allowed = false;
+                for target in ["system", partition] {
+                    let path = format!("/api/v1/access/explain?user={email}&action={action}&target={target}");
+                    is_allowed |= client.get(&path).await.ok()["allowed"] == true;
+                }
+                assert_eq!(
+                    is_allowed,
+                    me["privileges"].as_array().unwrap().contains(&json!(action)),
+                    "{email} {action}"
+                );
+            }
+        }
+    }
+}

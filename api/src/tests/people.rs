@@ -1,0 +1,81 @@
+//! A host with partitions, and clients that are users.
+
+use std::pin::Pin;
+use std::sync::Mutex;
+
+use log_format::event::{LEVEL, LevelRaised, Sealed};
+use log_format::ids::SecretId;
+use projections::decide::CommandBody;
+use serde_json::{Value, json};
+
+use super::world::{Answer, Client, Host};
+use crate::ports::{SecretError, Secrets};
+
+pub(super) const PASSWORD: &str = "four plain words here";
+
+/// Secrets in memory; `tests/it` has the real store.
+#[derive(Default)]
+pub(super) struct Drawer(Mutex<Vec<(Vec<u8>, String)>>);
+
+type Later<T> = Pin<Box<dyn Future<Output = Result<T, SecretError>> + Send>>;
+
+impl Secrets for Drawer {
+    fn seal(&self, secret: Vec<u8>, purpose: String) -> Later<Sealed> {
+        let mut held = self.0.lock().unwrap();
+        let key = SecretId::new([u8::try_from(held.len()).unwrap(); 16]);
+        held.push((secret, purpose));
+        Box::pin(async move { Ok(Sealed { key, bytes: Vec::new() }) })
+    }
+
+    fn open(&self, sealed: Sealed, purpose: String) -> Later<Vec<u8>> {
+        let (secret, sealed_for) = self.0.lock().unwrap()[usize::from(sealed.key.get()[0])].clone();
+        assert_eq!(purpose, sealed_for);
+        Box::pin(async move { Ok(secret) })
+    }
+}
+
+impl Answer {
+    /// The JSON of a success.
+    #[track_caller]
+    pub(super) fn ok(&self) -> Value {
+        assert!(self.status.is_success(), "{}", self.body);
+        self.json()
+    }
+}
+
+impl Host {
+    /// A host of the newest level with the partitions `bank` and `shop`.
+    pub(super) async fn with_partitions() -> Self {
+        let host = Self::start();
+        host.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        for name in ["bank", "shop"] {
+            host.local().post("/api/v1/partitions", &json!({ "name": name })).await.ok();
+        }
+        host
+    }
+
+    /// Adds a user and signs in.
+    pub(super) async fn user(&self, email: &str, role: &str, partitions: &[&str]) -> Client {
+        let form = json!({ "email": email, "role": role, "partitions": partitions, "password": PASSWORD });
+        self.local().post("/api/v1/users", &form).await.ok();
+        self.session_of(&self.sign_in(email, PASSWORD, None).await)
+    }
+
+    pub(super) async fn sign_in(&self, email: &str, password: &str, code: Option<&str>) -> Answer {
+        self.client()
+            .post("/api/v1/session", &json!({ "email": email, "password": password, "code": code }))
+            .await
+    }
+
+    pub(super) fn session_of(&self, answer: &Answer) -> Client {
+        let client = self.client().with("x-csrf-token", answer.ok()["csrf_token"].as_str().unwrap());
+        client.with("cookie", answer.header("set-cookie").split(';').next().unwrap())
+    }
+
+    /// A client with a new token of this user.
+    pub(super) async fn token(&self, owner: &Client, mut narrowing: Value) -> Client {
+        narrowing["name"] = json!("script");
+        let created = owner.post("/api/v1/me/tokens", &narrowing).await.ok();
+        self.client().with("authorization", &format!("Bearer {}", created["token"].as_str().unwrap()))
+    }
+}

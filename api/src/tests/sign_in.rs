@@ -1,0 +1,116 @@
+//! Users' passwords, links and second factors.
+
+use std::time::Duration;
+
+use projections::decide::totp_step;
+use serde_json::{Value, json};
+
+use super::people::PASSWORD;
+use super::world::{Client, Host};
+use crate::auth::totp;
+use crate::ports::Reads;
+
+const ANA: &str = "ana@a.net";
+
+/// The code of the next step, at which the clock then stands.
+fn next_code(host: &Host, seed: &totp::Seed) -> String {
+    host.world.advance(Duration::from_secs(30));
+    totp::code(seed, totp_step(host.world.now())).unwrap()
+}
+
+/// Sets up a second factor; returns the seed and the recovery codes.
+async fn enrol(host: &Host, client: &Client) -> (totp::Seed, Value) {
+    let offer = client.post("/api/v1/me/totp", &json!({})).await.ok();
+    assert!(offer["uri"].as_str().unwrap().starts_with("otpauth://totp/Palisade:ana@a.net?"));
+    let seed = totp::read_seed(offer["secret"].as_str().unwrap()).unwrap();
+    let form = json!({ "password": PASSWORD, "secret": offer["secret"], "code": next_code(host, &seed) });
+    (seed, client.put("/api/v1/me/totp", &form).await.ok()["recovery_codes"].take())
+}
+
+fn through(written: &Value, password: &str) -> Value {
+    json!({ "link": written["link"]["path"].as_str().unwrap().split_once('#').unwrap().1, "password": password })
+}
+
+#[tokio::test]
+async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password() {
+    let host = Host::with_partitions().await;
+    for form in [
+        json!({ "email": "1@a.net", "role": "viewer", "password": "another long password" }),
+        json!({ "email": "2@a.net", "role": "viewer", "password": PASSWORD, "status": "suspended" }),
+        json!({ "email": "3@a.net", "role": "viewer" }),
+    ] {
+        host.local().post("/api/v1/users", &form).await.ok();
+    }
+    let mut answers = Vec::new();
+    for number in 1..=4 {
+        let form = json!({ "email": format!("{number}@a.net"), "password": PASSWORD });
+        let mut answer = host.client().elsewhere(number).post("/api/v1/session", &form).await.json();
+        answer["request_id"].take();
+        answers.push(answer);
+    }
+    answers.dedup();
+    assert_eq!((answers.len(), &answers[0]["code"]), (1, &json!("wrong_password")));
+}
+
+#[tokio::test]
+async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() {
+    let host = Host::with_partitions().await;
+    let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
+    let (anybody, form) = (host.client(), through(&invited, PASSWORD));
+    assert_eq!(anybody.post("/api/v1/password", &form).await.ok()["email"], ANA);
+    assert_eq!(anybody.post("/api/v1/password", &form).await.code(), "link_void");
+    let reset = host.local().post("/api/v1/users/ana@a.net/password-link", &json!({})).await.ok();
+    host.world.advance(Duration::from_secs(15 * 60));
+    assert_eq!(anybody.post("/api/v1/password", &through(&reset, PASSWORD)).await.code(), "link_void");
+    let one = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
+    let other = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
+    for (current, status) in [("a guess", 422), (PASSWORD, 200)] {
+        let form = json!({ "current": current, "password": "five other words in here" });
+        assert_eq!(one.put("/api/v1/me/password", &form).await.status, status);
+    }
+    one.get("/api/v1/me").await.ok();
+    assert_eq!(other.get("/api/v1/me").await.code(), "unauthenticated");
+    assert_eq!(host.sign_in(ANA, PASSWORD, None).await.code(), "wrong_password");
+}
+
+#[tokio::test]
+async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does() {
+    let host = Host::with_partitions().await;
+    let (seed, recovery) = enrol(&host, &host.user(ANA, "viewer", &[]).await).await;
+    let asked = host.sign_in(ANA, PASSWORD, None).await;
+    assert_eq!((asked.code().as_str(), asked.header("set-cookie")), ("second_factor_required", ""));
+    let form = json!({ "email": ANA, "password": PASSWORD, "code": next_code(&host, &seed) });
+    for status in [200, 401] {
+        assert_eq!(
+            host.client().with("idempotency-key", "1").post("/api/v1/session", &form).await.status,
+            status
+        );
+    }
+    for _ in 0..8 {
+        assert_eq!(host.sign_in(ANA, PASSWORD, Some("000000")).await.code(), "wrong_code");
+    }
+    let code = next_code(&host, &seed);
+    let (right, spare) = (Some(code.as_str()), recovery[0].as_str());
+    for (code, status) in [(right, 401), (spare, 200), (spare, 401), (right, 200)] {
+        assert_eq!(host.sign_in(ANA, PASSWORD, code).await.status, status);
+    }
+    let reset = host.local().post("/api/v1/users/ana@a.net/password-link", &json!({})).await.ok();
+    assert_eq!(
+        host.client().post("/api/v1/password", &through(&reset, PASSWORD)).await.code(),
+        "second_factor_required"
+    );
+    host.local().delete("/api/v1/users/ana@a.net/totp").await.ok();
+    host.sign_in(ANA, PASSWORD, None).await.ok();
+}
+
+#[tokio::test]
+async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
+    let host = Host::with_partitions().await;
+    let role = json!({ "name": "careful", "privileges": ["sip.read"], "needs_second_factor": true });
+    host.local().post("/api/v1/roles", &role).await.ok();
+    let ana = host.user(ANA, "careful", &["system"]).await;
+    assert_eq!(ana.get("/api/v1/blocks").await.code(), "second_factor_missing");
+    assert_eq!(ana.post("/api/v1/me/tokens", &json!({ "name": "a" })).await.code(), "forbidden");
+    enrol(&host, &ana).await;
+    ana.get("/api/v1/blocks").await.ok();
+}

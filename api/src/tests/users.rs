@@ -1,0 +1,122 @@
+//! Users, roles and partitions, and that no caller gains a right through them.
+
+use serde_json::json;
+
+use super::people::PASSWORD;
+use super::world::Host;
+
+#[tokio::test]
+async fn a_partitions_administrator_grants_and_takes_over_nothing_beyond_its_own_rights() {
+    let host = Host::with_partitions().await;
+    let ana = host.user("ana@a.net", "Partition Admin", &["bank"]).await;
+    let strong = json!({ "name": "strong", "privileges": ["host.members"], "partition": "bank" });
+    assert_eq!(ana.post("/api/v1/roles", &strong).await.code(), "forbidden");
+    host.local().post("/api/v1/roles", &strong).await.ok();
+    for (role, partitions, code) in [
+        ("administrator", json!(["bank"]), "forbidden"),
+        ("strong", json!(["bank"]), "forbidden"),
+        ("viewer", json!([]), "forbidden"),
+        ("viewer", json!(["bank", "system"]), "invalid_field"),
+    ] {
+        let form = json!({ "email": "new@a.net", "role": role, "partitions": partitions });
+        assert_eq!(ana.post("/api/v1/users", &form).await.code(), code, "{form}");
+        assert_eq!(ana.put("/api/v1/users/ana@a.net", &form).await.code(), code, "{form}");
+    }
+    host.user("both@a.net", "viewer", &["bank", "shop"]).await;
+    host.user("strong@a.net", "strong", &["bank"]).await;
+    host.user("other@a.net", "viewer", &["shop"]).await;
+    for (user, code) in [("both", "forbidden"), ("strong", "forbidden"), ("other", "not_found")] {
+        let path = format!("/api/v1/users/{user}@a.net");
+        for way in ["password-link", "tokens"] {
+            assert_eq!(ana.post(&format!("{path}/{way}"), &json!({ "name": "a" })).await.code(), code);
+        }
+        assert_eq!(ana.delete(&path).await.code(), code);
+    }
+    for list in ["users", "partitions", "roles", "sessions", "tokens", "audit", "audit/export", "me"] {
+        let seen = ana.get(&format!("/api/v1/{list}")).await;
+        assert!(
+            seen.status == 200 && !seen.body.contains("shop") && !seen.body.contains("other@"),
+            "{list}: {}",
+            seen.body
+        );
+    }
+    assert_eq!(ana.delete("/api/v1/sessions").await.ok()["ended"], 0);
+}
+
+#[tokio::test]
+async fn suspension_ends_sessions_and_tokens_in_its_own_entry_and_for_good() {
+    let host = Host::with_partitions().await;
+    let ana = host.user("ana@a.net", "operator", &[]).await;
+    let token = host.token(&ana, json!({})).await;
+    let stream = token.open(http::Method::GET, "/api/v1/events", "").await;
+    assert_eq!(stream.status(), 200);
+    for (status, signs_in) in [("suspended", 401), ("active", 200)] {
+        let before = host.world.applied();
+        host.local().put("/api/v1/users/ANA@a.net", &json!({ "status": status })).await.ok();
+        assert_eq!(host.world.applied(), before.next());
+        for client in [&ana, &token] {
+            assert_eq!(client.get("/api/v1/blocks").await.code(), "unauthenticated");
+        }
+        assert_eq!(host.sign_in("ana@a.net", PASSWORD, None).await.status, signs_in);
+    }
+    host.world.until_no_reader().await;
+}
+
+#[tokio::test]
+async fn the_last_active_administrator_stays() {
+    let host = Host::with_partitions().await;
+    let (ana, path) = (host.user("ana@a.net", "administrator", &[]).await, "/api/v1/users/ana@a.net");
+    for change in [json!({ "status": "suspended" }), json!({ "role": "viewer" })] {
+        assert_eq!(host.local().put(path, &change).await.code(), "last_administrator");
+    }
+    assert_eq!(ana.delete(path).await.code(), "last_administrator");
+    host.user("ben@a.net", "administrator", &[]).await.delete(path).await.ok();
+}
+
+#[tokio::test]
+async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
+    let host = Host::with_partitions().await;
+    let (local, block) = (host.local(), json!({ "address": "192.0.2.1" }));
+    local.post("/api/v1/roles", &json!({ "name": "desk", "privileges": ["log.read"] })).await.ok();
+    let ana = host.user("ana@a.net", "desk", &["system", "bank"]).await;
+    assert_eq!(ana.post("/api/v1/blocks", &block).await.code(), "forbidden");
+    assert!(!ana.get("/api/v1/log").await.ok().to_string().contains("shop"));
+    assert!(host.server.session_sources().now().is_empty(), "the firewall does not spare this user");
+    local.put("/api/v1/roles/desk", &json!({ "privileges": ["sip.block"] })).await.ok();
+    ana.post("/api/v1/blocks", &block).await.ok();
+    assert_eq!(
+        ana.delete("/api/v1/blocks/192.0.2.1?allow_seconds=60").await.code(),
+        "forbidden",
+        "by the leader"
+    );
+    for (path, code) in
+        [("roles/desk", "still_in_use"), ("partitions/bank", "still_in_use"), ("roles/viewer", "built_in")]
+    {
+        assert_eq!(local.delete(&format!("/api/v1/{path}")).await.code(), code);
+    }
+    for path in ["users/ana@a.net", "roles/desk", "partitions/bank"] {
+        local.delete(&format!("/api/v1/{path}")).await.ok();
+    }
+}
+
+#[tokio::test]
+async fn a_user_is_added_once_and_wrong_fields_are_named() {
+    let host = Host::with_partitions().await;
+    let form = json!({ "email": "Ana@a.net", "role": "partition-admin", "partitions": ["bank"], "password": PASSWORD });
+    for (field, value) in [
+        ("email", json!("ana")),
+        ("role", json!("boss")),
+        ("partitions", json!([])),
+        ("status", json!("away")),
+        ("first_name", json!("a\nb")),
+        ("password", json!("short")),
+    ] {
+        let mut wrong = form.clone();
+        wrong[field] = value;
+        assert_eq!(host.local().post("/api/v1/users", &wrong).await.json()["field"], field);
+    }
+    let repeating = host.local().with("idempotency-key", "1");
+    let first = repeating.post("/api/v1/users", &form).await.ok();
+    assert_eq!(repeating.post("/api/v1/users", &form).await.ok(), first);
+    assert_eq!(host.local().post("/api/v1/users", &form).await.code(), "already_exists");
+}
