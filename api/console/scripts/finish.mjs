@@ -10,8 +10,12 @@ const FIRST_PAGE_BYTES = 80 * 1024;
 const OTHER_PAGE_BYTES = 25 * 1024;
 const FIRST_PAGE = 'src/pages/Dashboard.svelte';
 const LANGUAGES = ['en', 'de'];
-/** Pages whose texts have another name than their folder. */
-const TEXTS = { attacks: 'attack-log' };
+/** Pages with other texts than those named after their folder. */
+const TEXTS = {
+  attacks: ['attack-log'],
+  users: ['access', 'users', 'tokens'],
+  ...Object.fromEntries(['audit', 'partitions', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]])),
+};
 /** Compressing smaller files saves no packet. */
 const WORTH_COMPRESSING_BYTES = 512;
 const COMPRESSIBLE = new Set(['.html', '.js', '.css', '.svg', '.json', '.webmanifest']);
@@ -68,7 +72,7 @@ function report(name, bytes, budget) {
 report('until the first page works', bytesOf(frame) + textsOf('common', 'dashboard'), FIRST_PAGE_BYTES);
 for (const key of pages) {
   const folder = key.split('/').at(-2);
-  const texts = folder === 'pages' || folder === 'dashboard' ? 0 : textsOf(TEXTS[folder] ?? folder);
+  const texts = folder === 'pages' || folder === 'dashboard' ? 0 : textsOf(...(TEXTS[folder] ?? [folder]));
   report(`more for ${key}`, texts + bytesOf([...filesOf(key)].filter((file) => !frame.has(file))), OTHER_PAGE_BYTES);
 }
 if (over) {

@@ -1,10 +1,10 @@
 <script lang="ts">
-  import { tick, type Component } from 'svelte';
+  import { tick, untrack, type Component } from 'svelte';
   import { words } from './words';
-  import { pageAt } from './routes';
+  import { destination, pageAt, setPasswordPage, signInPage, type Load } from './routes';
   import { hosts } from './state/cluster.svelte';
   import { live } from './state/live.svelte';
-  import { sessions } from './state/session.svelte';
+  import { may, sessions } from './state/session.svelte';
   import { route } from './state/route.svelte';
   import AddressMenu from './components/AddressMenu.svelte';
   import Ask from './components/Ask.svelte';
@@ -12,33 +12,41 @@
   import Shell from './components/Shell.svelte';
   import Toasts from './components/Toasts.svelte';
   import NotFound from './pages/NotFound.svelte';
-  import SignIn from './pages/SignIn.svelte';
 
   const signedIn = $derived(sessions.state.is === 'in');
+  const hasStream = $derived(may('sip.read'));
+  const seesHosts = $derived(may('host.read'));
+  /** The page without the frame, if there is one to show. */
+  const outside = $derived(route.path === '/set-password' ? setPasswordPage : sessions.state.is === 'out' ? signInPage : null);
+  const isInside = $derived(signedIn && outside === null);
+  const path = $derived(destination(route.path));
+  const wanted = $derived(pageAt(path));
+  const lacks = $derived(wanted?.needs === undefined || may(wanted.needs) ? null : wanted.needs);
   /** The page that is shown: the one before stays until the next is loaded. */
   let Page = $state.raw<Component | null>(null);
-  let shown = '';
 
+  $effect(() => (signedIn ? sessions.follow() : undefined));
+  $effect(() => (seesHosts ? untrack(() => hosts.follow()) : undefined));
   $effect(() => {
-    if (!signedIn) return;
+    if (!hasStream) return;
     live.start();
-    const forget = hosts.follow();
-    return () => {
-      forget();
-      live.stop();
-    };
+    return () => live.stop();
   });
 
   $effect(() => {
-    if (signedIn) void open(route.path, route.arrivals > 0);
+    if (isInside && path !== route.path) route.replace(path);
   });
 
-  async function open(path: string, announce: boolean): Promise<void> {
-    shown = path;
-    const load = pageAt(path);
+  $effect(() => {
+    // The next user may lack the rights for the page of the last one.
+    if (!isInside) Page = null;
+    else void open(path, lacks === null ? wanted?.load : undefined, route.arrivals > 0);
+  });
+
+  async function open(opened: string, load: Load | undefined, announce: boolean): Promise<void> {
     try {
-      const next = load === null ? NotFound : (await load()).default;
-      if (shown !== path) return;
+      const next = load === undefined ? null : (await load()).default;
+      if (opened !== path || !isInside) return;
       Page = next;
     } catch {
       // The host has a newer console, which lacks this page's file.
@@ -52,15 +60,20 @@
   }
 </script>
 
-{#if sessions.state.is === 'in'}
+{#if outside !== null}
+  {#await outside() then { default: Outside }}
+    <Outside />
+  {:catch}
+    <main class="waiting"><button type="button" class="button" onclick={() => location.reload()}>{words.live.reload}</button></main>
+  {/await}
+{:else if sessions.state.is === 'in'}
   <Shell session={sessions.state.session}>
-    {#if Page !== null}{#key `${route.path.startsWith('/ip/') ? route.path : ''}${route.at ?? ''}`}<Page />{/key}{/if}
+    {#if wanted === null || lacks !== null}<NotFound {lacks} />
+    {:else if Page !== null}{#key `${route.path.startsWith('/ip/') ? route.path : ''}${route.at ?? ''}`}<Page />{/key}{/if}
   </Shell>
   <AddressMenu />
   <Ask />
-{:else if sessions.state.is === 'out'}
-  <SignIn ended={sessions.state.ended} />
-{:else}
+{:else if sessions.state.is === 'unknown'}
   <main class="waiting" aria-busy="true">
     <Mark size={40} />
     {#if sessions.state.problem !== null}<p class="dim" role="status">{words.live.staleNever}</p>{/if}

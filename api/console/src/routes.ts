@@ -2,6 +2,9 @@
 
 import type { Component } from 'svelte';
 import Activity from '@lucide/svelte/icons/activity';
+import Award from '@lucide/svelte/icons/award';
+import Book from '@lucide/svelte/icons/book';
+import Grid from '@lucide/svelte/icons/grid-2x2';
 import History from '@lucide/svelte/icons/history';
 import KeyRound from '@lucide/svelte/icons/key-round';
 import LayoutDashboard from '@lucide/svelte/icons/layout-dashboard';
@@ -12,10 +15,14 @@ import ScrollText from '@lucide/svelte/icons/scroll-text';
 import Server from '@lucide/svelte/icons/server';
 import ShieldBan from '@lucide/svelte/icons/shield-ban';
 import SlidersHorizontal from '@lucide/svelte/icons/sliders-horizontal';
+import Terminal from '@lucide/svelte/icons/terminal';
 import Timer from '@lucide/svelte/icons/timer';
+import UserRound from '@lucide/svelte/icons/user-round';
+import type { Privilege } from './lib/dto';
+import { may, sessions } from './state/session.svelte';
 import { loadWords, words, type Part } from './words';
 
-type Load = () => Promise<{ default: Component }>;
+export type Load = () => Promise<{ default: Component }>;
 
 /** A page comes with the texts that it uses. */
 const withWords =
@@ -25,53 +32,89 @@ const withWords =
     return load();
   };
 
-export interface Place {
+interface Page {
+  load: Load;
+  /** Absent: every user may open it. */
+  needs?: Privilege;
+}
+
+export interface Place extends Page {
   path: string;
   name: string;
   Icon: typeof Timer;
-  load: Load;
   /** Key after `g` that opens it. */
   key: string;
 }
 
-export const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
+const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
   {
     name: words.nav.protect,
     places: [
-      { path: '/', name: words.dashboard.title, Icon: LayoutDashboard, load: () => import('./pages/Dashboard.svelte'), key: 'd' },
-      { path: '/attacks', name: words.titles.attacks, Icon: ScrollText, load: withWords(['attack-log'], () => import('./pages/attacks/Attacks.svelte')), key: 'l' },
-      { path: '/blocks', name: words.blocks.title, Icon: Timer, load: withWords(['lists'], () => import('./pages/Blocks.svelte')), key: 'b' },
-      { path: '/deny', name: words.titles.deny, Icon: ShieldBan, load: withWords(['lists'], () => import('./pages/lists/Denylist.svelte')), key: 'n' },
-      { path: '/allow', name: words.titles.allow, Icon: ListChecks, load: withWords(['lists'], () => import('./pages/lists/Allowlist.svelte')), key: 'a' },
+      { path: '/', name: words.dashboard.title, Icon: LayoutDashboard, load: () => import('./pages/Dashboard.svelte'), key: 'd', needs: 'sip.read' },
+      { path: '/attacks', name: words.titles.attacks, Icon: ScrollText, load: withWords(['attack-log'], () => import('./pages/attacks/Attacks.svelte')), key: 'l', needs: 'sip.read' },
+      { path: '/blocks', name: words.blocks.title, Icon: Timer, load: withWords(['lists'], () => import('./pages/Blocks.svelte')), key: 'b', needs: 'sip.read' },
+      { path: '/deny', name: words.titles.deny, Icon: ShieldBan, load: withWords(['lists'], () => import('./pages/lists/Denylist.svelte')), key: 'n', needs: 'sip.read' },
+      { path: '/allow', name: words.titles.allow, Icon: ListChecks, load: withWords(['lists'], () => import('./pages/lists/Allowlist.svelte')), key: 'a', needs: 'sip.read' },
     ],
   },
   {
     name: words.nav.cluster,
     places: [
-      { path: '/hosts', name: words.titles.hosts, Icon: Server, load: withWords(['hosts'], () => import('./pages/hosts/Hosts.svelte')), key: 'h' },
-      { path: '/cluster', name: words.titles.health, Icon: Activity, load: withWords(['health'], () => import('./pages/health/Health.svelte')), key: 'c' },
-      { path: '/events', name: words.titles.events, Icon: History, load: withWords(['events'], () => import('./pages/events/Events.svelte')), key: 'e' },
+      { path: '/hosts', name: words.titles.hosts, Icon: Server, load: withWords(['hosts'], () => import('./pages/hosts/Hosts.svelte')), key: 'h', needs: 'host.read' },
+      { path: '/cluster', name: words.titles.health, Icon: Activity, load: withWords(['health'], () => import('./pages/health/Health.svelte')), key: 'c', needs: 'host.read' },
+      { path: '/events', name: words.titles.events, Icon: History, load: withWords(['events'], () => import('./pages/events/Events.svelte')), key: 'e', needs: 'log.read' },
     ],
   },
   {
     name: words.nav.settings,
     places: [
-      { path: '/settings/firewall', name: words.titles.firewall, Icon: SlidersHorizontal, load: withWords(['firewall'], () => import('./pages/firewall/Firewall.svelte')), key: 's' },
-      { path: '/settings/endpoints', name: words.titles.endpoints, Icon: PhoneCall, load: withWords(['endpoints'], () => import('./pages/endpoints/Endpoints.svelte')), key: 't' },
-      { path: '/settings/feeds', name: words.titles.feeds, Icon: Rss, load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')), key: 'f' },
+      { path: '/settings/firewall', name: words.titles.firewall, Icon: SlidersHorizontal, load: withWords(['firewall'], () => import('./pages/firewall/Firewall.svelte')), key: 's', needs: 'sip.read' },
+      { path: '/settings/endpoints', name: words.titles.endpoints, Icon: PhoneCall, load: withWords(['endpoints'], () => import('./pages/endpoints/Endpoints.svelte')), key: 't', needs: 'sip.read' },
+      { path: '/settings/feeds', name: words.titles.feeds, Icon: Rss, load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')), key: 'f', needs: 'sip.read' },
+    ],
+  },
+  {
+    name: words.nav.access,
+    places: [
+      { path: '/users', name: words.titles.users, Icon: UserRound, load: withWords(['access', 'users'], () => import('./pages/users/Users.svelte')), key: 'u', needs: 'user.read' },
+      { path: '/roles', name: words.titles.roles, Icon: Award, load: withWords(['access', 'roles'], () => import('./pages/roles/Roles.svelte')), key: 'r' },
+      { path: '/partitions', name: words.titles.partitions, Icon: Grid, load: withWords(['access', 'partitions'], () => import('./pages/partitions/Partitions.svelte')), key: 'p' },
+      { path: '/account/tokens', name: words.titles.tokens, Icon: Terminal, load: withWords(['access', 'tokens'], () => import('./pages/tokens/Tokens.svelte')), key: 'k' },
       { path: '/settings/sessions', name: words.titles.sessions, Icon: KeyRound, load: withWords(['sessions'], () => import('./pages/Sessions.svelte')), key: 'i' },
+      { path: '/audit', name: words.titles.audit, Icon: Book, load: withWords(['access', 'audit'], () => import('./pages/audit/Audit.svelte')), key: 'o', needs: 'audit.read' },
     ],
   },
 ];
 
+const PLACES = GROUPS.flatMap(({ places }) => places);
+
 /** Pages that other pages lead to. */
-const OTHERS: readonly { path: RegExp; load: Load }[] = [
-  { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log'], () => import('./pages/ip/Ip.svelte')) },
-  { path: /^\/setup$/, load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')) },
+const OTHERS: readonly (Page & { path: RegExp })[] = [
+  { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log'], () => import('./pages/ip/Ip.svelte')), needs: 'sip.read' },
+  { path: /^\/setup$/, load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')), needs: 'settings.edit' },
+  { path: /^\/users\/[^/]+$/, load: withWords(['access', 'users', 'tokens'], () => import('./pages/users/User.svelte')), needs: 'user.read' },
+  { path: /^\/account$/, load: withWords(['access', 'profile'], () => import('./pages/profile/Profile.svelte')) },
 ];
 
-/** What shows the page of `path`; null if there is none. */
-export function pageAt(path: string): Load | null {
-  const place = GROUPS.flatMap(({ places }) => places).find((place) => place.path === path);
-  return place?.load ?? OTHERS.find((other) => other.path.test(path))?.load ?? null;
+/** The pages that need no session. */
+export const signInPage = withWords(['access', 'sign-in'], () => import('./pages/sign-in/SignIn.svelte'));
+export const setPasswordPage = withWords(['access', 'sign-in'], () => import('./pages/sign-in/SetPassword.svelte'));
+
+/** The navigation, without the pages that the user may not open. */
+export function groups(): typeof GROUPS {
+  if (sessions.me?.must_set_up_second_factor) return [];
+  const open = GROUPS.map(({ name, places }) => ({ name, places: places.filter(({ needs }) => needs === undefined || may(needs)) }));
+  return open.filter(({ places }) => places.length > 0);
+}
+
+/** The path to show in place of `path`: not every user has a dashboard. */
+export function destination(path: string): string {
+  if (sessions.me?.must_set_up_second_factor) return '/account';
+  if (path !== '/') return path;
+  return PLACES.find(({ needs }) => needs !== undefined && may(needs))?.path ?? '/account';
+}
+
+/** The page of `path`; null if there is none. */
+export function pageAt(path: string): Page | null {
+  return PLACES.find((place) => place.path === path) ?? OTHERS.find((other) => other.path.test(path)) ?? null;
 }

@@ -4,7 +4,7 @@ const ROUNDS = 3;
 /** Links and buttons, clicked in this order. */
 const CLICKS = [
   'Attack log', 'By attacker', 'By customer', 'Active blocks', 'Denylist', 'Allowlist', 'Hosts', 'Health', 'Events',
-  'Firewall settings', 'Phone systems', 'Feeds', 'Sessions', 'Dashboard',
+  'Firewall settings', 'Phone systems', 'Feeds', 'Users', 'Roles', 'Partitions', 'API tokens', 'Sessions', 'Audit log', 'Dashboard',
 ];
 
 /** Runs in the page: milliseconds from a click until the last answer has come and is drawn. */

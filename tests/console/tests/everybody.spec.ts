@@ -1,8 +1,7 @@
-import { AxeBuilder } from '@axe-core/playwright';
+import { checkLooks } from '../support/looks.ts';
 import { expect, picture, test } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
-const WCAG = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
 const ATTACKED = process.env['PALISADE_ATTACKER'] ?? '198.51.100.66';
 const PAGES = [
   { name: 'sign-in', path: '/', heading: 'Sign in', options: SIGNED_OUT },
@@ -32,19 +31,7 @@ for (const { name, path, heading, options = {} } of PAGES) {
     watch.expectError(/status of 401/);
     const page = await watch.open(path, { ...options, colorScheme: 'light', reducedMotion: 'reduce' });
     await expect(page.getByRole('heading', { name: heading, level: 1 })).toBeVisible();
-    await expect(page.locator('[aria-busy=true]')).toHaveCount(0);
-    await picture(page, `${name}-light`);
-    const found = async (axe: AxeBuilder) =>
-      (await axe.analyze()).violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(' | ')}`);
-    expect(await found(new AxeBuilder({ page }).withTags(WCAG))).toEqual([]);
-    // Another theme changes colours only.
-    await page.emulateMedia({ colorScheme: 'dark' });
-    await picture(page, `${name}-dark`);
-    expect(await found(new AxeBuilder({ page }).withRules(['color-contrast']))).toEqual([]);
-    await page.setViewportSize({ width: 390, height: 844 });
-    await picture(page, `${name}-phone`);
-    const tooWide = () => page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
-    await expect.poll(tooWide).toBe(0);
+    await checkLooks(page, name);
   });
 }
 

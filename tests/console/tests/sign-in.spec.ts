@@ -54,7 +54,8 @@ test('wrong passwords are refused and slowed down, and a correct one still works
 test('the sign-in speaks the language of the browser, and fits a phone', async ({ watch }) => {
   watch.expectError(REFUSED);
   const page = await watch.open('/', { ...SIGNED_OUT, locale: 'de-DE', viewport: { width: 390, height: 844 } });
-  await expect(page.getByLabel('Einmalpasswort')).toBeFocused();
+  await expect(page.getByLabel('E-Mail')).toBeFocused();
+  await expect(page.getByLabel('Einmalpasswort')).toBeInViewport();
   await page.getByRole('button', { name: 'Anmelden' }).click();
   await expect(page.getByRole('alert')).toHaveText('Geben Sie zuerst das Passwort ein.');
   expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(0);

@@ -18,6 +18,7 @@
     { theme: 'light', name: words.account.light },
     { theme: 'dark', name: words.account.dark },
   ];
+  let menu: HTMLElement | undefined;
   const expires = $derived(session.expires_at === null ? null : shortTime(session.expires_at, clock.now));
 
   async function leave(): Promise<void> {
@@ -33,9 +34,10 @@
 <button type="button" class="open" popovertarget="account" aria-label={words.account.open(session.name)}>
   <UserRound size={16} strokeWidth={1.75} /><span class="name" aria-hidden="true">{session.name}</span>
 </button>
-<div id="account" popover>
+<div id="account" popover bind:this={menu}>
   <p class="who">{session.name}</p>
   {#if expires !== null}<p class="dim small">{words.account.until(expires)}</p>{/if}
+  <p class="own"><a href="/account" onclick={() => menu?.hidePopover()}>{words.titles.profile}</a></p>
   <fieldset>
     <legend class="dim small">{words.account.theme}</legend>
     {#each THEMES as { theme, name } (theme)}
@@ -88,6 +90,10 @@
   .who {
     font-weight: 650;
     overflow-wrap: anywhere;
+  }
+
+  .own {
+    margin-top: 12px;
   }
 
   fieldset {

@@ -3,6 +3,7 @@
   import Ellipsis from '@lucide/svelte/icons/ellipsis-vertical';
   import { words } from '../words';
   import { addresses } from '../state/addresses.svelte';
+  import { may } from '../state/session.svelte';
 
   const { address, strong = false }: { address: string; strong?: boolean } = $props();
 
@@ -15,18 +16,20 @@
 {#snippet text()}{#each parts as part, place (place)}{part}<wbr />{/each}{/snippet}
 
 <span class="address">
-  {#if isNetwork}<span class="mono" class:strong>{@render text()}</span>
+  {#if isNetwork || !may('sip.read')}<span class="mono" class:strong>{@render text()}</span>
   {:else}<a class="mono" class:strong href="/ip/{address}">{@render text()}</a>{/if}
-  <button
-    type="button"
-    class="more"
-    popovertarget="address-menu"
-    aria-label={words.addressMenu.open(address)}
-    title={words.addressMenu.open(address)}
-    onclick={() => void addresses.choose(address)}
-  >
-    <Ellipsis size={14} strokeWidth={1.75} />
-  </button>
+  {#if may('sip.read')}
+    <button
+      type="button"
+      class="more"
+      popovertarget="address-menu"
+      aria-label={words.addressMenu.open(address)}
+      title={words.addressMenu.open(address)}
+      onclick={() => void addresses.choose(address)}
+    >
+      <Ellipsis size={14} strokeWidth={1.75} />
+    </button>
+  {/if}
 </span>
 
 <style>

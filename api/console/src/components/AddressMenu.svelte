@@ -5,6 +5,7 @@
   import { visible } from '../lib/text';
   import { addresses } from '../state/addresses.svelte';
   import { hosts } from '../state/cluster.svelte';
+  import { may } from '../state/session.svelte';
   import { toasts } from '../state/toasts.svelte';
 
   const MARGIN = 8;
@@ -41,11 +42,13 @@
   <p class="mono strong">{address}</p>
   {#if !isNetwork}<p class="dim small said">{said === null ? '…' : visible(said.sentence)}</p>{/if}
   {#if !isNetwork}<a class="item" href="/ip/{address}" onclick={() => menu?.hidePopover()}>{words.addressMenu.why}</a>{/if}
-  {#if !isNetwork}
+  {#if !isNetwork && may('sip.block')}
     <button type="button" class="item" aria-disabled={hosts.writesRefused !== null || (said !== null && !blocked)} onclick={() => run(() => addresses.unblock(address))}>{words.blocks.unblock}</button>
   {/if}
-  <button type="button" class="item" aria-disabled={hosts.writesRefused !== null} onclick={() => run(() => addresses.list('allow', address))}>{words.addressMenu.allow}</button>
-  <button type="button" class="item" aria-disabled={hosts.writesRefused !== null} onclick={() => run(() => addresses.list('deny', address))}>{words.addressMenu.deny}</button>
+  {#if may('sip.lists')}
+    <button type="button" class="item" aria-disabled={hosts.writesRefused !== null} onclick={() => run(() => addresses.list('allow', address))}>{words.addressMenu.allow}</button>
+    <button type="button" class="item" aria-disabled={hosts.writesRefused !== null} onclick={() => run(() => addresses.list('deny', address))}>{words.addressMenu.deny}</button>
+  {/if}
   <a class="item" href="/attacks?q={encodeURIComponent(`from:${address}`)}" onclick={() => menu?.hidePopover()}>{words.addressMenu.attacks}</a>
   <button type="button" class="item" onclick={() => run(copy)}>{words.addressMenu.copy}</button>
 </div>

@@ -6,6 +6,7 @@
   import { clock } from '../state/clock.svelte';
   import { releases } from '../state/releases.svelte';
   import type { Selection } from '../state/selection.svelte';
+  import { may } from '../state/session.svelte';
   import Address from './Address.svelte';
   import Country from './Country.svelte';
   import Lamps from './Lamps.svelte';
@@ -85,17 +86,19 @@
           {#if leaving !== null}<span class="leaving">{leaving}</span>
           {:else}<TimeLeft since={block.since} until={block.until} />{/if}
         </td>
-        <td class="hosts" data-label={words.blocks.hosts}>{#if leaving === null}<Lamps {block} />{:else}{@render none()}{/if}</td>
+        <td class="hosts" data-label={words.blocks.hosts}>{#if leaving === null && may('host.read')}<Lamps {block} />{:else}{@render none()}{/if}</td>
         <td class="since"><When at={block.since} stacked /></td>
         <td class="act">
-          <button
-            type="button"
-            class="button small"
-            aria-label={words.blocks.unblockNamed(block.address)}
-            aria-disabled={why !== null || leaving !== null}
-            title={why}
-            onclick={() => why === null && leaving === null && onunblock(block)}>{words.blocks.unblock}</button
-          >
+          {#if may('sip.block')}
+            <button
+              type="button"
+              class="button small"
+              aria-label={words.blocks.unblockNamed(block.address)}
+              aria-disabled={why !== null || leaving !== null}
+              title={why}
+              onclick={() => why === null && leaving === null && onunblock(block)}>{words.blocks.unblock}</button
+            >
+          {/if}
         </td>
       </tr>
     {/each}

@@ -5,7 +5,8 @@
   import Fresh from './Fresh.svelte';
 
   interface Props {
-    selection: Selection;
+    /** Null: the user can do nothing with ticked rows. */
+    selection: Selection | null;
     keys: readonly string[];
     fresh: number;
     onshow: () => void;
@@ -13,20 +14,22 @@
 
   const { selection, keys, fresh, onshow }: Props = $props();
 
-  const picked = $derived(keys.filter((key) => selection.has(key)).length);
+  const picked = $derived(keys.filter((key) => selection?.has(key)).length);
 </script>
 
 <div class="bar">
-  <label>
-    <input
-      type="checkbox"
-      data-pick-all
-      checked={picked > 0 && picked === keys.length}
-      indeterminate={picked > 0 && picked < keys.length}
-      onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
-    />
-    <span class="dim small nowrap">{words.blocks.selectAll}</span>
-  </label>
+  {#if selection !== null}
+    <label>
+      <input
+        type="checkbox"
+        data-pick-all
+        checked={picked > 0 && picked === keys.length}
+        indeterminate={picked > 0 && picked < keys.length}
+        onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
+      />
+      <span class="dim small nowrap">{words.blocks.selectAll}</span>
+    </label>
+  {/if}
   <div class="news" role="status"><Fresh count={fresh} {onshow} /></div>
 </div>
 

@@ -7,6 +7,7 @@
   import { hosts } from '../state/cluster.svelte';
   import { live } from '../state/live.svelte';
   import { route } from '../state/route.svelte';
+  import { may, sessions } from '../state/session.svelte';
   import Notice from './Notice.svelte';
 
   /** The dashboard has them in its list of what needs attention. */
@@ -32,6 +33,9 @@
     <Notice tone="bad">
       <strong>{words.cluster.diverged(list.format(hosts.cluster.diverged))}</strong> <span>{words.cluster.divergedMore}</span>
     </Notice>
+  {/if}
+  {#if sessions.me?.user === null && !sessions.me.has_administrator && may('user.edit') && ['/', '/users', '/account'].includes(route.path)}
+    <Notice tone="plain"><span>{words.account.noAdministrator}</span> <a href="/users?add=administrator">{words.account.addAdministrator}</a></Notice>
   {/if}
   {#if live.outdated}
     <Notice tone="plain">

@@ -3,9 +3,10 @@
   import Search from '@lucide/svelte/icons/search';
   import { words } from '../words';
   import { isAddress } from '../lib/address';
-  import { GROUPS } from '../routes';
+  import { groups } from '../routes';
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
+  import { may } from '../state/session.svelte';
 
   interface Target {
     name: string;
@@ -13,7 +14,6 @@
     href: string;
   }
 
-  const PLACES = GROUPS.flatMap((group) => group.places.map(({ name, path }): Target => ({ name, about: group.name, href: path })));
   const MOST = 9;
   /** `g` and a page's key within this time open the page. */
   const CHORD_MS = 1200;
@@ -25,10 +25,13 @@
 
   const wanted = $derived(text.trim().toLowerCase());
   const found = $derived.by((): Target[] => {
+    const matches = ({ name, about }: Target) => `${name} ${about}`.toLowerCase().includes(wanted);
+    const pages = groups().flatMap((group) => group.places.map(({ name, path }): Target => ({ name, about: group.name, href: path })));
+    if (!may('sip.read')) return pages.filter(matches);
     const isOne = isAddress(wanted);
     const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
     const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({ name: host.name, about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(`host:${host.name}`)}` }));
-    const matching = [...PLACES, ...all].filter(({ name, about }) => `${name} ${about}`.toLowerCase().includes(wanted));
+    const matching = [...pages, ...all].filter(matches);
     const log = wanted === '' || isOne ? [] : [{ name: words.palette.search(text.trim()), about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(text.trim())}` }];
     return [...address, ...matching.slice(0, MOST), ...log];
   });
@@ -74,7 +77,7 @@
       event.preventDefault();
       field.focus();
     } else if (event.timeStamp - chord < CHORD_MS) {
-      const place = GROUPS.flatMap(({ places }) => places).find(({ key }) => key === event.key);
+      const place = groups().flatMap(({ places }) => places).find(({ key }) => key === event.key);
       chord = 0;
       if (place !== undefined) route.go(place.path);
     } else if (event.key === 'g') chord = event.timeStamp;

@@ -6,9 +6,10 @@
   import Play from '@lucide/svelte/icons/play';
   import { words } from '../words';
   import type { Session } from '../lib/dto';
-  import { GROUPS } from '../routes';
+  import { groups } from '../routes';
   import { live } from '../state/live.svelte';
   import { route } from '../state/route.svelte';
+  import { may } from '../state/session.svelte';
   import Account from './Account.svelte';
   import Mark from './Mark.svelte';
   import Moment from './Moment.svelte';
@@ -31,7 +32,7 @@
 </script>
 
 {#snippet pages()}
-  {#each GROUPS as group (group.name)}
+  {#each groups() as group (group.name)}
     <p class="group small dim">{group.name}</p>
     <ul aria-label={group.name}>
       {#each group.places as { path, name, Icon } (path)}
@@ -57,20 +58,22 @@
     <button type="button" class="menu" popovertarget="sheet" aria-label={words.nav.menu}><Menu size={20} strokeWidth={1.75} /></button>
     <Palette />
     <span class="host mono" title={words.cluster.thisHost}>{session.host}</span>
-    <span class="index dim small figures nowrap" title={words.live.indexTitle}>{words.live.index(live.index)}</span>
+    {#if live.index > 0}<span class="index dim small figures nowrap" title={words.live.indexTitle}>{words.live.index(live.index)}</span>{/if}
     <span class="space"></span>
-    <span class="live nowrap" data-status={live.paused ? 'paused' : live.status}>
-      <span class="lamp" aria-hidden="true"></span><span class="said">{said}</span>
-    </span>
-    <button
-      type="button"
-      class="pause"
-      aria-label={live.paused ? words.live.resume : words.live.pause}
-      title={live.paused ? words.live.resume : words.live.pause}
-      onclick={() => (live.paused = !live.paused)}
-    >
-      {#if live.paused}<Play size={16} strokeWidth={1.75} />{:else}<Pause size={16} strokeWidth={1.75} />{/if}
-    </button>
+    {#if may('sip.read')}
+      <span class="live nowrap" data-status={live.paused ? 'paused' : live.status}>
+        <span class="lamp" aria-hidden="true"></span><span class="said">{said}</span>
+      </span>
+      <button
+        type="button"
+        class="pause"
+        aria-label={live.paused ? words.live.resume : words.live.pause}
+        title={live.paused ? words.live.resume : words.live.pause}
+        onclick={() => (live.paused = !live.paused)}
+      >
+        {#if live.paused}<Play size={16} strokeWidth={1.75} />{:else}<Pause size={16} strokeWidth={1.75} />{/if}
+      </button>
+    {/if}
     <Account {session} />
   </header>
 
@@ -83,7 +86,7 @@
 <div id="sheet" popover class="sheet" bind:this={sheet}>
   <div class="brand"><Mark size={26} /><span>{words.product}</span></div>
   <nav aria-label={words.nav.menu}>{@render pages()}</nav>
-  <p class="foot small dim">{words.account.version(session.version)}, {words.live.index(live.index)}</p>
+  <p class="foot small dim">{words.account.version(session.version)}{#if live.index > 0}, {words.live.index(live.index)}{/if}</p>
 </div>
 
 <style>
@@ -112,6 +115,7 @@
     display: flex;
     flex-direction: column;
     height: 100vh;
+    overflow-y: auto;
     padding: 0 10px 14px;
     border-inline-end: 1px solid var(--line);
     background: var(--rail);
@@ -120,6 +124,7 @@
   .brand {
     display: flex;
     align-items: center;
+    flex: none;
     gap: 9px;
     height: 52px;
     padding-inline: 8px;
@@ -140,7 +145,7 @@
     display: flex;
     align-items: center;
     gap: 10px;
-    min-height: 34px;
+    min-height: 32px;
     padding: 6px 10px;
     border-radius: var(--round);
     color: var(--ink);

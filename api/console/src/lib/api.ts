@@ -1,6 +1,6 @@
 /** The client of the public HTTP API: the console has no other way to the host. */
 
-import type { Block, Blocked, Cluster, Page, PostBlock, Session, Summary, Written } from './dto';
+import type { Block, Blocked, Cluster, Credentials, Page, PostBlock, Session, Summary, Written } from './dto';
 import { Problem, readProblem } from './problem';
 import { words } from '../words';
 
@@ -36,7 +36,7 @@ interface Send {
 }
 
 /** What only the present has. */
-const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup)\b/;
+const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit)\b/;
 /** A host that is still reading its log up to the wanted moment is asked again so many times. */
 const MAX_ASKED_AGAIN = 60;
 /** What it answers meanwhile: `busy` until it has found the moment in its log. */
@@ -108,7 +108,7 @@ export function newIdempotencyKey(): string {
   return [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-export const signIn = (password: string) => send<Session>('POST', '/session', { body: { password } });
+export const signIn = (credentials: Credentials) => send<Session>('POST', '/session', { body: credentials });
 export const currentSession = () => send<Session>('GET', '/session');
 export const signOut = () => send<void>('DELETE', '/session');
 

@@ -5,6 +5,15 @@ import type { components } from '$openapi';
 type Schemas = components['schemas'];
 
 export type Session = Schemas['Session'];
+export type Credentials = Schemas['PostSession'];
+export type Me = Schemas['Me'];
+export type Privilege = Schemas['Privilege'];
+export type User = Schemas['User'];
+export type UserWritten = Schemas['UserWritten'];
+export type UserRole = Schemas['Role'];
+export type Partition = Schemas['Partition'];
+export type ApiToken = Schemas['ApiToken'];
+export type AuditRecord = Schemas['AuditRecord'];
 export type Summary = Schemas['Summary'];
 export type Block = Schemas['Block'];
 export type Attack = Schemas['Attack'];

@@ -14,6 +14,7 @@
   import { Resource } from '../state/resource.svelte';
   import { route } from '../state/route.svelte';
   import { Selection } from '../state/selection.svelte';
+  import { may } from '../state/session.svelte';
   import BlockForm from '../components/BlockForm.svelte';
   import BlocksTable from '../components/BlocksTable.svelte';
   import Filters from '../components/Filters.svelte';
@@ -54,7 +55,8 @@
 
   /** The rows that something can be done with: not those that are leaving. */
   const open = $derived((list?.rows ?? []).filter((row) => row.gone === null && releases.progress(row.block.address) === null));
-  const keys = $derived(open.map(keyOf));
+  const mayPick = $derived(may('sip.block') || may('sip.lists'));
+  const keys = $derived(mayPick ? open.map(keyOf) : []);
   const picked = $derived(open.filter((row) => selection.has(keyOf(row))).map(({ block }) => block));
   const free = $derived(picked.filter(({ address }) => !address.includes('/')));
 
@@ -79,15 +81,17 @@
 </script>
 
 <Head title={words.blocks.title} {about}>
-  <button
-    type="button"
-    class="button main"
-    aria-disabled={hosts.writesRefused !== null}
-    title={hosts.writesRefused}
-    onclick={() => (adding = hosts.writesRefused === null)}
-  >
-    <Plus size={16} strokeWidth={1.75} />{words.blocks.add}
-  </button>
+  {#if may('sip.block')}
+    <button
+      type="button"
+      class="button main"
+      aria-disabled={hosts.writesRefused !== null}
+      title={hosts.writesRefused}
+      onclick={() => (adding = hosts.writesRefused === null)}
+    >
+      <Plus size={16} strokeWidth={1.75} />{words.blocks.add}
+    </button>
+  {/if}
 </Head>
 
 <Filters countries={countries.value?.items ?? []} />
@@ -102,15 +106,19 @@
 {#if list === null}
   {#if page.problem === null}<div class="skeleton" aria-busy="true"></div>{/if}
 {:else if list.rows.length > 0}
-  <ListBar {selection} {keys} fresh={list.fresh.length} onshow={() => page.show()} />
+  <ListBar selection={mayPick ? selection : null} {keys} fresh={list.fresh.length} onshow={() => page.show()} />
   <div class:turning={page.turning || live.status === 'lost'}>
     <BlocksTable rows={list.rows} {selection} {keys} refused={hosts.writesRefused} onunblock={unblock} />
   </div>
   <Pager page={page.view.page} {pages} onturn={(to) => page.turnTo(to)} />
   <Selected {selection} count={picked.length}>
-    <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null || free.length === 0} title={hosts.writesRefused ?? (free.length === 0 ? words.blocks.networkRefused : null)} onclick={unblockPicked}>{words.blocks.unblock}</button>
-    <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => enlistPicked('allow')}>{words.addressMenu.allow}</button>
-    <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => enlistPicked('deny')}>{words.addressMenu.deny}</button>
+    {#if may('sip.block')}
+      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null || free.length === 0} title={hosts.writesRefused ?? (free.length === 0 ? words.blocks.networkRefused : null)} onclick={unblockPicked}>{words.blocks.unblock}</button>
+    {/if}
+    {#if may('sip.lists')}
+      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => enlistPicked('allow')}>{words.addressMenu.allow}</button>
+      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => enlistPicked('deny')}>{words.addressMenu.deny}</button>
+    {/if}
   </Selected>
 {:else if filtered || page.view.page > 1}
   <p class="none">{words.blocks.nothing} <a href={route.with({ q: null, type: null, sanction: null, country: null })}>{words.blocks.clear}</a></p>

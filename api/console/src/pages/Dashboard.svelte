@@ -7,6 +7,7 @@
   import { clock } from '../state/clock.svelte';
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
+  import { may } from '../state/session.svelte';
   import { SummaryPage } from '../state/summary.svelte';
   import Head from '../components/Head.svelte';
   import HostChip from '../components/HostChip.svelte';
@@ -45,7 +46,7 @@
 
   /** Only a young cluster, by the length of its log, is asked whether somebody has set it up. */
   const YOUNG = 10_000;
-  const isYoung = $derived(route.at === null && hosts.cluster !== null && (hosts.cluster.applied ?? 0) < YOUNG);
+  const isYoung = $derived(may('settings.edit') && route.at === null && hosts.cluster !== null && (hosts.cluster.applied ?? 0) < YOUNG);
   const invitation = new Later(async () => {
     await loadWords(['setup']);
     return import('./setup/Invitation.svelte');
@@ -80,7 +81,7 @@
 </div>
 
 {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
-{#if route.at === null}<Attention hosts={hosts.cluster?.hosts ?? null} />{/if}
+{#if route.at === null && may('host.read')}<Attention hosts={hosts.cluster?.hosts ?? null} />{/if}
 
 {#if quiet}
   {#if empty.Component !== null}<empty.Component />{/if}

@@ -1,12 +1,18 @@
 <script lang="ts">
   import { words } from '../words';
+  import { may } from '../state/session.svelte';
+
+  /** `lacks`: the page exists, but needs this privilege. */
+  const { lacks }: { lacks: string | null } = $props();
+
+  const title = $derived(lacks === null ? words.notFound.title : words.notFound.closed);
 </script>
 
-<svelte:head><title>{words.pageTitle(words.notFound.title)}</title></svelte:head>
+<svelte:head><title>{words.pageTitle(title)}</title></svelte:head>
 
-<h1 tabindex="-1">{words.notFound.title}</h1>
-<p class="dim">{words.notFound.text}</p>
-<p><a class="button" href="/">{words.notFound.home}</a></p>
+<h1 tabindex="-1">{title}</h1>
+<p class="dim">{lacks === null ? words.notFound.text : words.notFound.needs(lacks)}</p>
+<p><a class="button" href="/">{may('sip.read') ? words.notFound.home : words.notFound.start}</a></p>
 
 <style>
   p {

@@ -7,6 +7,7 @@
   import { attempt } from '../state/attempt';
   import { Resource } from '../state/resource.svelte';
   import { route } from '../state/route.svelte';
+  import { may } from '../state/session.svelte';
   import { toasts } from '../state/toasts.svelte';
   import Address from '../components/Address.svelte';
   import Head from '../components/Head.svelte';
@@ -43,7 +44,7 @@
       <tr>
         <th scope="row" class="first"><bdi>{visible(name)}</bdi></th>
         <td data-label={say.address}><Address {address} /></td>
-        <td data-label={say.host}><a class="mono" href="/hosts?open={host.id}">{visible(host.name)}</a></td>
+        <td data-label={say.host}>{#if may('host.read')}<a class="mono" href="/hosts?open={host.id}">{visible(host.name)}</a>{:else}<span class="mono">{visible(host.name)}</span>{/if}</td>
         <td data-label={say.since}><When at={since} /></td>
         <td class="act">
           {#if isOwn}<span class="dim small">{say.own}</span>
@@ -55,7 +56,7 @@
     {/each}
   </tbody>
 </table>
-<p><a href="/events?kind=access">{say.history}</a></p>
+{#if may('log.read')}<p><a href="/events?kind=access">{say.history}</a></p>{/if}
 
 <style>
   p {

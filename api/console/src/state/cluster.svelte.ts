@@ -7,6 +7,7 @@ import { Problem } from '../lib/problem';
 import { words } from '../words';
 import { live } from './live.svelte';
 import { route } from './route.svelte';
+import { may } from './session.svelte';
 
 /** The stream reports hosts every two seconds; this is for times without a stream. */
 const POLL_MS = 10_000;
@@ -31,10 +32,12 @@ class Hosts {
     return () => {
       clearInterval(timer);
       forget();
+      this.cluster = null;
     };
   }
 
   async load(): Promise<void> {
+    if (!may('host.read')) return;
     try {
       this.cluster = await api.cluster();
       live.heard(this.cluster.applied);

@@ -11,6 +11,7 @@ import { attempt } from './attempt';
 import { clock } from './clock.svelte';
 import { hosts } from './cluster.svelte';
 import { enlist, inBatches, type Entry } from './lists';
+import { may } from './session.svelte';
 import { toasts } from './toasts.svelte';
 
 /** The log index of the release; null until the cluster has decided. */
@@ -24,6 +25,7 @@ class Releases {
     const release = this.#open.get(address);
     if (release === undefined) return null;
     if (release.index === null) return words.blocks.unblockingFirst;
+    if (!may('host.read')) return words.blocks.unblocked;
     const all = hosts.cluster?.hosts ?? [];
     return words.blocks.unblocking(caughtUp(all, release.index).length, all.length);
   }
@@ -31,6 +33,7 @@ class Releases {
   /** Whether every host that answers has carried it out. */
   isDone(address: string): boolean {
     const index = this.#open.get(address)?.index ?? null;
+    if (!may('host.read')) return index !== null;
     const all = (hosts.cluster?.hosts ?? []).filter(isHeard);
     return index !== null && all.length > 0 && caughtUp(all, index).length === all.length;
   }

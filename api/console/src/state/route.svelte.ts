@@ -32,6 +32,12 @@ class Route {
     }
   }
 
+  /** Opens another page in place of this one, which leaves the history. */
+  replace(to: string): void {
+    history.replaceState(null, '', to);
+    this.#read();
+  }
+
   /** Changes the view without an entry in the history: while typing. */
   amend(search: string): void {
     history.replaceState(null, '', location.pathname + search);

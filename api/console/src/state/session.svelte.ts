@@ -1,7 +1,7 @@
 /** The current session. */
 
 import * as api from '../lib/api';
-import type { Session } from '../lib/dto';
+import type { Credentials, Me, Privilege, Session } from '../lib/dto';
 import { Problem } from '../lib/problem';
 
 type State =
@@ -10,9 +10,15 @@ type State =
   | { is: 'in'; session: Session };
 
 const RETRY_MS = 2000;
+/** Another user may change the role or end the session, and not every role has a live stream. */
+const REFRESH_MS = 10_000;
 
 class Sessions {
   state = $state.raw<State>({ is: 'unknown', problem: null });
+
+  get me(): Me | null {
+    return this.state.is === 'in' ? this.state.session.me : null;
+  }
 
   get csrfToken(): string {
     return this.state.is === 'in' ? (this.state.session.csrf_token ?? '') : '';
@@ -32,8 +38,25 @@ class Sessions {
     }
   }
 
-  async signIn(password: string): Promise<void> {
-    this.state = { is: 'in', session: await api.signIn(password) };
+  /** Keeps the user's rights up to date until the returned function is called. */
+  follow(): () => void {
+    const timer = setInterval(() => void this.refresh(), REFRESH_MS);
+    return () => clearInterval(timer);
+  }
+
+  /** Fetches an open session again. Without an answer it stays as it is. */
+  async refresh(): Promise<void> {
+    const before = this.state;
+    try {
+      const next: State = { is: 'in', session: await api.currentSession() };
+      if (this.state === before && JSON.stringify(next) !== JSON.stringify(before)) this.state = next;
+    } catch (problem) {
+      if (!(problem instanceof Problem)) throw problem;
+    }
+  }
+
+  async signIn(credentials: Credentials): Promise<void> {
+    this.state = { is: 'in', session: await api.signIn(credentials) };
   }
 
   async signOut(): Promise<void> {
@@ -43,8 +66,14 @@ class Sessions {
 
   /** The session has ended on the host. */
   ended(): void {
-    this.state = { is: 'out', ended: this.state.is === 'in' };
+    if (this.state.is !== 'out') this.state = { is: 'out', ended: this.state.is === 'in' };
   }
 }
 
 export const sessions = new Sessions();
+
+/** Whether the user has a privilege. It only decides what is offered: the host checks each request. */
+export function may(privilege: Privilege): boolean {
+  const { me } = sessions;
+  return me !== null && !me.must_set_up_second_factor && me.privileges.includes(privilege);
+}

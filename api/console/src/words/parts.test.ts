@@ -9,13 +9,16 @@ test('every language has the same files', () => {
 });
 
 /** Members of the texts that a page reads, and the file that must come with it. */
-const PARTS = { attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', setup: 'setup' };
+const PARTS = {
+  attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', setup: 'setup',
+  access: 'access', audit: 'audit', partitions: 'partitions', profile: 'profile', roles: 'roles', signIn: 'sign-in', tokens: 'tokens', users: 'users',
+};
 
 test('each page loads the texts that it reads', () => {
   const sources = import.meta.glob<string>(['../pages/*/*.{svelte,ts}', '../routes.ts'], { query: '?raw', import: 'default', eager: true });
   const routes = sources['../routes.ts'] ?? '';
   const missing = Object.entries(sources).flatMap(([path, source]) => {
-    const folder = /pages\/(\w+)\//.exec(path)?.[1];
+    const folder = /pages\/([\w-]+)\//.exec(path)?.[1];
     const loads = routes.split('\n').filter((line) => line.includes(`./pages/${folder}/`)).join(' ');
     const read = Object.entries(PARTS).filter(([member]) => new RegExp(`words\\.${member}\\b`).test(source));
     return folder === undefined || loads === '' ? [] : read.filter(([, part]) => !loads.includes(`'${part}'`)).map(([member]) => `${path} reads words.${member}`);

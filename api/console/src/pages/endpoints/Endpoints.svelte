@@ -8,6 +8,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import Search from '../../components/Search.svelte';
   import NameForm from './NameForm.svelte';
@@ -39,9 +40,11 @@
 </script>
 
 <Head title={words.titles.endpoints} about={names.value === null ? '' : text.results(all.length)}>
-  <button type="button" class="button main" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => (open = hosts.writesRefused === null ? 'new' : null)}>
-    <Plus size={16} strokeWidth={1.75} />{text.add}
-  </button>
+  {#if may('settings.edit')}
+    <button type="button" class="button main" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => (open = hosts.writesRefused === null ? 'new' : null)}>
+      <Plus size={16} strokeWidth={1.75} />{text.add}
+    </button>
+  {/if}
 </Head>
 <datalist id={CUSTOMERS}>{#each customers as customer (customer)}<option value={customer}></option>{/each}</datalist>
 
@@ -53,7 +56,7 @@
   <p class="first">{text.none} <span class="dim">{text.noneMore}</span></p>
 {/if}
 
-{#if unnamed.length > 0}
+{#if unnamed.length > 0 && may('settings.edit')}
   <section>
     <h2>{text.unnamed}</h2>
     <p class="dim small">{text.unnamedMore}</p>

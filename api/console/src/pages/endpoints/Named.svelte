@@ -4,6 +4,7 @@
   import type { Endpoint } from '../../lib/dto';
   import { visible } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
+  import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
   import type { Names } from './names';
 
@@ -40,8 +41,10 @@
         <td data-label={text.by}>{visible(system.by)}</td>
         <td class="since" data-label={text.since}><When at={system.since} stacked /></td>
         <td class="act">
-          <button type="button" class="button small" aria-label={text.renameNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && onrename(system)}>{text.rename}</button>
-          <button type="button" class="button small" aria-label={text.removeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && void names.take(system)}>{text.remove}</button>
+          {#if may('settings.edit')}
+            <button type="button" class="button small" aria-label={text.renameNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && onrename(system)}>{text.rename}</button>
+            <button type="button" class="button small" aria-label={text.removeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && void names.take(system)}>{text.remove}</button>
+          {/if}
         </td>
       </tr>
     {/each}

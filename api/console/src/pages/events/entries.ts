@@ -18,7 +18,7 @@ export const KINDS = {
     'HostEnrolled', 'HostActive', 'HostInactive', 'HostRemoved', 'HostKeyAnnounced', 'SpoolDropped', 'ProtectionTested',
     'JoinTokenIssued', 'JoinTokenRevoked', 'AuthorityAdded', 'AuthorityRetired', 'ClusterForced', 'TailLossAccepted',
   ],
-  access: ['SignedIn', 'SignInsFailed', 'SessionsEnded'],
+  access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut', 'LevelRaised', 'LogRanAhead'],
 } as const satisfies Record<string, readonly string[]>;
 

@@ -4,6 +4,7 @@
   import { fullTime } from '../../lib/format';
   import { sentence } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
+  import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
   import { MODES, type Feed, type Mode, type Subscriptions } from './subscriptions';
 
@@ -29,7 +30,7 @@
       <tr>
         <th scope="row" class="first feed"><strong>{name}</strong><span class="mono dim url">{feed.url}</span></th>
         <td>
-          <select class="field" aria-label={text.modeOf(name)} title={refused ?? text.modeTitles[feed.mode]} disabled={refused !== null} value={feed.mode} onchange={({ currentTarget }) => feeds.subscribe({ ...feed, mode: currentTarget.value as Mode }, feed)}>
+          <select class="field" aria-label={text.modeOf(name)} title={refused ?? text.modeTitles[feed.mode]} disabled={refused !== null || !may('settings.edit')} value={feed.mode} onchange={({ currentTarget }) => feeds.subscribe({ ...feed, mode: currentTarget.value as Mode }, feed)}>
             {#each MODES as mode (mode)}<option value={mode}>{text.modes[mode]}</option>{/each}
           </select>
         </td>
@@ -43,9 +44,11 @@
           {#if failure !== null}<span class="bad line">{text.failing} <When at={failure.since} />: {sentence(failure.reason)}</span>{/if}
         </td>
         <td class="act">
-          <button type="button" class="button small" aria-label={text.refreshNamed(name)} aria-disabled={refused !== null} title={refused ?? text.refreshTitle} onclick={() => refused === null && void feeds.refresh(name)}>{text.refresh}</button>
-          <button type="button" class="button small" aria-label={text.changeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && onchange(feed)}>{text.change}</button>
-          <button type="button" class="button small" aria-label={text.unsubscribeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && void feeds.unsubscribe(feed)}>{text.unsubscribe}</button>
+          {#if may('settings.edit')}
+            <button type="button" class="button small" aria-label={text.refreshNamed(name)} aria-disabled={refused !== null} title={refused ?? text.refreshTitle} onclick={() => refused === null && void feeds.refresh(name)}>{text.refresh}</button>
+            <button type="button" class="button small" aria-label={text.changeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && onchange(feed)}>{text.change}</button>
+            <button type="button" class="button small" aria-label={text.unsubscribeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && void feeds.unsubscribe(feed)}>{text.unsubscribe}</button>
+          {/if}
         </td>
       </tr>
     {/each}

@@ -3,6 +3,7 @@
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
   import { hosts } from '../../state/cluster.svelte';
+  import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import FeedForm from './FeedForm.svelte';
   import FeedTable from './FeedTable.svelte';
@@ -21,9 +22,11 @@
 </script>
 
 <Head title={words.titles.feeds} about={all === null ? '' : text.results(all.length)}>
-  <button type="button" class="button main" aria-disabled={refused !== null} title={refused} onclick={() => (open = refused === null ? 'new' : null)}>
-    <Plus size={16} strokeWidth={1.75} />{text.subscribe}
-  </button>
+  {#if may('settings.edit')}
+    <button type="button" class="button main" aria-disabled={refused !== null} title={refused} onclick={() => (open = refused === null ? 'new' : null)}>
+      <Plus size={16} strokeWidth={1.75} />{text.subscribe}
+    </button>
+  {/if}
 </Head>
 
 {#if feeds.problem !== null}

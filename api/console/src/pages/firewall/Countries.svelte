@@ -7,6 +7,7 @@
   import Database from './Database.svelte';
   import Options from './Options.svelte';
   import Setting from './Setting.svelte';
+  import { may } from '../../state/session.svelte';
 
   const { geo, onchange }: { geo: Geo; onchange: (part: Partial<Settings>) => void } = $props();
 
@@ -32,5 +33,5 @@
   <CountryPicker countries={geo.countries} policy={geo.policy} onchange={(countries) => onchange({ geo: { ...geo, countries } })} />
 {/if}
 
-<Carriers />
+{#if may('sip.lists')}<Carriers />{/if}
 <Database />

@@ -8,6 +8,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import { clock } from '../../state/clock.svelte';
+  import { may } from '../../state/session.svelte';
   import { instant } from '../../lib/countdown';
   import When from '../../components/When.svelte';
   import { replaceDatabase, type Source } from './database';
@@ -81,12 +82,14 @@
     <p class="dim problem">{failing.filter((host) => host.geo?.problem === problem).map((host) => host.name).join(', ')}: {sentence(problem)}</p>
   {/each}
   <div class="buttons">
-    <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => replace('publisher')}>
-      {busy === 'publisher' ? text.fetching : text.fetch}
-    </button>
-    <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => busy === null && refused === null && input?.click()}>
-      {busy === 'file' ? text.uploading : text.upload}
-    </button>
+    {#if may('settings.edit')}
+      <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => replace('publisher')}>
+        {busy === 'publisher' ? text.fetching : text.fetch}
+      </button>
+      <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => busy === null && refused === null && input?.click()}>
+        {busy === 'file' ? text.uploading : text.upload}
+      </button>
+    {/if}
     <input class="unseen" type="file" accept=".mmdb,.gz" tabindex="-1" aria-label={text.file} bind:this={input} onchange={choose} />
   </div>
   {#if geo.value !== null}

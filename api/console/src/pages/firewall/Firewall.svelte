@@ -2,6 +2,7 @@
   import { tick } from 'svelte';
   import { words } from '../../words';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import type { Part } from './changes';
   import { Draft } from './draft.svelte';
@@ -56,7 +57,7 @@
   </nav>
 
   {#key draft.discards}
-    <fieldset class="form" disabled={route.at !== null} bind:this={form}>
+    <fieldset class="form" disabled={route.at !== null || !may('settings.edit')} bind:this={form}>
       <legend class="unseen">{words.firewall.title}</legend>
       <div data-part="blocking" hidden={part !== 'blocking'}><Blocking {settings} onchange={(change) => draft.change(change)} /></div>
       <div data-part="rules" hidden={part !== 'rules'}><Rules rules={settings.rules} onchange={(change) => draft.change(change)} /></div>

@@ -4,6 +4,7 @@
   import { duration, instant } from '../../lib/countdown';
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
+  import { may } from '../../state/session.svelte';
 
   const { until, onkeep }: { until: string; onkeep: () => void } = $props();
 
@@ -16,13 +17,15 @@
     <span class="figures">{left > 0 ? words.firewall.trial.left(duration(left)) : words.firewall.trial.over}</span>
   </p>
   {#if left > 0}
-    <button
-      type="button"
-      class="button main"
-      aria-disabled={hosts.writesRefused !== null}
-      title={hosts.writesRefused}
-      onclick={() => hosts.writesRefused === null && onkeep()}>{words.firewall.trial.keep}</button
-    >
+    {#if may('settings.edit')}
+      <button
+        type="button"
+        class="button main"
+        aria-disabled={hosts.writesRefused !== null}
+        title={hosts.writesRefused}
+        onclick={() => hosts.writesRefused === null && onkeep()}>{words.firewall.trial.keep}</button
+      >
+    {/if}
     <span class="dim">{words.firewall.trial.byItself}</span>
   {/if}
 </section>

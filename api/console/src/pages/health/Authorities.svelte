@@ -6,6 +6,7 @@
   import { attempt } from '../../state/attempt';
   import { hosts } from '../../state/cluster.svelte';
   import { questions } from '../../state/questions.svelte';
+  import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import { authorities, type Authority } from './standing';
 
@@ -39,7 +40,9 @@
 <section>
   <div class="title">
     <h2 id="authorities">{say.authorities}</h2>
-    <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={rotate}>{say.rotate}</button>
+    {#if may('host.members')}
+      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={rotate}>{say.rotate}</button>
+    {/if}
   </div>
   <p class="dim">{say.authoritiesMore}</p>
   <table class="rows" aria-labelledby="authorities">
@@ -52,7 +55,9 @@
           <td data-label={say.certificates}>{row.hosts.length === 0 ? say.noCertificates : list.format(row.hosts)}</td>
           <td class="act">
             {#if !row.signs}
-              <button type="button" class="button small" aria-disabled={refused(row) !== null} title={refused(row)} onclick={() => retire(row)}>{say.retire}</button>
+              {#if may('host.members')}
+                <button type="button" class="button small" aria-disabled={refused(row) !== null} title={refused(row)} onclick={() => retire(row)}>{say.retire}</button>
+              {/if}
             {/if}
           </td>
         </tr>

@@ -7,6 +7,7 @@
   import { formatNumber } from '../../lib/format';
   import { attempt } from '../../state/attempt';
   import { hosts } from '../../state/cluster.svelte';
+  import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import When from '../../components/When.svelte';
   import { cannotLead } from './standing';
@@ -81,14 +82,16 @@
             {#if host.unknown_since !== null}<When at={host.unknown_since} />{:else if heard}{words.time.justNow}{:else}–{/if}
           </td>
           <td class="act">
-            <button
-              type="button"
-              class="button small"
-              aria-label={say.makeLeaderNamed(host.name)}
-              aria-disabled={next !== null || refused(host) !== null}
-              title={refused(host)}
-              onclick={() => lead(host)}>{next === host.id ? say.transferring : say.makeLeader}</button
-            >
+            {#if may('host.operate')}
+              <button
+                type="button"
+                class="button small"
+                aria-label={say.makeLeaderNamed(host.name)}
+                aria-disabled={next !== null || refused(host) !== null}
+                title={refused(host)}
+                onclick={() => lead(host)}>{next === host.id ? say.transferring : say.makeLeader}</button
+              >
+            {/if}
           </td>
         </tr>
       {/each}

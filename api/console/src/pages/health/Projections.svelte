@@ -8,6 +8,7 @@
   import { attempt } from '../../state/attempt';
   import { hosts } from '../../state/cluster.svelte';
   import { Resource } from '../../state/resource.svelte';
+  import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
 
   type Projection = components['schemas']['Projection'];
@@ -37,7 +38,9 @@
 <section>
   <div class="title">
     <h2 id="projections">{say.projections}</h2>
-    <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={rebuild}>{rebuilding ? say.rebuilding : say.rebuild}</button>
+    {#if may('host.operate')}
+      <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={rebuild}>{rebuilding ? say.rebuilding : say.rebuild}</button>
+    {/if}
   </div>
   <p class="dim">{say.projectionsMore}</p>
   {#if projections.problem !== null}

@@ -6,6 +6,7 @@
   import { formatNumber, fullTime } from '../../lib/format';
   import { visible } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
+  import { may } from '../../state/session.svelte';
   import { remove } from './actions';
   import SelfTest from './SelfTest.svelte';
 
@@ -50,9 +51,11 @@
   {/each}
 </dl>
 <div class="links">
-  <a class="button small" href="/attacks?host={host.id}">{say.attacks}</a>
-  <a class="button small" href="/events?host={host.id}">{say.events}</a>
-  <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={() => refused === null && remove(host)}>{say.remove}</button>
+  {#if may('sip.read')}<a class="button small" href="/attacks?host={host.id}">{say.attacks}</a>{/if}
+  {#if may('log.read')}<a class="button small" href="/events?host={host.id}">{say.events}</a>{/if}
+  {#if may('host.members')}
+    <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={() => refused === null && remove(host)}>{say.remove}</button>
+  {/if}
 </div>
 {#if heard}<SelfTest {host} />{/if}
 

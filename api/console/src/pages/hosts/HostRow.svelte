@@ -7,6 +7,7 @@
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
   import { setMode } from './actions';
   import HostDetails from './HostDetails.svelte';
@@ -80,10 +81,12 @@
     {#if host.unknown_since !== null}<When at={host.unknown_since} stacked />{:else if heard}{words.time.justNow}{:else}–{/if}
   </td>
   <td class="act">
-    {#if host.excluded}
-      <button type="button" class="button small" aria-label={say.includeNamed(host.name)} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => setMode(host, 'block')}>{say.include}</button>
-    {:else}
-      <button type="button" class="button small" aria-label={say.excludeNamed(host.name)} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused ?? say.excludeTitle} onclick={() => setMode(host, 'watch')}>{say.exclude}</button>
+    {#if may('host.edit')}
+      {#if host.excluded}
+        <button type="button" class="button small" aria-label={say.includeNamed(host.name)} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => setMode(host, 'block')}>{say.include}</button>
+      {:else}
+        <button type="button" class="button small" aria-label={say.excludeNamed(host.name)} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused ?? say.excludeTitle} onclick={() => setMode(host, 'watch')}>{say.exclude}</button>
+      {/if}
     {/if}
   </td>
 </tr>

@@ -4,6 +4,7 @@
   import { blocking, isHeard } from '../../lib/cluster';
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import Search from '../../components/Search.svelte';
   import AddHost from './AddHost.svelte';
@@ -30,13 +31,15 @@
 </script>
 
 <Head title={say.title} {about}>
-  <button
-    type="button"
-    class="button main"
-    aria-disabled={hosts.writesRefused !== null}
-    title={hosts.writesRefused}
-    onclick={() => (adding = hosts.writesRefused === null)}><Plus size={16} strokeWidth={1.75} />{say.add}</button
-  >
+  {#if may('host.members')}
+    <button
+      type="button"
+      class="button main"
+      aria-disabled={hosts.writesRefused !== null}
+      title={hosts.writesRefused}
+      onclick={() => (adding = hosts.writesRefused === null)}><Plus size={16} strokeWidth={1.75} />{say.add}</button
+    >
+  {/if}
 </Head>
 
 {#if route.at === null && all !== null && (all.length > MANY || query !== '')}<div class="filters"><Search hint={say.searchHint} /></div>{/if}
@@ -63,7 +66,7 @@
   </table>
 {/if}
 
-{#if route.at === null}<JoinTokens />{/if}
+{#if route.at === null && may('host.members')}<JoinTokens />{/if}
 
 {#if adding}<AddHost onclose={() => (adding = false)} />{/if}
 

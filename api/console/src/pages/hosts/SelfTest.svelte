@@ -8,6 +8,7 @@
   import { attempt } from '../../state/attempt';
   import { hosts } from '../../state/cluster.svelte';
   import { Resource } from '../../state/resource.svelte';
+  import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
 
   type Test = components['schemas']['SelfTest'];
@@ -38,7 +39,9 @@
 <section>
   <div class="title">
     <h2 id="tests-{host.id}">{say.tests}</h2>
-    <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={start}>{running ? say.testing : say.testNow}</button>
+    {#if may('host.operate')}
+      <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={start}>{running ? say.testing : say.testNow}</button>
+    {/if}
   </div>
   <p class="dim" role="status">
     {#if running && tester !== null}{say.testingBy(tester)}

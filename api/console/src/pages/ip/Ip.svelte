@@ -10,6 +10,7 @@
   import { clock } from '../../state/clock.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import Head from '../../components/Head.svelte';
   import type { AttackSource } from '../attacks/groups';
@@ -73,6 +74,7 @@
     <Head title={address} about={about.join(' · ')}>
       {#if it !== null}
         {#if it.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
+        {#if may('audit.read')}<a class="button" href="/audit?q={encodeURIComponent(address)}&automatic=true">{words.ip.audit}</a>{/if}
         <button type="button" class="button" onclick={() => void copy(it)}><Copy size={16} strokeWidth={1.75} />{words.ip.copy}</button>
       {/if}
     </Head>
@@ -91,12 +93,12 @@
     <div class="columns">
       <div class="parts">
         <Chain told={it} />
-        {#if block !== null && route.at === null}<Enforced {block} />{/if}
+        {#if block !== null && route.at === null && may('host.read')}<Enforced {block} />{/if}
         {#if it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)}<Blocks blocks={it.blocks} />{/if}
         {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
         {#if it.notes.length > 0}<Notes notes={it.notes} />{/if}
       </div>
-      <Story {address} {changedBy} />
+      {#if may('log.read')}<Story {address} {changedBy} />{/if}
     </div>
     {#if country !== null}<p class="small by"><a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a></p>{/if}
   {/if}

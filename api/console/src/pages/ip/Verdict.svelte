@@ -2,12 +2,13 @@
 <script lang="ts">
   import { words } from '../../words';
   import { remaining } from '../../lib/countdown';
-  import type { Explanation } from '../../lib/dto';
+  import type { Explanation, Privilege } from '../../lib/dto';
   import { addresses } from '../../state/addresses.svelte';
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import { delist, enlist, type Entry } from '../../state/lists';
   import { releases } from '../../state/releases.svelte';
+  import { may } from '../../state/session.svelte';
   import { sentence, verdictText } from './ticket';
   import { decisive, isDropped, keeper } from './verdict';
 
@@ -24,6 +25,7 @@
 
   interface Action {
     name: string;
+    needs: Privilege;
     /** Why it cannot be done, besides what is said by its name. */
     refused: string | null;
     run: (() => Promise<unknown>) | null;
@@ -42,9 +44,9 @@
     const refused = hosts.writesRefused ?? (isNever ? ip.protected : null);
     const hasBlocks = isDropped(told) || (told.decision === 'free' && told.blocks.length > 0);
     return [
-      { name: hasBlocks ? ip.unblock : ip.isFree, refused: refused ?? kept, run: hasBlocks ? unblock : null },
-      { name: isAllowed ? ip.isAllowed : ip.allow, refused, run: isAllowed ? null : () => addresses.list('allow', address) },
-      { name: isDenied ? ip.isDenied : ip.deny, refused, run: isDenied ? null : deny },
+      { name: hasBlocks ? ip.unblock : ip.isFree, needs: 'sip.block', refused: refused ?? kept, run: hasBlocks ? unblock : null },
+      { name: isAllowed ? ip.isAllowed : ip.allow, needs: 'sip.lists', refused, run: isAllowed ? null : () => addresses.list('allow', address) },
+      { name: isDenied ? ip.isDenied : ip.deny, needs: 'sip.lists', refused, run: isDenied ? null : deny },
     ];
   });
 
@@ -93,7 +95,7 @@
     {#if told.behind !== null}<p class="behind">{ip.behind}</p>{/if}
   </div>
   <div class="actions" role="group" aria-label={ip.actions}>
-    {#each actions as action, place (place)}
+    {#each actions.filter(({ needs }) => may(needs)) as action, place (place)}
       <button type="button" class="button" aria-disabled={action.refused !== null || action.run === null || busy} title={action.refused} onclick={() => void act(action)}>{action.name}</button>
     {/each}
   </div>

@@ -5,6 +5,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import type { ListName } from '../../state/lists';
   import type { Selection } from '../../state/selection.svelte';
+  import { may } from '../../state/session.svelte';
   import Address from '../../components/Address.svelte';
   import Pick from '../../components/Pick.svelte';
   import TimeLeft from '../../components/TimeLeft.svelte';
@@ -46,7 +47,7 @@
   <tbody>
     {#each rows as row (row.network)}
       <tr class:gone={row.gone} class:picked={selection.has(row.network)}>
-        <td class="pick">{#if !row.gone}<Pick {selection} key={row.network} {keys} name={row.network} />{/if}</td>
+        <td class="pick">{#if !row.gone && may('sip.lists')}<Pick {selection} key={row.network} {keys} name={row.network} />{/if}</td>
         <th scope="row" class="first"><Address address={row.network} strong /></th>
         <td class="number" data-label={text.addresses}>
           <a href="/attacks?q={encodeURIComponent(`from:${row.network}`)}" title={text.attacksFrom(row.network)}>{formatSize(row.addresses)}</a>
@@ -65,8 +66,10 @@
           {:else}<TimeLeft since={row.since} until={row.expires} />{/if}
         </td>
         <td class="act">
-          <button type="button" class="button small" aria-label={text.editNamed(row.network)} aria-disabled={refused !== null || row.gone} title={refused} onclick={() => refused === null && !row.gone && onedit(row)}>{text.edit}</button>
-          <button type="button" class="button small" aria-label={text.removeNamed(row.network)} aria-disabled={refused !== null || row.gone} title={refused} onclick={() => refused === null && !row.gone && onremove(row)}>{text.remove}</button>
+          {#if may('sip.lists')}
+            <button type="button" class="button small" aria-label={text.editNamed(row.network)} aria-disabled={refused !== null || row.gone} title={refused} onclick={() => refused === null && !row.gone && onedit(row)}>{text.edit}</button>
+            <button type="button" class="button small" aria-label={text.removeNamed(row.network)} aria-disabled={refused !== null || row.gone} title={refused} onclick={() => refused === null && !row.gone && onremove(row)}>{text.remove}</button>
+          {/if}
         </td>
       </tr>
     {/each}

@@ -11,6 +11,7 @@
   import { live } from '../../state/live.svelte';
   import { route } from '../../state/route.svelte';
   import { Selection } from '../../state/selection.svelte';
+  import { may } from '../../state/session.svelte';
   import Choice from '../../components/Choice.svelte';
   import Head from '../../components/Head.svelte';
   import ListBar from '../../components/ListBar.svelte';
@@ -72,8 +73,10 @@
 
 <Head title={words.titles[list]} {about}>
   <a class="button" href={api.download(`/lists/${list}/export`, { format: 'csv' })} download="{list}list.csv" title={text.exportTitle}>{text.export}</a>
-  <button type="button" class="button" aria-disabled={refused !== null} title={refused} onclick={() => show('importing')}>{text.import}</button>
-  <button type="button" class="button main" aria-disabled={refused !== null} title={refused} onclick={() => show('adding')}><Plus size={16} strokeWidth={1.75} />{text.add}</button>
+  {#if may('sip.lists')}
+    <button type="button" class="button" aria-disabled={refused !== null} title={refused} onclick={() => show('importing')}>{text.import}</button>
+    <button type="button" class="button main" aria-disabled={refused !== null} title={refused} onclick={() => show('adding')}><Plus size={16} strokeWidth={1.75} />{text.add}</button>
+  {/if}
 </Head>
 
 {#if total !== 0 || entries.filtered}
@@ -87,7 +90,7 @@
 {/if}
 
 {#if rows.length > 0}
-  <ListBar {selection} {keys} fresh={entries.fresh} onshow={() => entries.show()} />
+  <ListBar selection={may('sip.lists') ? selection : null} {keys} fresh={entries.fresh} onshow={() => entries.show()} />
   <Entries {list} {rows} {selection} {keys} onedit={(row) => (open = { is: 'editing', row })} onremove={(row) => remove([row])} />
 {/if}
 <ListEnd list={entries}>
@@ -97,7 +100,9 @@
   <ol>{#each text.orders as step (step)}<li>{step}</li>{/each}</ol>
 </ListEnd>
 <Selected {selection} count={picked.length}>
-  <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={() => remove(picked)}>{text.remove}</button>
+  {#if may('sip.lists')}
+    <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={() => remove(picked)}>{text.remove}</button>
+  {/if}
 </Selected>
 
 {#if open?.is === 'adding'}<AddForm {list} onclose={() => (open = null)} onadded={() => entries.show()} />

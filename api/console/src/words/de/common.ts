@@ -17,6 +17,7 @@ export const common: typeof english = {
     protect: 'Schutz',
     cluster: 'Cluster',
     settings: 'Einstellungen',
+    access: 'Zugang',
     menu: 'Menü',
     close: 'Schließen',
   },
@@ -29,6 +30,8 @@ export const common: typeof english = {
     system: 'Wie das System',
     light: 'Hell',
     dark: 'Dunkel',
+    noAdministrator: 'Dieser Cluster hat noch keinen Administrator mit eigenem Konto.',
+    addAdministrator: 'Ersten Administrator anlegen',
     signOut: 'Abmelden',
     version: (version) => `Palisade ${version}`,
   },
@@ -101,23 +104,6 @@ export const common: typeof english = {
       unanswered: 'keine Antwort',
       'silent-afterwards': 'keine Antwort nach dem Test',
     },
-  },
-
-  signIn: {
-    title: 'Anmelden',
-    lead: 'Eine Liste von Angreifern, dieselbe auf jedem Host.',
-    password: 'Einmalpasswort',
-    hint: 'Ein Terminal auf diesem Host gibt es aus. Es gilt einmal, 15 Minuten lang.',
-    submit: 'Anmelden',
-    busy: 'Wird geprüft…',
-    lostTitle: 'Verbraucht, verloren oder abgelaufen?',
-    lost: 'Erzeugen Sie in einem Terminal des Hosts ein neues:',
-    command: 'palisade user one-time-password',
-    copy: 'Kopieren',
-    wrong: 'Falsches Passwort. Vielleicht wurde es schon benutzt; unten steht, wie Sie ein neues erzeugen.',
-    again: (time) => `Wieder möglich in ${time}`,
-    empty: 'Geben Sie zuerst das Passwort ein.',
-    ended: 'Ihre Sitzung ist beendet. Melden Sie sich neu an; Sie kommen auf dieselbe Seite zurück.',
   },
 
   blocks: {
@@ -324,6 +310,7 @@ export const common: typeof english = {
     to: 'bis',
   },
 
+  copy: 'Kopieren',
   copied: 'Kopiert',
 
   userAgent: {
@@ -334,7 +321,10 @@ export const common: typeof english = {
   notFound: {
     title: 'Diese Seite gibt es nicht',
     text: 'Die Adresse ist vielleicht falsch geschrieben, oder die Seite gehört zu einer neueren Version.',
+    closed: 'Ihre Rolle erlaubt diese Seite nicht',
+    needs: (privilege) => `Sie braucht das Recht ${privilege}. Fragen Sie einen Administrator.`,
     home: 'Zum Dashboard',
+    start: 'Zur Startseite',
   },
 
   failure: {

@@ -113,6 +113,8 @@ export const health: Words['health'] = {
   standby: 'läuft auf dem Leader',
   running: 'läuft gerade',
   taskNames: {
+    secret_keys: 'Schlüssel für Passwörter und zweite Faktoren',
+    syslog: 'Audit-Protokoll an Syslog',
     ca_key: 'Schlüssel der Zertifizierungsstelle',
     certificates: 'Erneuerung der Zertifikate',
     country_blocks: 'Sperren nach Land',

@@ -133,6 +133,7 @@ export const ip: Words['ip'] = {
     AddressDelisted: 'Von einer Liste genommen',
   },
 
+  audit: 'Wer hat es geändert?',
   copy: 'Für ein Ticket kopieren',
   copied: 'Der Text ist kopiert.',
   notCopied: 'Der Browser hat das Kopieren nicht erlaubt.',

@@ -10,4 +10,10 @@ export const titles = {
   endpoints: 'Telefonanlagen',
   feeds: 'Feeds',
   sessions: 'Sitzungen',
+  users: 'Benutzer',
+  roles: 'Rollen',
+  partitions: 'Partitionen',
+  tokens: 'API-Tokens',
+  audit: 'Audit-Protokoll',
+  profile: 'Ihr Konto',
 };

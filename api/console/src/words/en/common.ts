@@ -17,6 +17,7 @@ export const common = {
     protect: 'Protect',
     cluster: 'Cluster',
     settings: 'Settings',
+    access: 'Access',
     menu: 'Menu',
     close: 'Close',
   },
@@ -29,6 +30,8 @@ export const common = {
     system: 'As the system',
     light: 'Light',
     dark: 'Dark',
+    noAdministrator: 'This cluster has no administrator with an account yet.',
+    addAdministrator: 'Add the first administrator',
     signOut: 'Sign out',
     version: (version: string) => `Palisade ${version}`,
   },
@@ -101,23 +104,6 @@ export const common = {
       unanswered: 'no answer',
       'silent-afterwards': 'no answer after the test',
     },
-  },
-
-  signIn: {
-    title: 'Sign in',
-    lead: 'One list of attackers, the same on every host.',
-    password: 'One-time password',
-    hint: 'A terminal on this host prints it. It works once, within 15 minutes.',
-    submit: 'Sign in',
-    busy: 'Checking…',
-    lostTitle: 'Used, lost or expired?',
-    lost: 'Print a new one in a terminal of the host:',
-    command: 'palisade user one-time-password',
-    copy: 'Copy',
-    wrong: 'Wrong password. It may have been used already; print a new one below.',
-    again: (time: string) => `Try again in ${time}`,
-    empty: 'Enter the password first.',
-    ended: 'Your session has ended. Sign in again; you will come back to the same page.',
   },
 
   blocks: {
@@ -327,6 +313,7 @@ export const common = {
   },
 
 
+  copy: 'Copy',
   copied: 'Copied',
 
   userAgent: {
@@ -337,7 +324,10 @@ export const common = {
   notFound: {
     title: 'There is no such page',
     text: 'The address may be mistyped, or the page belongs to a newer version.',
+    closed: 'Your role does not open this page',
+    needs: (privilege: string) => `It needs the privilege ${privilege}. Ask an administrator.`,
     home: 'To the dashboard',
+    start: 'To your start page',
   },
 
   failure: {

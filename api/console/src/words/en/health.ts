@@ -112,6 +112,8 @@ export const health = {
   standby: 'runs on the leader',
   running: 'running',
   taskNames: {
+    secret_keys: 'Keys of passwords and second factors',
+    syslog: 'Audit log to syslog',
     ca_key: 'Key of the certificate authority',
     certificates: 'Renewal of certificates',
     country_blocks: 'Country blocking',

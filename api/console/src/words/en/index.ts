@@ -1,6 +1,8 @@
 /** All texts of the console, as English has them. Another language has the same files with the same members. */
 
+import type { access } from './access';
 import type { attackLog } from './attack-log';
+import type { audit } from './audit';
 import type { common } from './common';
 import type { dashboard } from './dashboard';
 import type { endpoints } from './endpoints';
@@ -11,8 +13,14 @@ import type { health } from './health';
 import type { hosts } from './hosts';
 import type { ip } from './ip';
 import type { lists } from './lists';
+import type { partitions } from './partitions';
+import type { profile } from './profile';
+import type { roles } from './roles';
 import type { sessions } from './sessions';
 import type { setup } from './setup';
+import type { signIn } from './sign-in';
+import type { tokens } from './tokens';
+import type { users } from './users';
 
 export type Words = typeof common & {
   dashboard: typeof dashboard;
@@ -27,4 +35,12 @@ export type Words = typeof common & {
   feeds: typeof feeds;
   sessions: typeof sessions;
   setup: typeof setup;
+  access: typeof access;
+  audit: typeof audit;
+  partitions: typeof partitions;
+  profile: typeof profile;
+  roles: typeof roles;
+  signIn: typeof signIn;
+  tokens: typeof tokens;
+  users: typeof users;
 };

@@ -109,6 +109,7 @@ export const ip = {
     AddressDelisted: 'Taken off a list',
   } as Record<string, string | undefined>,
 
+  audit: 'Who changed it?',
   copy: 'Copy for a ticket',
   copied: 'The text is copied.',
   notCopied: 'The browser did not allow copying.',

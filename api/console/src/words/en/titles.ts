@@ -10,4 +10,10 @@ export const titles = {
   endpoints: 'Phone systems',
   feeds: 'Feeds',
   sessions: 'Sessions',
+  users: 'Users',
+  roles: 'Roles',
+  partitions: 'Partitions',
+  tokens: 'API tokens',
+  audit: 'Audit log',
+  profile: 'Your account',
 };

@@ -1,0 +1,32 @@
+<!-- A button that changes something. While it cannot, it says why. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { hosts } from '../state/cluster.svelte';
+
+  interface Props {
+    kind?: 'main' | 'small';
+    /** The name for screen readers, where several buttons have the same text. */
+    label?: string;
+    /** A reason besides the state of the cluster. */
+    refused?: string | null;
+    onclick: () => unknown;
+    children: Snippet;
+  }
+
+  const { kind, label, refused = null, onclick, children }: Props = $props();
+
+  const reason = $derived(hosts.writesRefused ?? refused);
+  let busy = false;
+
+  async function act(): Promise<void> {
+    if (reason !== null || busy) return;
+    busy = true;
+    try {
+      await onclick();
+    } finally {
+      busy = false;
+    }
+  }
+</script>
+
+<button type="button" class={['button', kind]} aria-label={label} aria-disabled={reason !== null} title={reason} onclick={act}>{@render children()}</button>

@@ -1,0 +1,91 @@
+<!-- An audit record; it opens in place. -->
+<script lang="ts" module>
+  import { words } from '../../words';
+  import { instant } from '../../lib/countdown';
+  import type { AuditRecord } from '../../lib/dto';
+  import { ago, formatNumber, fullTime, timeOfDay } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { route } from '../../state/route.svelte';
+  import RecordDetails from './RecordDetails.svelte';
+
+  /** With the weekday: people ask what happened on Sunday. */
+  const day = new Intl.DateTimeFormat(words.locale, { weekday: 'short', day: 'numeric', month: 'short', year: 'numeric' });
+  const COLUMNS = 6;
+</script>
+
+<script lang="ts">
+  const { record }: { record: AuditRecord } = $props();
+
+  const say = words.audit;
+  const { seq, at, actor, result } = $derived(record);
+  const open = $derived(route.params.get('open') === String(seq));
+  const who = $derived(actor.email ?? actor.name);
+  const how = $derived(actor.kind === 'user' ? '' : `${say.kinds[actor.kind]} ${actor.token_name ?? ''}`);
+</script>
+
+<tr>
+  <th scope="row" class="first nowrap">
+    <button type="button" class="mono" aria-expanded={open} aria-label={say.open(seq)} onclick={() => route.filter({ open: open ? null : seq })}>{formatNumber(seq)}</button>
+    <p class="dim small">{record.sealed ? say.sealed : say.unsealed}</p>
+  </th>
+  <td class="nowrap figures" title={fullTime(at)}>
+    <time datetime={at}>{day.format(instant(at))}</time>
+    <p class="dim small">{timeOfDay(instant(at))}, {ago(at, clock.now)}</p>
+  </td>
+  <td class="wide who">
+    {#if who !== ''}<a href={route.with({ user: who, upto: null })}><bdi>{visible(who)}</bdi></a>{/if}
+    <p class="dim small"><bdi>{visible([actor.name === who ? '' : actor.name, how].filter((text) => text !== '').join(', '))}</bdi></p>
+  </td>
+  <td class="wide" lang="en">{visible(record.sentence)}</td>
+  <td class="mono">{record.source ?? ''}</td>
+  <td class:bad={result !== 'success'}>{say.results[result]}</td>
+</tr>
+{#if open}
+  <tr class="details"><td colspan={COLUMNS} class="wide"><RecordDetails {record} /></td></tr>
+{/if}
+
+<style>
+  button {
+    min-width: 48px;
+    min-height: 24px;
+    padding: 0;
+    border: 0;
+    background: none;
+    color: var(--accent);
+    text-align: start;
+  }
+
+  button::before {
+    content: '▸ ';
+  }
+
+  button[aria-expanded='true']::before {
+    content: '▾ ';
+  }
+
+  .wide {
+    overflow-wrap: anywhere;
+  }
+
+  .who {
+    width: 22%;
+  }
+
+  a {
+    color: var(--ink);
+    text-decoration-color: var(--line-strong);
+  }
+
+  .bad {
+    color: var(--bad);
+  }
+
+  .details {
+    background: var(--panel);
+  }
+
+  .details td {
+    padding: 0 16px 16px;
+  }
+</style>

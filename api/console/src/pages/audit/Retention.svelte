@@ -1,0 +1,65 @@
+<!-- How long audit records are kept. -->
+<script lang="ts">
+  import type { components } from '$openapi';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Resource } from '../../state/resource.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+
+  const { onchange }: { onchange: () => void } = $props();
+
+  const say = words.audit;
+  const PATH = '/audit/retention';
+  const FEWEST_DAYS = 90;
+  const kept = new Resource<components['schemas']['AuditRetention']>(() => PATH);
+  const sending = new Sending();
+  let editing = $state(false);
+  let text = $state('');
+
+  $effect(() => kept.follow());
+
+  function edit(): void {
+    text = String(kept.value?.days ?? '');
+    sending.problem = null;
+    editing = true;
+  }
+
+  async function save(): Promise<void> {
+    const days = text.trim() === '' ? null : Number(text);
+    if (days !== null && !(Number.isInteger(days) && days >= FEWEST_DAYS)) return sending.refuse('days', say.daysWrong(text));
+    if ((await sending.run(() => api.write('PUT', PATH, { days }))) === null) return;
+    editing = false;
+    onchange();
+    await kept.load();
+  }
+</script>
+
+<Loading of={kept} />
+{#if kept.value !== null}
+  <p>
+    <span class="dim">{kept.value.days === null ? say.keptAlways : say.kept(kept.value.days)}</span>
+    {#if may('audit.edit')}<Act kind="small" onclick={edit}>{say.retention}</Act>{/if}
+  </p>
+{/if}
+
+{#if editing}
+  <DialogForm title={say.retention} submit={words.access.save} busy={sending.busy} problem={sending.message} onsubmit={save} onclose={() => (editing = false)}>
+    <Field name="days" inputmode="numeric" label={say.days} hint={say.daysHint} {sending} bind:value={text} />
+  </DialogForm>
+{/if}
+
+<style>
+  p {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 8px 12px;
+    padding-top: 12px;
+    border-top: 1px solid var(--line);
+  }
+</style>

@@ -1,0 +1,89 @@
+<!-- Built-in and custom roles, with what each allows. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page, UserRole } from '../../lib/dto';
+  import { attempt } from '../../state/attempt';
+  import { Resource } from '../../state/resource.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import { toasts } from '../../state/toasts.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import RoleForm from './RoleForm.svelte';
+
+  const say = words.roles;
+  const shared = words.access;
+  const PRIVILEGES = Object.keys(shared.privileges).length;
+  const list = new Resource<Page<UserRole>>(() => '/roles');
+  let open = $state.raw<UserRole | 'new' | null>(null);
+
+  $effect(() => list.follow());
+
+  const reload = () => Promise.all([list.load(), sessions.refresh()]);
+
+  async function remove({ name, partition, privileges, needs_second_factor }: UserRole): Promise<void> {
+    if ((await attempt(name, () => api.write('DELETE', `/roles/${name}`))) === null) return;
+    const restore = () => api.write('POST', '/roles', { name, partition, privileges, needs_second_factor });
+    toasts.say(name, shared.removed(name), { label: words.addressMenu.undo, run: () => void attempt(name, restore).then(reload) });
+    await reload();
+  }
+</script>
+
+<Head title={words.titles.roles} about={route.at !== null ? shared.onlyNow : list.value === null ? '' : say.results(list.value.total)}>
+  {#if may('role.edit')}<Act kind="main" onclick={() => (open = 'new')}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
+</Head>
+
+<p class="dim note">{say.note}</p>
+<Loading of={list} />
+{#if list.value !== null}
+  <table class="rows" aria-label={words.titles.roles}>
+    <thead><tr><th>{shared.role}</th><th>{shared.privilegesTitle}</th><th>{words.titles.users}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+    <tbody>
+      {#each list.value.items as role (role.name)}
+        {@const { name, privileges, users } = role}
+        <tr>
+          <th scope="row" class="wide nowrap">
+            <strong>{name}</strong>
+            <p class="dim small">{role.built_in ? say.builtIn : say.of(role.partition)}</p>
+            {#if role.needs_second_factor}<p class="dim small">{say.needsFactor}</p>{/if}
+          </th>
+          <td class="wide">
+            {#if privileges.length === PRIVILEGES}{say.every}
+            {:else}<ul>{#each privileges as privilege (privilege)}<li class="small" title={privilege}>{shared.privileges[privilege]}</li>{/each}</ul>{/if}
+          </td>
+          <td class="nowrap">{#if may('user.read')}<a href="/users?role={name}">{shared.users(users)}</a>{:else}–{/if}</td>
+          <td class="act">
+            {#if !role.built_in && may('role.edit') && sessions.me?.partitions.includes(role.partition)}
+              <Act kind="small" label={shared.editNamed(name)} onclick={() => (open = role)}>{shared.edit}</Act>
+              <Act kind="small" label={shared.removeNamed(name)} refused={users > 0 ? say.inUse : null} onclick={() => remove(role)}>{shared.remove}</Act>
+            {/if}
+          </td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+{/if}
+
+{#if open !== null}<RoleForm before={open === 'new' ? null : open} onchange={reload} onclose={() => (open = null)} />{/if}
+
+<style>
+  .note {
+    padding-block: 12px;
+  }
+
+  ul {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 4px;
+    padding-block: 6px;
+  }
+
+  li {
+    padding: 2px 8px;
+    border: 1px solid var(--line);
+    border-radius: var(--round);
+  }
+</style>

@@ -1,0 +1,73 @@
+<!-- Creates an API token, and shows it once. -->
+<script lang="ts">
+  import type { components } from '$openapi';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { User } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { Sending } from '../../state/sending.svelte';
+  import { sessions } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import Checks from '../../components/Checks.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import ShownOnce from '../../components/ShownOnce.svelte';
+  import { tokenPath, tokensPath } from './paths';
+
+  type Created = components['schemas']['ApiTokenCreated'];
+
+  const { user, onchange, onclose }: { user: User; onchange: () => void; onclose: () => void } = $props();
+
+  const say = words.tokens;
+  const DAYS = [1, 7, 30, 90, 365];
+  const DAY_SECONDS = 86_400;
+  const EXAMPLE = `curl${location.protocol === 'https:' ? ' --cacert ca.pem' : ''} -H "Authorization: Bearer $PALISADE_TOKEN" ${location.origin}/api/v1/me`;
+  const sending = new Sending();
+  const wish = $state({ name: '', read_only: false, partitions: [] as string[] });
+  let networks = $state('');
+  let days = $state(0);
+  let created = $state.raw<Created | null>(null);
+  /** The id of a token whose secret never arrived. */
+  let lost = $state<string | null>(null);
+  /** Stays the same after a lost answer, so that trying again leaves no unknown token behind. */
+  let key = api.newIdempotencyKey();
+
+  const partitions = $derived(user.partitions.length > 0 ? user.partitions : (sessions.me?.partitions ?? []));
+
+  async function create(): Promise<Created> {
+    if (lost !== null) await api.write('DELETE', tokenPath(user.email, lost));
+    lost = null;
+    const body = { ...wish, name: wish.name.trim(), networks: networks.match(/[^\s,;]+/g) ?? [], ...(days > 0 ? { seconds: days * DAY_SECONDS } : {}) };
+    return api.write<Created>('POST', tokensPath(user), body, { 'idempotency-key': key });
+  }
+
+  async function submit(): Promise<void> {
+    if (wish.name.trim() === '') return sending.refuse('name', say.nameEmpty);
+    created = await sending.run(create);
+    onchange();
+    const { problem } = sending;
+    if (problem === null || problem.status === 0 || problem.status >= 500) return;
+    key = api.newIdempotencyKey();
+    lost = problem.code === 'already_created_secret_not_recoverable' ? String(problem.members['token']) : null;
+    if (lost !== null) sending.refuse('token', say.lost);
+  }
+</script>
+
+{#if created !== null}
+  <ShownOnce title={say.ready(visible(created.name))} secret={created.token} {onclose}>
+    <p>{say.example}</p>
+    <p class="mono dim">{EXAMPLE}</p>
+  </ShownOnce>
+{:else}
+  <DialogForm title={say.create} submit={lost === null ? say.submit : say.recreate} busy={sending.busy} problem={sending.message} onsubmit={submit} {onclose}>
+    <Field name="name" label={words.access.name} hint={say.nameHint} {sending} bind:value={wish.name} />
+    <Check label={say.readOnly} bind:checked={wish.read_only} />
+    <Select label={say.expires} bind:value={days}>
+      <option value={0}>{words.access.never}</option>
+      {#each DAYS as value (value)}<option {value}>{say.after(value)}</option>{/each}
+    </Select>
+    {#if partitions.length > 1}<Checks legend={say.partitions} hint={say.partitionsHint} names={partitions} bind:chosen={wish.partitions} />{/if}
+    <Field name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={networks} />
+  </DialogForm>
+{/if}

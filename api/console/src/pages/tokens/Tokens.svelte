@@ -1,0 +1,44 @@
+<!-- The user's API tokens, and those of all users for an administrator. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { ApiToken } from '../../lib/dto';
+  import { Listing } from '../../state/listing.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import Head from '../../components/Head.svelte';
+  import ListEnd from '../../components/ListEnd.svelte';
+  import Search from '../../components/Search.svelte';
+  import Section from '../../components/Section.svelte';
+  import TokenTable from './TokenTable.svelte';
+  import UserTokens from './UserTokens.svelte';
+
+  const say = words.tokens;
+  const all = new Listing<ApiToken>(() => '/tokens', { params: ['q'] });
+  let own = $state<UserTokens>();
+
+  const user = $derived(sessions.me?.user ?? null);
+  const seesAll = $derived(may('token.admin'));
+
+  $effect(() => (seesAll ? all.follow() : undefined));
+</script>
+
+<Head title={words.titles.tokens} about={route.at === null ? say.about : words.access.onlyNow} />
+
+{#if user === null}
+  <p>{words.access.noAccount} <a href="/users">{say.chooseUser}</a></p>
+{:else}
+  <UserTokens {user} title={say.yours} onchange={() => seesAll && all.reload()} bind:this={own} />
+{/if}
+{#if seesAll}
+  <Section title={say.all}>
+    <search class="filters"><Search hint={say.searchHint} /></search>
+    <TokenTable tokens={all.answer?.items ?? []} label={say.all} withOwner onchange={() => Promise.all([all.reload(), own?.reload()])} />
+    <ListEnd list={all}><span class="dim">{say.none}</span></ListEnd>
+  </Section>
+{/if}
+
+<style>
+  p {
+    padding-top: 16px;
+  }
+</style>

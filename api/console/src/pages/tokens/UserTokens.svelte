@@ -1,0 +1,57 @@
+<!-- The API tokens of one user. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import type { components } from '$openapi';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { User } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
+  import { questions } from '../../state/questions.svelte';
+  import { Resource } from '../../state/resource.svelte';
+  import { toasts } from '../../state/toasts.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import TokenForm from './TokenForm.svelte';
+  import TokenTable from './TokenTable.svelte';
+  import { tokensPath } from './paths';
+
+  const { user, title, onchange }: { user: User; title: string; onchange?: () => void } = $props();
+
+  const say = words.tokens;
+  /** Hosts report the use of tokens once a minute. */
+  const EVERY_MS = 30_000;
+  const list = new Resource<components['schemas']['ApiTokenList']>(() => tokensPath(user), { every: EVERY_MS });
+  let creating = $state(false);
+
+  $effect(() => list.follow());
+
+  const known = $derived(list.value);
+  const full = $derived(known !== null && known.total >= known.limit ? say.full(known.limit) : null);
+
+  export const reload = () => list.load();
+
+  function changed(): void {
+    void reload();
+    onchange?.();
+  }
+
+  async function revokeAll(): Promise<void> {
+    if (!(await questions.ask({ title: say.revokeAll, text: say.revokeAllMore(visible(user.email)), yes: say.revokeAll, typed: user.email }))) return;
+    if ((await attempt(user.id, () => api.write('DELETE', tokensPath(user)))) !== null) toasts.say(user.id, say.revokedAll);
+    changed();
+  }
+</script>
+
+<Section {title} about={known === null ? '' : (full ?? say.used(known.total, known.limit))}>
+  {#snippet actions()}
+    <Act refused={known?.total ? null : say.none} onclick={revokeAll}>{say.revokeAll}</Act>
+    <Act kind="main" refused={user.status === 'suspended' ? say.suspended : full} onclick={() => (creating = true)}><Plus size={16} strokeWidth={1.75} />{say.create}</Act>
+  {/snippet}
+  <Loading of={list} />
+  <TokenTable tokens={known?.items ?? []} label={title} onchange={changed} />
+  {#if known?.total === 0}<p class="dim">{say.none}</p>{/if}
+</Section>
+
+{#if creating}<TokenForm {user} onchange={changed} onclose={() => (creating = false)} />{/if}

@@ -1,0 +1,71 @@
+<!-- Why a user may do something, or may not: the host's decision, step by step. -->
+<script lang="ts">
+  import type { components } from '$openapi';
+  import { words } from '../../words';
+  import type { User } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { Resource } from '../../state/resource.svelte';
+  import { route } from '../../state/route.svelte';
+  import { sessions } from '../../state/session.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+
+  const { user }: { user: User } = $props();
+
+  const say = words.users;
+  const ACTIONS = Object.entries(words.access.privileges).map(([value, text]) => ({ value, text }));
+
+  /** `system` comes first: most privileges work only there. */
+  const targets = $derived([...(sessions.me?.partitions ?? [])].sort((one, other) => Number(other === 'system') - Number(one === 'system')));
+  const decision = new Resource<components['schemas']['AccessExplained']>(() => '/access/explain', {
+    params: () => ({ user: user.id, action: route.params.get('action') ?? 'sip.read', target: route.params.get('target') ?? targets[0] ?? null }),
+  });
+  $effect(() => (route.path.startsWith('/users/') ? decision.follow() : undefined));
+</script>
+
+<Section title={say.explain}>
+  <div class="filters">
+    <Choice name="action" label={say.action} choices={ACTIONS} />
+    <Choice name="target" label={words.access.partition} shown choices={targets.map((value) => ({ value, text: value }))} />
+  </div>
+  <Loading of={decision} />
+  {#if decision.value !== null && decision.problem === null}
+    {@const { allowed, steps } = decision.value}
+    <p role="status"><strong class:passed={allowed}>{allowed ? say.allowed : say.denied}</strong></p>
+    <ol>
+      {#each steps as { passed, sentence }, place (place)}
+        <li><strong class:passed>{passed ? say.yes : say.no}</strong> <span lang="en">{visible(sentence)}</span></li>
+      {/each}
+    </ol>
+  {/if}
+</Section>
+
+<style>
+  .filters {
+    padding-top: 4px;
+  }
+
+  .filters :global(:is(label, select)) {
+    max-width: 100%;
+  }
+
+  li {
+    display: grid;
+    grid-template-columns: 44px minmax(0, 1fr);
+    padding-top: 6px;
+    overflow-wrap: anywhere;
+  }
+
+  strong {
+    color: var(--bad);
+  }
+
+  li strong {
+    font-weight: 400;
+  }
+
+  .passed {
+    color: var(--good);
+  }
+</style>

@@ -1,0 +1,93 @@
+<!-- Adds a user, or changes the one with `id`. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page, UserRole, UserWritten } from '../../lib/dto';
+  import { passwordProblem } from '../../lib/password';
+  import { visible } from '../../lib/text';
+  import { Resource } from '../../state/resource.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { sessions } from '../../state/session.svelte';
+  import Checks from '../../components/Checks.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import NewPassword from '../../components/NewPassword.svelte';
+  import Select from '../../components/Select.svelte';
+  import { changedFields, type Wish } from './users';
+
+  const { id, start, ondone, onclose }: { id: string | null; start: Wish; ondone: (done: UserWritten) => void; onclose: () => void } = $props();
+
+  const say = words.users;
+  const shared = words.access;
+  const sending = new Sending();
+  const roles = new Resource<Page<UserRole>>(() => '/roles');
+  const before = untrack(() => start);
+  const wish = $state({ ...before });
+  // The first administrator is the person at the keyboard, who needs no link.
+  let byLink = $state(before.role !== 'administrator');
+  let password = $state('');
+  let repeated = $state('');
+
+  $effect(() => roles.follow());
+
+  const role = $derived(roles.value?.items.find(({ name }) => name === wish.role));
+  const isAdministrator = $derived(wish.role === 'administrator');
+  const mayHaveAll = $derived(role?.global && sessions.me?.all_partitions);
+  const offered = $derived((roles.value?.items ?? []).filter(({ name }) => name !== 'administrator' || sessions.me?.all_partitions));
+
+  function mistake(): [string, string] | null {
+    if (wish.email.trim() === '') return ['email', say.emailEmpty];
+    if (role === undefined) return ['role', say.roleEmpty];
+    if (wish.partitions.length === 0 && !mayHaveAll) return ['partitions', say.partitionEmpty];
+    return id !== null || byLink ? null : passwordProblem(password, repeated);
+  }
+
+  async function submit(): Promise<void> {
+    const wrong = mistake();
+    if (wrong !== null) return sending.refuse(...wrong);
+    const after = { ...wish, email: wish.email.trim(), partitions: isAdministrator ? [] : wish.partitions };
+    const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
+    if (Object.keys(body).length === 0) return onclose();
+    const done = await sending.run(() => (id === null ? api.write<UserWritten>('POST', '/users', body) : api.write<UserWritten>('PUT', `/users/${id}`, body)));
+    if (done !== null) ondone(done);
+  }
+</script>
+
+<DialogForm title={id === null ? say.add : shared.editNamed(visible(before.email))} submit={id === null ? shared.add : shared.save} busy={sending.busy || roles.value === null} problem={roles.problem?.message ?? sending.message} onsubmit={submit} {onclose}>
+  <Field name="email" inputmode="email" autocapitalize="off" label={shared.email} {sending} bind:value={wish.email} />
+  <div class="pairs">
+    <Field name="first_name" label={say.firstName} {sending} bind:value={wish.first_name} />
+    <Field name="last_name" label={say.lastName} {sending} bind:value={wish.last_name} />
+    <Field name="phone" type="tel" label={say.phone} {sending} bind:value={wish.phone} />
+    <Field name="fax" type="tel" label={say.fax} {sending} bind:value={wish.fax} />
+    <Select label={shared.role} bind:value={wish.role}>
+      <option value="" disabled>{say.choose}</option>
+      {#each offered as { name } (name)}<option value={name}>{name}</option>{/each}
+    </Select>
+    <Select label={say.status} bind:value={wish.status}>
+      <option value="active">{say.states.active}</option>
+      <option value="suspended">{say.states.suspended}</option>
+    </Select>
+  </div>
+  {#if isAdministrator}
+    <p class="dim small">{say.administratorHint}</p>
+  {:else}
+    <Checks legend={words.titles.partitions} hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}" names={sessions.me?.partitions ?? []} bind:chosen={wish.partitions} />
+  {/if}
+  {#if id === null}
+    <Select label={say.firstSignIn} bind:value={byLink}>
+      <option value={true}>{say.byLink}</option>
+      <option value={false}>{say.byPassword}</option>
+    </Select>
+    {#if !byLink}<NewPassword {sending} bind:password bind:repeated />{/if}
+  {/if}
+</DialogForm>
+
+<style>
+  .pairs {
+    display: grid;
+    grid-template-columns: repeat(2, minmax(0, 1fr));
+    gap: 16px 12px;
+  }
+</style>

@@ -1,0 +1,97 @@
+<!-- The users in the caller's partitions. `?add=ROLE` opens the form for a new one. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import { words } from '../../words';
+  import type { Page, User, UserRole, UserWritten } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { Listing } from '../../state/listing.svelte';
+  import { Resource } from '../../state/resource.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import { toasts } from '../../state/toasts.svelte';
+  import Act from '../../components/Act.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Head from '../../components/Head.svelte';
+  import ListEnd from '../../components/ListEnd.svelte';
+  import Search from '../../components/Search.svelte';
+  import When from '../../components/When.svelte';
+  import PasswordLink from './PasswordLink.svelte';
+  import UserForm from './UserForm.svelte';
+  import { partitionsOf, stateOf, wishOf } from './users';
+
+  const say = words.users;
+  const shared = words.access;
+  /** The value of `add` that chooses no role: no role can have this name. */
+  const ANY = '*';
+  const list = new Listing<User>(() => '/users', { params: ['q', 'role', 'partition'] });
+  const roles = new Resource<Page<UserRole>>(() => '/roles');
+  let invited = $state.raw<UserWritten | null>(null);
+
+  $effect(() => list.follow());
+  $effect(() => roles.follow());
+
+  const adding = $derived(may('user.edit') && route.at === null ? route.params.get('add') : null);
+  const choices = (all: string, names: string[] = []) => [{ value: '', text: all }, ...names.map((value) => ({ value, text: value }))];
+
+  function added(done: UserWritten): void {
+    route.filter({ add: null });
+    invited = done;
+    toasts.say(done.user.id, shared.added(visible(done.user.email)));
+    void sessions.refresh();
+  }
+</script>
+
+<Head title={words.titles.users} about={route.at !== null ? shared.onlyNow : list.answer === null ? '' : shared.users(list.answer.total)}>
+  {#if may('user.edit')}<Act kind="main" onclick={() => route.filter({ add: ANY })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
+</Head>
+
+<search class="filters">
+  <Search hint={say.searchHint} />
+  <Choice name="role" label={shared.role} choices={choices(say.allRoles, roles.value?.items.map(({ name }) => name))} />
+  <Choice name="partition" label={shared.partition} choices={choices(shared.allPartitions, sessions.me?.partitions)} />
+</search>
+
+{#if list.answer?.items.length}
+  <table class="rows" aria-label={words.titles.users}>
+    <thead>
+      <tr>
+        <th>{say.user}</th><th>{say.status}</th><th>{shared.role}</th><th>{words.titles.partitions}</th>
+        <th>{shared.secondFactor}</th><th>{words.titles.tokens}</th><th>{say.signedIn}</th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each list.answer.items as user (user.id)}
+        <tr>
+          <th scope="row" class="first"><a href="/users/{user.id}">{visible(user.email)}</a><p class="dim small"><bdi>{visible(user.name)}</bdi></p></th>
+          <td data-state={stateOf(user)}>{say.states[stateOf(user)]}</td>
+          <td data-label={shared.role}>{user.role}</td>
+          <td data-label={user.partitions.length > 0 ? words.titles.partitions : undefined}>{partitionsOf(user)}</td>
+          <td data-label={shared.secondFactor} data-state={user.second_factor}>{shared.factor[user.second_factor]}</td>
+          <td data-label={words.titles.tokens} class="figures">{user.tokens}</td>
+          <td data-label={say.signedIn}>{#if user.signed_in_at === null}{shared.never}{:else}<When at={user.signed_in_at} />{/if}</td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+{/if}
+<ListEnd {list}><p class="dim">{say.none}</p></ListEnd>
+
+{#if adding !== null}
+  <UserForm id={null} start={wishOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })} ondone={added} onclose={() => route.filter({ add: null })} />
+{/if}
+<PasswordLink written={invited} onclose={() => (invited = null)} />
+
+<style>
+  .first {
+    overflow-wrap: anywhere;
+  }
+
+  td[data-state='suspended'],
+  td[data-state='locked'] {
+    color: var(--bad);
+  }
+
+  td[data-state='invited'] {
+    color: var(--warn-text);
+  }
+</style>

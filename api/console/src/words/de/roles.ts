@@ -1,0 +1,15 @@
+/** Roles, in German. */
+import type { Words } from '../en';
+import { many } from './counts';
+
+export const roles: Words['roles'] = {
+  results: (n) => many(n, 'Rolle', 'Rollen'),
+  add: 'Rolle anlegen',
+  builtIn: 'eingebaut',
+  of: (partition) => `gehört zu ${partition}`,
+  every: 'Alle Rechte',
+  needsFactor: 'Verlangt einen zweiten Faktor',
+  ownerHint: 'Eine Rolle von system lässt sich in jeder Partition vergeben.',
+  inUse: 'Geben Sie ihren Benutzern zuerst eine andere Rolle',
+  note: 'Eine Rolle gilt in den Partitionen ihres Benutzers. Rechte für Schutz, Einstellungen, Hosts und Log wirken nur in system.',
+};
