@@ -18,6 +18,7 @@
 
 mod api_backend;
 mod api_server;
+mod audit_log;
 mod clocks;
 mod cluster_view;
 mod confinement;
@@ -33,6 +34,7 @@ mod peers;
 mod recent_registrations;
 mod restore;
 mod runner;
+mod secrets;
 mod selftest;
 mod sensing;
 mod start;

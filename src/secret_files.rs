@@ -5,19 +5,36 @@ use std::path::PathBuf;
 
 use crate::config::{Config, ConsoleSecurity};
 
+/// The folder of a data directory with the keys of users' secrets.
+pub(crate) const SECRET_KEYS: &str = "secrets";
 /// What a data directory holds of tokens, keys and the cluster's data.
-const IN_DATA: [&str; 7] =
-    ["local-token", "metrics-token", "tls/witness.key", "wal", "spool", "chapters", "projections.sled"];
+const IN_DATA: [&str; 8] = [
+    "local-token",
+    "metrics-token",
+    "tls/witness.key",
+    "wal",
+    "spool",
+    "chapters",
+    "projections.sled",
+    SECRET_KEYS,
+];
 /// Permissions of group and others: all of them, and those to write.
 const ANY: u32 = 0o077;
 const WRITE: u32 = 0o022;
+
+/// The key that encrypts the files in [`SECRET_KEYS`]. It is not in the data directory, so a copy
+/// of that opens no secret.
+pub(crate) fn wrapping_key(config: &Config) -> PathBuf {
+    config.cluster.key.with_file_name("secrets.key")
+}
 
 /// A host's files, each with the permissions that it must not have.
 pub(crate) struct SecretFiles(Vec<(PathBuf, u32)>);
 
 impl SecretFiles {
     pub(crate) fn of(config: &Config) -> Self {
-        let mut secret = vec![config.cluster.key.clone(), config.cluster.ca_key.clone()];
+        let mut secret =
+            vec![config.cluster.key.clone(), config.cluster.ca_key.clone(), wrapping_key(config)];
         if let ConsoleSecurity::Files { key, .. } = &config.console.security {
             secret.push(key.clone());
         }

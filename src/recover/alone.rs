@@ -42,6 +42,7 @@ use crate::config::{self, Config, rewrite};
 use crate::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use crate::runtime::storage::data_dir::{DataDirectory, INCARNATION, METRICS_TOKEN};
 use crate::runtime::system;
+use crate::secret_files::SECRET_KEYS;
 use crate::shared_files;
 
 /// Suffix of an unfinished data directory. The next attempt removes it.
@@ -163,7 +164,8 @@ impl Making<'_> {
         for name in OWN_FILES {
             self.copy_own(name)?;
         }
-        self.link_shared_files()?;
+        self.link_folder(shared_files::FOLDER)?;
+        self.link_folder(SECRET_KEYS)?;
         Ok((said, self.others()))
     }
 
@@ -195,9 +197,9 @@ impl Making<'_> {
         Ok(StdDisk.sync_dir(&chapters)?)
     }
 
-    /// Links the shared files, because no other host has them any more.
-    fn link_shared_files(&self) -> anyhow::Result<()> {
-        let [from, to] = [self.old, self.data].map(|data| data.join(shared_files::FOLDER));
+    /// Links files that the log names, because no other host has them any more.
+    fn link_folder(&self, folder: &str) -> anyhow::Result<()> {
+        let [from, to] = [self.old, self.data].map(|data| data.join(folder));
         if !from.exists() {
             return Ok(());
         }

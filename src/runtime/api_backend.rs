@@ -28,6 +28,7 @@ use super::handle::HostHandle;
 use super::machine::Machine;
 use super::peers::bulk;
 use super::peers::enrolment::EnrolmentService;
+use super::secrets::vault::Vault;
 use super::selftest::SelfTest;
 use super::state::{CheckpointStatus, EndedRebuild, naming};
 use super::storage::checkpoints;
@@ -51,6 +52,7 @@ pub(crate) struct ApiBackend {
     pub(crate) log_search: LogSearch,
     pub(crate) selftest: Arc<SelfTest>,
     pub(crate) machine: Machine,
+    pub(crate) vault: Vault,
 }
 
 impl Submit for ApiBackend {
@@ -203,15 +205,7 @@ impl Reads for ApiBackend {
     }
 
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>> {
-        async move {
-            let (ticket, confirmed) = self.host.state.expect_read();
-            if self.host.inbox.offer(Input::Read { ticket }).is_err() {
-                self.host.state.forget(ticket);
-                return None;
-            }
-            confirmed.await.ok()
-        }
-        .boxed()
+        self.host.confirm().boxed()
     }
 
     fn measures(&self) -> Measures {

@@ -12,6 +12,7 @@ use api::{Limits, LocalToken, Server, Transport};
 use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
+use super::audit_log::AuditReader;
 use super::storage::data_dir::{DataDirectory, LOCAL_TOKEN, METRICS_TOKEN};
 use super::system::machine_name;
 use crate::config::{Config, ConsoleSecurity};
@@ -40,7 +41,9 @@ pub(crate) fn start(
         subscribers: config.console.subscribers.clone(),
         limits: Limits::default(),
     };
-    let ports = Ports { submit: backend.clone(), reads: backend, random: draw };
+    let secrets = Arc::new(backend.vault.clone());
+    let audit = Arc::new(AuditReader::new(Arc::clone(&backend.host)));
+    let ports = Ports { submit: backend.clone(), secrets, audit, reads: backend, random: draw };
     Ok(Server::start(listener, server, ports, stop)?)
 }
 

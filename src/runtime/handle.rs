@@ -11,11 +11,12 @@ use api::ports::{Accepted, ClusterView, SubmitError, Tail};
 use consensus::rt::bulk::BulkClient;
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
+use log_format::event::LEVEL;
 use log_format::history::History;
 use log_format::ids::{CommandId, HostId, LogIndex, Term};
 use log_format::wal::{EntryKind, WalIdentity, WalReader};
 use node::{ClusterPicture, Input, Outcome};
-use projections::decide::{Caller, CommandBody, HostState};
+use projections::decide::{Caller, CommandBody, HostState, Refusal};
 use projections::read::ReadModels;
 
 use super::clocks::Clocks;
@@ -114,11 +115,37 @@ impl HostHandle {
         }
         match outcome.await {
             Ok(Outcome::Committed { index }) => Ok(Accepted { index }),
-            Ok(Outcome::Rejected(refusal)) => Err(SubmitError::Rejected(refusal)),
+            Ok(Outcome::Rejected(refusal)) => Err(SubmitError::Rejected(self.explained(refusal))),
             Ok(Outcome::Busy) if self.leader().is_none() => Err(SubmitError::NoLeader { hint: None }),
             Ok(Outcome::Busy) => Err(SubmitError::Busy),
             Ok(Outcome::Unknown) | Err(_) => Err(SubmitError::Unknown),
         }
+    }
+
+    /// A leader of an older version calls a command malformed if it does not know its kind.
+    fn explained(&self, refusal: Refusal) -> Refusal {
+        let older = self.picture().as_ref().filter(|_| refusal.code == "malformed").and_then(|picture| {
+            let leader = picture.hosts.iter().find(|host| Some(host.host) == picture.leader)?;
+            (leader.status.level < LEVEL).then_some(leader.host)
+        });
+        older.map_or(refusal, |host| Refusal {
+            code: "older_host".to_owned(),
+            field: None,
+            detail: format!(
+                "the leader, host {host}, runs a version that cannot read this change; upgrade all hosts"
+            ),
+        })
+    }
+
+    /// Waits until the read models have all that the cluster had committed at the call. `None`: no
+    /// majority confirmed that in time.
+    pub(crate) async fn confirm(&self) -> Option<LogIndex> {
+        let (ticket, confirmed) = self.state.expect_read();
+        if self.inbox.offer(Input::Read { ticket }).is_err() {
+            self.state.forget(ticket);
+            return None;
+        }
+        confirmed.await.ok()
     }
 
     /// Applied entries behind `after`, at most `max`.

@@ -45,6 +45,8 @@ use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
 use super::restore::RestoredHost;
 use super::runner::{self, Task};
+use super::secrets::upkeep::SecretKeyTask;
+use super::secrets::vault::Vault;
 use super::selftest::{DailySelfTest, SelfTest};
 use super::sensing::hep::Listener;
 use super::sensing::partners::Partners;
@@ -65,6 +67,7 @@ use super::tasks::host_status::StatusReporter;
 use super::tasks::members::MemberList;
 use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
+use super::tasks::syslog::Syslog;
 use super::tasks::webhook::Webhook;
 use super::{api_server, twin};
 use crate::config::{Config, HostConfig};
@@ -171,6 +174,7 @@ struct HostServices {
     files: Arc<SharedFiles>,
     geo: Geo,
     selftest: Arc<SelfTest>,
+    vault: Vault,
 }
 
 impl Startup<'_> {
@@ -203,11 +207,14 @@ impl Startup<'_> {
         let countries = GeoIpTask::start(self.config, Arc::clone(&files), host());
         let geo = countries.geo();
         self.start_task(countries);
+        let vault = Vault::new(self.config, host());
+        self.start_task(SecretKeyTask::new(vault.clone()));
         HostServices {
             enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
             files,
             geo,
             selftest: SelfTest::new(self.config, host(), orders.clone()),
+            vault,
         }
     }
 
@@ -227,6 +234,7 @@ impl Startup<'_> {
             enrolment: Arc::clone(&services.enrolment),
             shared_files: Arc::clone(&services.files),
             selftest: Arc::clone(&services.selftest),
+            vault: services.vault.clone(),
             tokio: self.tokio.handle().clone(),
         };
         self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
@@ -270,6 +278,7 @@ impl Startup<'_> {
             log_search: LogSearch::new(host()),
             selftest: Arc::clone(&services.selftest),
             machine: Machine::new(self.config),
+            vault: services.vault.clone(),
         }))
     }
 
@@ -290,6 +299,9 @@ impl Startup<'_> {
             term: None,
         });
         self.start_task(Webhook::new(host(), self.fetcher(), self.config.webhook_key.clone()));
+        if let Some(syslog) = &self.config.syslog {
+            self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
+        }
     }
 
     fn start_task(&self, task: impl Task) {

@@ -1,5 +1,5 @@
 //! Serves other hosts over the bulk connection: log entries, files of chapters, files that the log
-//! names, and, for voters, the authority's key.
+//! names, and, for voters, the authority's key and the keys of secrets.
 
 #![expect(clippy::disallowed_methods, reason = "this shell reads and writes the authority's key")]
 use std::net::SocketAddr;
@@ -22,6 +22,7 @@ use tokio::runtime::Handle;
 use super::enrolment::EnrolmentService;
 use super::file_sync;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;
 use crate::shared_files::SharedFiles;
 
@@ -40,6 +41,7 @@ pub(crate) struct Source {
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) shared_files: Arc<SharedFiles>,
     pub(crate) selftest: Arc<SelfTest>,
+    pub(crate) vault: Vault,
     pub(crate) tokio: Handle,
 }
 
@@ -66,6 +68,9 @@ impl BulkSource for Source {
         }
         if let Some(by) = request.strip_prefix(WANTS_AUTHORITY_AS) {
             return self.rotate(from, wire::decode_caller(by).map_err(|error| error.to_string())?);
+        }
+        if let Some(answer) = self.vault.answer(from, &request) {
+            return answer;
         }
         if let Some(part) = file_sync::answer(&self.shared_files, &request) {
             return part;

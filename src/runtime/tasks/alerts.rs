@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use actuators::fetch::Fetcher;
 use api::ports::HostView;
-use log_format::event::LEVEL;
+use log_format::event::{Kind, LEVEL};
 use log_format::ids::HostId;
 use projections::decide::Times;
 use projections::host_status::Alert;
@@ -20,9 +20,14 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long a refused copy of a host is shown after its last attempt.
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
-const OLDER: &str = "it runs an older version. Until it is upgraded, the log records no sign-ins and no credentials, \
-    sessions end only at their own host, and hosts cannot be excluded or telephone systems named. It does not recognise \
-    a copied host, and while it leads, the rights of sensor-only hosts and the addresses of new hosts are not checked";
+/// What a host of level 0 holds up.
+const BEFORE_SESSIONS: &str = "it runs an older version. Until it is upgraded, users cannot be added, the log records no \
+    sign-ins and no credentials, sessions end only at their own host, and hosts cannot be excluded or telephone systems \
+    named. It does not recognise a copied host, and while it leads, the rights of sensor-only hosts and the addresses of \
+    new hosts are not checked";
+/// What a host of level 1 holds up.
+const BEFORE_USERS: &str = "it runs an older version. Until it is upgraded, users, roles, partitions and API tokens \
+    cannot be added, and the audit log lacks refused requests and details of callers";
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -42,8 +47,7 @@ impl Task for AlertTask {
         let older = cluster
             .hosts
             .iter()
-            .filter(|host| is_older(host))
-            .map(|host| alert(host.id, "version", OLDER.to_owned()));
+            .filter_map(|host| Some(alert(host.id, "version", held_up_by(host)?.to_owned())));
         let noticed: Vec<Alert> = own.chain(self.twins()).chain(older).take(Alert::MOST).collect();
         let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
@@ -96,8 +100,10 @@ impl AlertTask {
     }
 }
 
-fn is_older(host: &HostView) -> bool {
-    host.status.as_ref().is_some_and(|status| status.level < LEVEL)
+/// What the cluster cannot do because of this host's version.
+fn held_up_by(host: &HostView) -> Option<&'static str> {
+    let level = host.status.as_ref()?.level;
+    (level < LEVEL).then_some(if level < Kind::SignedIn.level() { BEFORE_SESSIONS } else { BEFORE_USERS })
 }
 
 fn alert(host: HostId, kind: &str, detail: String) -> Alert {

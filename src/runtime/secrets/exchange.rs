@@ -1,0 +1,34 @@
+//! The requests with which hosts exchange keys over the bulk connection.
+
+use bytes::Bytes;
+use log_format::ids::SecretId;
+
+use super::cipher::Key;
+
+const KEEP: &[u8] = b"keep-secret-key:";
+const SEND: &[u8] = b"send-secret-key:";
+
+pub(super) enum Request {
+    /// Store this new key. The empty answer comes when it is durable.
+    Keep(SecretId, Key),
+    /// The answer is this key; empty if the host does not have it.
+    Send(SecretId),
+}
+
+impl Request {
+    pub(super) fn encode(&self) -> Bytes {
+        match self {
+            Self::Keep(id, key) => [KEEP, &id.get(), &key.0].concat().into(),
+            Self::Send(id) => [SEND, &id.get()].concat().into(),
+        }
+    }
+
+    /// `None`: it is another request.
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+        if let Some(id) = bytes.strip_prefix(SEND) {
+            return Some(Self::Send(SecretId::new(id.try_into().ok()?)));
+        }
+        let (id, key) = bytes.strip_prefix(KEEP)?.split_first_chunk()?;
+        Some(Self::Keep(SecretId::new(*id), Key(key.try_into().ok()?)))
+    }
+}

@@ -1,0 +1,166 @@
+//! Background task that fetches the keys that this host lacks, and deletes those of erased secrets.
+//!
+//! ```text
+//!  sealed ──> pending ──the log uses it──> committed ──the log no longer does──> deleted
+//!                └───────────────────unused for ten minutes────────────────────────^
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::ensure;
+use log_format::ids::SecretId;
+
+use super::store::{KeyStore, Stage};
+use super::vault::Vault;
+use crate::runtime::runner::{Next, Ran, Task};
+
+/// How often the files are checked while the keys in use stay the same.
+const CHECK_EVERY: Duration = Duration::from_secs(60);
+/// The same while something could not be done.
+const RETRY_EVERY: Duration = Duration::from_secs(3);
+/// How long a key waits for its event: far longer than a command waits for a leader.
+const PENDING_FOR: Duration = Duration::from_secs(600);
+
+pub(crate) struct SecretKeyTask {
+    vault: Vault,
+    /// The keys in use at the last check.
+    used: BTreeSet<SecretId>,
+    waiting: Waiting,
+    /// When the next check is due, by the monotonic clock.
+    next: Duration,
+    /// What the last check could not do.
+    problem: Option<String>,
+}
+
+impl Task for SecretKeyTask {
+    const NAME: &'static str = "secret_keys";
+
+    async fn run_once(&mut self) -> Ran {
+        let used = self.in_use();
+        if used != self.used || self.next <= self.now() {
+            self.used = used;
+            let checked = self.check().await.map_err(|error| format!("{error:#}"));
+            self.next = self.now() + checked.clone().unwrap_or(RETRY_EVERY);
+            let before = std::mem::replace(&mut self.problem, checked.err());
+            if let Some(problem) = self.problem.as_ref().filter(|_| before != self.problem) {
+                tracing::warn!("{problem}");
+            }
+        }
+        let next = Next::OnLogOrAfter(self.next.saturating_sub(self.now()));
+        self.problem.clone().map_or(Ran::well(next), |problem| Ran::badly(next, problem))
+    }
+}
+
+impl SecretKeyTask {
+    pub(crate) fn new(vault: Vault) -> Self {
+        Self {
+            vault,
+            used: BTreeSet::new(),
+            waiting: Waiting::default(),
+            next: Duration::ZERO,
+            problem: None,
+        }
+    }
+
+    /// Returns the time until the next check.
+    async fn check(&mut self) -> anyhow::Result<Duration> {
+        if !self.vault.is_keeper() {
+            return Ok(RETRY_EVERY);
+        }
+        let used = self.used.clone();
+        let Stock { missing, retired, pending } =
+            self.vault.on_disk(move |store| Stock::take(store, &used)).await?;
+        let unused = &retired | &self.waiting.overdue(&pending, self.now());
+        if missing.is_empty() && unused.is_empty() {
+            return Ok(CHECK_EVERY);
+        }
+        // A failure here must not hold up erasure.
+        let missing = self.complete(missing).await;
+        // To a host that is behind, a new key looks unused and an erased one looks missing.
+        if self.vault.host.confirm().await.is_none() {
+            return missing.map(|_| RETRY_EVERY);
+        }
+        let used = self.in_use();
+        for id in &unused - &used {
+            self.vault.on_disk(move |store| store.delete(id)).await?;
+            tracing::info!(%id, "deleted the key of a secret");
+        }
+        let lost = missing?.intersection(&used).count();
+        ensure!(
+            lost == 0,
+            "no host that answers has the keys of {lost} of the users' passwords and second factors; start the other \
+             hosts, restore secrets.key and the folder secrets, or use `palisade user reset-second-factor` and \
+             `palisade user link`"
+        );
+        Ok(CHECK_EVERY)
+    }
+
+    /// Fetches keys, and returns those that are still missing.
+    async fn complete(&self, mut missing: BTreeSet<SecretId>) -> anyhow::Result<BTreeSet<SecretId>> {
+        for (id, key) in self.vault.fetch(&missing).await {
+            self.vault.on_disk(move |store| store.put(id, key, Stage::Committed)).await?;
+            missing.remove(&id);
+        }
+        Ok(missing)
+    }
+
+    fn in_use(&self) -> BTreeSet<SecretId> {
+        self.vault.host.views().accounts.secret_keys()
+    }
+
+    fn now(&self) -> Duration {
+        self.vault.host.clocks.now().monotonic
+    }
+}
+
+/// How the files differ from the keys in use.
+struct Stock {
+    /// In use, and not readable here.
+    missing: BTreeSet<SecretId>,
+    /// Seen in use before, but not now.
+    retired: BTreeSet<SecretId>,
+    /// Never seen in use.
+    pending: BTreeSet<SecretId>,
+}
+
+impl Stock {
+    /// Marks the pending keys that came into use, and compares.
+    fn take(store: &mut KeyStore, used: &BTreeSet<SecretId>) -> anyhow::Result<Self> {
+        let pending = store.list(Stage::Pending)?;
+        pending.intersection(used).try_for_each(|id| store.commit(*id))?;
+        Ok(Self {
+            missing: used.iter().copied().filter(|id| store.get(*id).is_none()).collect(),
+            retired: &store.list(Stage::Committed)? - used,
+            pending: &pending - used,
+        })
+    }
+}
+
+/// Since when this process knows each pending key. A file's time would follow a wrong clock.
+#[derive(Default)]
+struct Waiting(BTreeMap<SecretId, Duration>);
+
+impl Waiting {
+    /// Those of the pending keys whose event will not come any more.
+    fn overdue(&mut self, pending: &BTreeSet<SecretId>, now: Duration) -> BTreeSet<SecretId> {
+        self.0.retain(|id, _| pending.contains(id));
+        pending.iter().copied().filter(|id| *self.0.entry(*id).or_insert(now) + PENDING_FOR <= now).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_pending_key_waits_its_own_time() {
+        let [early, late] = [1, 2].map(|byte| SecretId::new([byte; 16]));
+        let (mut waiting, start) = (Waiting::default(), 5 * PENDING_FOR);
+        assert_eq!(waiting.overdue(&[early].into(), start), [].into());
+        assert_eq!(waiting.overdue(&[early, late].into(), start + PENDING_FOR / 2), [].into());
+        assert_eq!(waiting.overdue(&[early, late].into(), start + PENDING_FOR), [early].into());
+        assert_eq!(waiting.overdue(&[].into(), start + 2 * PENDING_FOR), [].into());
+        assert!(waiting.0.is_empty());
+    }
+}
