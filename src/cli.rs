@@ -7,6 +7,7 @@
 #[macro_use]
 mod print;
 
+mod access;
 mod address;
 mod audit;
 mod backtest;
@@ -21,31 +22,36 @@ mod endpoints;
 mod explain;
 mod feeds;
 mod geo;
+mod host;
 mod lists;
 mod log;
 mod panic_open;
+mod partition;
 mod policy;
 mod projections;
 mod recover;
 #[cfg(test)]
 mod reference;
 mod replay;
+mod role;
 mod secret;
 mod selftest;
 mod serve;
 mod settings;
+mod table;
+mod token;
 mod user;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand, ValueEnum};
 use log_format::event::AddressList;
 use thiserror::Error;
 
 pub use client::{Answer, Client, ClientError};
 
-use crate::config::{self, Config, ConfigError};
+use self::host::Host;
+use crate::config::ConfigError;
 use crate::provision::ProvisionError;
 
 /// Protect VoIP hosting clusters: detect SIP attacks and block the attackers on every host
@@ -73,7 +79,7 @@ enum Command {
     Diff(diff::Arguments),
     /// Show who would have been blocked with other settings
     Backtest(backtest::Arguments),
-    /// Export the audit log, or verify an export
+    /// Show who did what, export the audit log, or verify an export
     #[command(subcommand)]
     Audit(audit::Command),
     /// Create a cluster, show its hosts, or add and remove hosts
@@ -105,9 +111,21 @@ enum Command {
     Geo(geo::Command),
     /// Recover a host whose log is damaged or whose cluster is lost
     Recover(recover::Arguments),
-    /// Create a password for the console, or list and end sessions
+    /// Manage users and their sessions, or print a one-time password
     #[command(subcommand)]
     User(user::Command),
+    /// Manage partitions: the tenants to which users belong
+    #[command(subcommand)]
+    Partition(partition::Command),
+    /// Manage roles: what users may do
+    #[command(subcommand)]
+    Role(role::Command),
+    /// Manage API tokens for scripts and other machines
+    #[command(subcommand)]
+    Token(token::Command),
+    /// Explain a user's rights
+    #[command(subcommand)]
+    Access(access::Command),
     /// Measure the performance of this machine
     #[command(subcommand)]
     Bench(bench::Command),
@@ -117,24 +135,6 @@ enum Command {
     PanicOpen(panic_open::Arguments),
     /// Check this machine: privileges, kernel features, capture, clock, disk, secret files
     Doctor(doctor::Arguments),
-}
-
-/// The host whose API is asked.
-#[derive(Args)]
-struct Host {
-    /// Configuration file of a host that runs on this machine
-    #[arg(long, value_name = "FILE", default_value = "/etc/palisade/palisade.toml")]
-    config: PathBuf,
-}
-
-impl Host {
-    fn load(&self) -> Result<Config, Failure> {
-        Ok(config::load(&self.config)?)
-    }
-
-    fn client(&self) -> Result<Client, Failure> {
-        Ok(Client::new(&self.load()?)?)
-    }
 }
 
 /// Output format of lists.
@@ -253,6 +253,10 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Geo(command) => geo::run(&command),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),
+        Command::Partition(command) => partition::run(&command),
+        Command::Role(command) => role::run(&command),
+        Command::Token(command) => token::run(&command),
+        Command::Access(command) => access::run(&command),
         Command::Bench(command) => bench::run(&command),
         Command::Selftest(arguments) => selftest::run(&arguments),
         Command::PanicOpen(arguments) => panic_open::run(&arguments),
@@ -312,8 +316,11 @@ fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
         (_, "no_leader") if answer.body.get("removed") == Some(&true.into()) => Err(Failure::Removed),
         (_, "no_leader") => Err(Failure::NoLeader),
         (_, "outcome_unknown") => Err(Failure::Failed(anyhow::anyhow!(
-            "no confirmation came in time, so the change may or may not be in effect; check with `palisade blocks` \
-             or `palisade cluster status`, and repeat it if needed"
+            "no confirmation came in time, so the change may or may not be in effect; check with `palisade blocks`, \
+             `palisade cluster status` or `palisade audit list`, and repeat it if needed"
+        ))),
+        (status, "") => Err(Failure::Failed(anyhow::anyhow!(
+            "the server answered {status}, but not as Palisade does; is this the address of a console?"
         ))),
         (400 | 422, _) => Err(Failure::Usage(text("detail"))),
         (403 | 404 | 409 | 412, _) => Err(Failure::Refused(text("detail"))),

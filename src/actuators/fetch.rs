@@ -330,8 +330,7 @@ impl Fetcher {
     /// Trusts the authorities that this machine trusts. They are read each time, since the system
     /// renews them.
     fn tls(&self) -> Result<ClientConfig, Reason> {
-        let known = || SYSTEM_AUTHORITIES.iter().map(Path::new).find(|path| path.exists());
-        let path = self.outside.ca.as_deref().or_else(known).unwrap_or(Path::new(SYSTEM_AUTHORITIES[0]));
+        let path = self.outside.ca.as_deref().unwrap_or_else(|| system_authorities());
         let refuse = |problem: String| Reason::Authorities { path: path.to_owned(), problem };
         let mut roots = RootCertStore::empty();
         let certificates = CertificateDer::pem_file_iter(path).map_err(|error| refuse(error.to_string()))?;
@@ -344,6 +343,15 @@ impl Fetcher {
         let versions = versions.map_err(|error| refuse(error.to_string()))?;
         Ok(versions.with_root_certificates(roots).with_no_client_auth())
     }
+}
+
+/// The file with the authorities that this system trusts.
+pub fn system_authorities() -> &'static Path {
+    SYSTEM_AUTHORITIES
+        .into_iter()
+        .map(Path::new)
+        .find(|path| path.exists())
+        .unwrap_or(Path::new(SYSTEM_AUTHORITIES[0]))
 }
 
 /// A URL that was understood.

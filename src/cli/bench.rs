@@ -27,10 +27,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use projections::decide::MAX_BATCH;
 
 use self::generator::{FILE_HEADER, Generator, Settings};
+use super::host::Remote;
 use super::{Failure, Host};
 
 /// Rounds of an alternating run: the median of three forgives one disturbed round.
@@ -141,6 +142,7 @@ pub(super) struct Replay {
 }
 
 #[derive(Args)]
+#[command(group = ArgGroup::new("running").args(["config", "server"]))]
 pub(super) struct Log {
     /// Folder on the disk to measure. The test creates a folder in it and removes it afterwards
     #[arg(long, value_name = "DIR", default_value = ".", conflicts_with = "config")]
@@ -152,12 +154,14 @@ pub(super) struct Log {
     /// with blocks of addresses in 20.0.0.0/8, so use a test cluster
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// With --config: number of connections that write at the same time
-    #[arg(long, value_name = "N", default_value_t = 64, requires = "config", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    /// With --config or --server: number of connections that write at the same time
+    #[arg(long, value_name = "N", default_value_t = 64, requires = "running", value_parser = clap::value_parser!(u16).range(1..=1000))]
     clients: u16,
-    /// With --config: blocks per request
-    #[arg(long, value_name = "N", default_value_t = 1, requires = "config", value_parser = events)]
+    /// With --config or --server: blocks per request
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "running", value_parser = events)]
     events: u16,
+    #[command(flatten)]
+    remote: Remote,
 }
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
@@ -175,15 +179,13 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 fn log(arguments: &Log) -> Result<(), Failure> {
     let span = Duration::from_secs_f64(arguments.seconds);
-    match &arguments.config {
+    // PALISADE_SERVER alone must not fill a cluster with blocks.
+    match Host::named(arguments.config.clone(), arguments.remote.clone()) {
         None => Ok(writer::run(&arguments.dir, span, ROUNDS)?),
-        Some(config) => {
-            let host = Host { config: config.clone() };
-            load::run(
-                &host.load()?,
-                load::Load { clients: arguments.clients, events: arguments.events, span },
-            )
-        }
+        Some(host) => load::run(
+            host.client()?,
+            load::Load { clients: arguments.clients, events: arguments.events, span },
+        ),
     }
 }
 

@@ -1,30 +1,27 @@
-//! The command line as a client of the host's API. It signs in with the token that the running host
-//! keeps in its data directory.
+//! The command line as a client of the host's API. It signs in with an API token, or with the token
+//! that a host on this machine keeps in its data directory.
 
 #![expect(
     clippy::disallowed_methods,
     reason = "the command line is a shell: it reads files and opens connections"
 )]
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+mod endpoint;
+mod trust;
+
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, verify_tls13_signature};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use serde_json::Value;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpSocket, TcpStream};
 
-use crate::config::{Config, ConsoleSecurity};
+pub(super) use self::endpoint::Endpoint;
+use crate::config::Config;
 use crate::runtime::storage::data_dir::LOCAL_TOKEN;
 
 /// Maximum size of an answer: a full page of the longest list fits.
@@ -32,9 +29,8 @@ const MAX_ANSWER: usize = 8 << 20;
 
 /// Address and credentials of a host's API.
 pub struct Client {
-    address: SocketAddr,
+    endpoint: Endpoint,
     token: String,
-    pinned: Option<CertificateDer<'static>>,
 }
 
 /// A connection, with or without TLS.
@@ -83,11 +79,22 @@ pub enum ClientError {
         #[source]
         source: std::io::Error,
     },
+    /// The server is not the expected one.
+    #[error("verify the host at {address} ({advice})")]
+    Handshake {
+        /// Where.
+        address: SocketAddr,
+        /// What to do.
+        advice: &'static str,
+        /// Why.
+        #[source]
+        source: std::io::Error,
+    },
     /// TLS could not be set up.
     #[error("set up TLS")]
     Tls(#[from] rustls::Error),
     /// The HTTP exchange failed.
-    #[error("send the request")]
+    #[error("send the request (does a console answer at this address, and with this protocol?)")]
     Http(#[from] hyper::Error),
     /// The request could not be built.
     #[error("build the request")]
@@ -102,51 +109,33 @@ impl Client {
     pub fn new(config: &Config) -> Result<Self, ClientError> {
         let path = config.data.join(LOCAL_TOKEN);
         let token = std::fs::read_to_string(&path).map_err(|source| ClientError::Token { path, source })?;
-        let certificate = match &config.console.security {
-            ConsoleSecurity::HostCertificate => Some(&config.cluster.certificate),
-            ConsoleSecurity::Files { certificate, .. } => Some(certificate),
-            ConsoleSecurity::PlainOnLoopback => None,
-        };
-        let read = |path: &PathBuf| {
-            CertificateDer::from_pem_file(path)
-                .map_err(|source| ClientError::Certificate { path: path.clone(), source })
-        };
-        let pinned = certificate.map(read).transpose()?;
-        Ok(Self { address: reachable(config.console.listen), token: token.trim().to_owned(), pinned })
+        Ok(Self::with_token(Endpoint::local(config)?, token.trim().to_owned()))
+    }
+
+    /// A client that acts with the rights of this token.
+    pub(super) fn with_token(endpoint: Endpoint, token: String) -> Self {
+        Self { endpoint, token }
+    }
+
+    /// The console's address, for links.
+    pub(super) fn console_url(&self) -> &str {
+        &self.endpoint.url
     }
 
     /// Address of the API.
     pub(super) fn address(&self) -> SocketAddr {
-        self.address
+        self.endpoint.address
     }
 
     /// Opens a connection for callers that write HTTP themselves, from a given local address if
     /// any.
     pub(super) async fn open(&self, from: Option<IpAddr>) -> Result<Box<dyn Stream>, ClientError> {
-        let failed = |source| ClientError::Connect { address: self.address, source };
-        let tcp = match from {
-            None => TcpStream::connect(self.address).await.map_err(failed)?,
-            Some(from) => {
-                let socket = if from.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
-                let socket = socket.map_err(failed)?;
-                socket.bind(SocketAddr::new(from, 0)).map_err(failed)?;
-                socket.connect(self.address).await.map_err(failed)?
-            }
-        };
-        tcp.set_nodelay(true).map_err(failed)?;
-        match &self.pinned {
-            None => Ok(Box::new(tcp)),
-            Some(certificate) => {
-                let connector = tokio_rustls::TlsConnector::from(Arc::new(pinning(certificate)?));
-                let name = ServerName::from(self.address.ip());
-                Ok(Box::new(connector.connect(name, tcp).await.map_err(failed)?))
-            }
-        }
+        self.endpoint.open(from).await
     }
 
     /// The text of a request for such a connection.
     pub(super) fn text(&self, method: &str, path: &str, body: &str) -> String {
-        let (address, token, length) = (self.address, &self.token, body.len());
+        let (address, token, length) = (&self.endpoint.authority, &self.token, body.len());
         format!(
             "{method} /api/v1{path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\
              content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
@@ -223,7 +212,8 @@ impl Client {
         Ok(Request::builder()
             .method(method)
             .uri(format!("/api/v1{path}"))
-            .header("host", self.address.to_string())
+            .header("host", &self.endpoint.authority)
+            .header("user-agent", concat!("palisade/", env!("CARGO_PKG_VERSION")))
             .header("authorization", format!("Bearer {}", self.token))
             .header("content-type", "application/json")
             .body(Full::new(Bytes::from(bytes)))?)
@@ -242,70 +232,16 @@ async fn converse(stream: Box<dyn Stream>, request: Request<Full<Bytes>>) -> Res
     Ok(Answer { status: StatusCode::as_u16(&status), body, behind })
 }
 
-/// The address on which this machine reaches a listener on `listen`.
-fn reachable(listen: SocketAddr) -> SocketAddr {
-    match listen.ip() {
-        IpAddr::V4(address) if address.is_unspecified() => (Ipv4Addr::LOCALHOST, listen.port()).into(),
-        IpAddr::V6(address) if address.is_unspecified() => (Ipv6Addr::LOCALHOST, listen.port()).into(),
-        IpAddr::V4(_) | IpAddr::V6(_) => listen,
-    }
+/// A text as one segment of a path, or as a value in a query.
+pub(super) fn escaped(text: &str) -> String {
+    let escape = |byte: u8| match byte {
+        b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' | b'_' | b'@' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(escape).collect()
 }
 
-fn pinning(certificate: &CertificateDer<'static>) -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Pinned { certificate: certificate.clone(), provider: Arc::clone(&provider) };
-    Ok(ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13])?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_no_client_auth())
-}
-
-/// Accepts only the certificate in the host's configuration, whatever its names and dates.
-#[derive(Debug)]
-struct Pinned {
-    certificate: CertificateDer<'static>,
-    provider: Arc<CryptoProvider>,
-}
-
-impl ServerCertVerifier for Pinned {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        if *end_entity == self.certificate {
-            Ok(ServerCertVerified::assertion())
-        } else {
-            Err(rustls::Error::General(
-                "the console's certificate is not the one in the configuration".to_owned(),
-            ))
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(rustls::Error::General("TLS 1.2 is not supported".to_owned()))
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
+/// Reads an argument that becomes a segment of a path. An empty one would name another route.
+pub(super) fn named(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() { Err("it is empty") } else { Ok(text.trim().to_owned()) }
 }

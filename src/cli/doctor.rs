@@ -71,6 +71,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     ];
     findings.extend(this.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
+    findings.extend(config.as_ref().and_then(keys_finding));
     for kind in ["twin", "version", "webhook"] {
         findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
     }
@@ -124,6 +125,13 @@ fn secrets_finding(config: &Config) -> Finding {
         None => (Health::Good, "only their owner can read keys, tokens and data".to_owned()),
     };
     Finding { subject: "secrets", health, detail }
+}
+
+/// Why the running host lacks keys of secrets, or cannot delete them.
+fn keys_finding(config: &Config) -> Option<Finding> {
+    let tasks = block_on(Client::new(config).ok()?.ask("GET", "/tasks", None)).ok()?.body;
+    let task = tasks["items"].as_array()?.iter().find(|task| task["name"] == "secret_keys")?;
+    Some(Finding { subject: "keys", health: Health::Bad, detail: task["problem"].as_str()?.to_owned() })
 }
 
 fn protection_of(host: &Value) -> Finding {

@@ -22,8 +22,8 @@ pub(super) struct Arguments {
     /// Port of the address, to ask about one phone behind a shared address
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
-    /// Explain the past: a log index, or a time such as 2026-01-02T03:04:05Z. Reads the log, so the
-    /// host need not run
+    /// Explain the past: a log index, or a time such as 2026-01-02T03:04:05Z. A host on this
+    /// machine need not run for that
     #[arg(long, value_name = "N|TIME", value_parser = until)]
     at: Option<Until>,
     /// Output format
@@ -35,8 +35,8 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let explained = match arguments.at {
-        None => now(arguments)?,
-        Some(at) => then(arguments, at)?,
+        Some(at) if !arguments.host.is_remote() => then(arguments, at)?,
+        Some(_) | None => from_host(arguments)?,
     };
     match arguments.format {
         DocumentFormat::Json => println!("{explained}"),
@@ -45,9 +45,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn now(arguments: &Arguments) -> Result<Value, Failure> {
-    let port = arguments.port.map(|port| format!("?port={port}")).unwrap_or_default();
-    ask(&arguments.host, "GET", &format!("/ip/{}{port}", arguments.address), None)
+fn from_host(Arguments { address, port, at, host, format: _ }: &Arguments) -> Result<Value, Failure> {
+    let query = [port.map(|port| format!("port={port}")), at.map(|at| format!("at={at}"))];
+    let query: Vec<String> = query.into_iter().flatten().collect();
+    ask(host, "GET", format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'), None)
 }
 
 fn then(arguments: &Arguments, at: Until) -> Result<Value, Failure> {

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a shell: reads the user's name and writes the order")]
 
+use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use actuators::firewall::Firewall;
@@ -11,7 +12,9 @@ use log_format::event::{EnforcementMode, Text};
 use log_format::time::Timestamp;
 use node::panic_open::{self, Switch};
 
-use super::{Failure, Host};
+use super::Failure;
+use super::host::USUAL_CONFIG;
+use crate::config;
 use crate::runtime::firewall_layout;
 use crate::runtime::storage::data_dir::DataDirectory;
 
@@ -23,12 +26,13 @@ pub(super) struct Arguments {
     /// Reason, written to the log
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
-    #[command(flatten)]
-    host: Host,
+    /// Configuration file of a host that runs on this machine
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    config: PathBuf,
 }
 
-pub(super) fn run(Arguments { end, note, host }: &Arguments) -> Result<(), Failure> {
-    let config = host.load()?;
+pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Failure> {
+    let config = config::load(config)?;
     let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
     let mode = if *end { EnforcementMode::Block } else { EnforcementMode::Watch };
     let by = Text::new(user.as_deref().unwrap_or("console").as_bytes());

@@ -6,6 +6,9 @@ use std::fmt;
 use std::io::{self, ErrorKind, Write};
 use std::process::exit;
 
+use log_format::event::Text;
+use log_format::time::Timestamp;
+use projections::read::moment;
 use serde_json::Value;
 
 /// Prints a line. The standard library's macro would panic on a closed pipe.
@@ -50,6 +53,17 @@ fn end_if_closed<T>(written: io::Result<T>) -> io::Result<T> {
 /// A number of the API for a column; a dash if there is none.
 pub(super) fn number(value: &Value) -> String {
     value.as_u64().map_or_else(|| "-".to_owned(), |number| number.to_string())
+}
+
+/// A time of the API for a column; "never" if there is none.
+pub(super) fn time(value: &Value) -> String {
+    Timestamp::parse(text(value)).map_or_else(|| "never".to_owned(), moment)
+}
+
+/// A user's text, with the characters escaped that would steer a terminal or deceive a reader.
+pub(super) fn plain(text: &str) -> String {
+    // One character at a time, because a `Text` is limited in length.
+    text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }
 
 /// A text of the API for a column; a dash if there is none.

@@ -109,7 +109,7 @@ fn print_forced(forced: &Forced, configuration: &std::path::Path) {
     println!("configuration: {} (before: {})", configuration.display(), forced.old_configuration.display());
     println!("data: {}", forced.data.display());
     println!(
-        "old data: {}; remove it once the host runs, because nothing erases the attack data in it",
+        "old data: {}; remove it once the host runs, because nothing erases the attack data and the secrets in it",
         forced.old_data.display()
     );
     println!("new authority: keep a copy of {} offline", forced.ca_key.display());

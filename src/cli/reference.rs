@@ -14,7 +14,7 @@ use log_format::event::{Kind, Rule};
 use projections::incidents::IncidentKind;
 use serde_json::Value;
 
-use super::{Arguments, policy};
+use super::{Arguments, host, policy};
 use crate::config;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -151,8 +151,9 @@ fn write_sections(command: &mut Command, text: &mut String) {
             let usage =
                 usage.trim_start_matches("Usage:").lines().map(str::trim).collect::<Vec<_>>().join("\n");
             text.push_str(&format!("\n## {name}\n\n{about}\n\n```\n{usage}\n```\n"));
-            let rows: String =
-                command.get_arguments().filter(|arg| arg.get_id() != "help").map(row).collect();
+            // The introduction explains the options for other machines once.
+            let is_own = |arg: &&Arg| arg.get_id() != "help" && arg.get_help_heading() != Some(host::REMOTE);
+            let rows: String = command.get_arguments().filter(is_own).map(row).collect();
             if !rows.is_empty() {
                 text.push_str(&format!("\n| argument | meaning |\n|---|---|\n{rows}"));
             }

@@ -4,7 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal};
+use std::io::{self, BufRead, BufReader, IsTerminal, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -19,10 +19,28 @@ const LONGEST: u64 = 4_096;
 pub(super) fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
     let (from, read) = match file.filter(|path| *path != Path::new("-")) {
         Some(path) => (path.display().to_string(), from_file(path)),
-        None if io::stdin().is_terminal() => ("the terminal".to_owned(), from_terminal(name)),
+        None if io::stdin().is_terminal() => {
+            ("the terminal".to_owned(), from_terminal(name, || first_line(io::stdin().lock())))
+        }
         None => ("standard input".to_owned(), first_line(io::stdin().lock())),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
+}
+
+/// Reads a password from standard input. Spaces at its ends belong to it, as in the console.
+pub(super) fn password() -> Result<String, Failure> {
+    let line = || {
+        io::stdin()
+            .lock()
+            .take(LONGEST)
+            .lines()
+            .next()
+            .unwrap_or_else(|| Err(io::Error::other("it is empty")))
+    };
+    let read = if io::stdin().is_terminal() { from_terminal("password", line) } else { line() };
+    let read =
+        read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))?;
+    Ok(read.trim_start_matches('\u{feff}').to_owned())
 }
 
 fn from_file(path: &Path) -> io::Result<String> {
@@ -34,14 +52,14 @@ fn from_file(path: &Path) -> io::Result<String> {
 }
 
 /// Asks for it, and does not show what is typed.
-fn from_terminal(name: &str) -> io::Result<String> {
+fn from_terminal(name: &str, read: impl Fn() -> io::Result<String>) -> io::Result<String> {
     let before = termios::tcgetattr(io::stdin())?;
     let mut hidden = before.clone();
     hidden.local_modes.remove(LocalModes::ECHO);
     hidden.local_modes.insert(LocalModes::ECHONL);
     termios::tcsetattr(io::stdin(), OptionalActions::Now, &hidden)?;
     eprint!("{name} (not shown): ");
-    let line = first_line(io::stdin().lock());
+    let line = read();
     termios::tcsetattr(io::stdin(), OptionalActions::Now, &before)?;
     line
 }

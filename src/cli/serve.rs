@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 
+use super::host::USUAL_CONFIG;
 use super::print::try_line;
 use super::{Failure, Format};
 use crate::{config, runtime};
@@ -13,7 +14,7 @@ use crate::{config, runtime};
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Configuration file of this host
-    #[arg(long, value_name = "FILE", default_value = "/etc/palisade/palisade.toml")]
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
     config: PathBuf,
     /// Log level: error, warn, info, debug or trace; also per module, as in info,consensus=debug
     #[arg(long, value_name = "FILTER", default_value = "info")]

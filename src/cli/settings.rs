@@ -142,6 +142,10 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Webhook(ToWebhook { url, host }) => {
             let wanted = if url == "off" { "" } else { url };
             change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
+            // Only its configuration says where a host may connect; the host raises an alert, too.
+            if host.is_remote() {
+                return Ok(());
+            }
             let objection = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted);
             if let Some(reason) = objection.filter(|_| !wanted.is_empty()) {
                 eprintln!("warning: the webhook will get no incidents: {reason}");

@@ -1,9 +1,11 @@
-//! `palisade user`: passwords for the console, and its sessions.
+//! `palisade user`: users, their sessions, and one-time passwords.
 
 #![expect(
     clippy::indexing_slicing,
     reason = "indexing a JSON value gives null where nothing is, and never panics"
 )]
+
+mod accounts;
 
 use clap::Subcommand;
 use log_format::ids::CredentialId;
@@ -12,10 +14,13 @@ use projections::read::moment;
 use serde_json::Value;
 
 use super::print::{number, text};
+use super::table::items;
 use super::{Failure, Format, Host, ask};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
+    #[command(flatten)]
+    Account(accounts::Command),
     /// Print a password for one sign-in to this host's console, valid for 15 minutes
     OneTimePassword(Host),
     /// List the open sessions of all hosts
@@ -41,33 +46,47 @@ pub(super) enum Command {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
+        Command::Account(command) => accounts::run(command)?,
         Command::OneTimePassword(host) => {
             println!("{}", text(&ask(host, "POST", "/one-time-passwords", None)?["password"]))
         }
         Command::Sessions { format, host } => {
             print(&ask(host, "GET", "/sessions", None)?, *format);
-            warn_of_gaps(host)?;
+            warn_of_gaps(&cluster(host));
         }
         Command::SignOut { session, all: _, host } => {
             let path = session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
             println!("sessions ended: {}", number(&ask(host, "DELETE", &path, None)?["ended"]));
-            warn_of_gaps(host)?;
+            warn_of_gaps(&cluster(host));
         }
     }
     Ok(())
 }
 
+/// The cluster's status; null for a caller who may not read it.
+fn cluster(host: &Host) -> Value {
+    let may = |me: Value| items(&me["privileges"]).contains(&"host.read".into());
+    // A refused read would be in the audit log. An older host has no `/me`, and refuses nothing.
+    if ask(host, "GET", "/me", None).map_or(true, may) {
+        ask(host, "GET", "/cluster", None).unwrap_or_default()
+    } else {
+        Value::Null
+    }
+}
+
 /// Says when the log may lack sessions of other hosts.
-fn warn_of_gaps(host: &Host) -> Result<(), Failure> {
-    for other in ask(host, "GET", "/cluster", None)?["hosts"].as_array().into_iter().flatten() {
+fn warn_of_gaps(cluster: &Value) {
+    // Not every older version holds up sessions.
+    let is_about_sessions =
+        |alert: &Value| alert["kind"] == "version" && text(&alert["detail"]).contains("sessions");
+    for other in items(&cluster["hosts"]) {
         let name = text(&other["name"]);
-        if other["alerts"].as_array().into_iter().flatten().any(|alert| alert["kind"] == "version") {
+        if items(&other["alerts"]).iter().any(is_about_sessions) {
             eprintln!("warning: until {name} is upgraded, each host lists and ends only its own sessions");
         } else if other["status"] != "active" {
             eprintln!("warning: {name} does not answer, so sessions may still be open there");
         }
     }
-    Ok(())
 }
 
 fn print(list: &Value, format: Format) {

@@ -17,7 +17,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::figure::{self, Times, micros, rounded};
 use crate::cli::client::Stream;
 use crate::cli::{Client, Failure};
-use crate::config::Config;
 
 /// Size of an event's encoded payload.
 const EVENT: usize = 256;
@@ -52,10 +51,10 @@ struct Seen {
 }
 
 /// Measures and prints.
-pub(super) fn run(config: &Config, load: Load) -> Result<(), Failure> {
+pub(super) fn run(client: Client, load: Load) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(anyhow::Error::from)?;
-    runtime.block_on(measure(Client::new(config)?, load))
+    runtime.block_on(measure(client, load))
 }
 
 async fn measure(client: Client, load: Load) -> Result<(), Failure> {

@@ -147,9 +147,7 @@ pub(super) fn token(command: &Token) -> Result<(), Failure> {
 /// The secret is made here and printed once. The cluster gets only a key that verifies it.
 fn issue(arguments: &Issue) -> Result<(), Failure> {
     let Issue { minutes, role, host } = arguments;
-    let ca = host.load()?.cluster.ca;
-    let pem = std::fs::read(&ca).with_context(|| format!("read {}", ca.display()))?;
-    let authority = authority_hash(&pem).with_context(|| format!("use {}", ca.display()))?;
+    let authority = oldest_authority(host)?;
     let (mut id, mut secret) = ([0; 16], [0; 32]);
     for bytes in [id.as_mut_slice(), secret.as_mut_slice()] {
         getrandom::fill(bytes).map_err(|error| anyhow!("make a random token: {error}"))?;
@@ -166,6 +164,20 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
     ask(host, "POST", "/join-tokens", Some(&body))?;
     println!("{token}");
     Ok(())
+}
+
+/// The key hash by which a new host recognises the cluster.
+fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
+    if host.is_remote() {
+        let cluster = ask(host, "GET", "/cluster", None)?;
+        let digits = cluster.pointer("/authorities/0").and_then(Value::as_str).unwrap_or_default();
+        let byte = |at: usize| u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok();
+        let hash = (0..32).map_while(byte).collect::<Vec<u8>>().try_into().ok();
+        return Ok(hash.context("the host names no authority yet; try again in a moment")?);
+    }
+    let ca = host.load()?.cluster.ca;
+    let pem = std::fs::read(&ca).with_context(|| format!("read {}", ca.display()))?;
+    Ok(authority_hash(&pem).with_context(|| format!("use {}", ca.display()))?)
 }
 
 fn list(arguments: &List) -> Result<(), Failure> {

@@ -1,0 +1,65 @@
+//! `palisade access explain`: why a user may do something, or may not.
+
+#![expect(
+    clippy::indexing_slicing,
+    reason = "indexing a JSON value gives null where nothing is, and never panics"
+)]
+
+use clap::Subcommand;
+use clap::builder::PossibleValuesParser;
+use log_format::event::Privilege;
+
+use super::client::escaped;
+use super::print::{plain, text};
+use super::table::items;
+use super::{DocumentFormat, Failure, Host, ask, token};
+
+#[derive(Subcommand)]
+pub(super) enum Command {
+    /// Explain why a user may do something, or may not
+    Explain {
+        /// E-mail address of the user
+        #[arg(long, value_name = "EMAIL")]
+        user: String,
+        /// Privilege to check
+        #[arg(long, value_name = "PRIVILEGE", value_parser = privileges())]
+        action: String,
+        /// Partition in which the user acts. Hosts, blocks, lists and settings are in system
+        #[arg(long, value_name = "PARTITION", default_value = "system")]
+        target: String,
+        /// Check one of the user's API tokens, too
+        #[arg(long, value_name = "ID")]
+        token_id: Option<String>,
+        /// Output format
+        #[arg(long, value_enum, default_value = "text")]
+        format: DocumentFormat,
+        #[command(flatten)]
+        host: Host,
+    },
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    let Command::Explain { user, action, target, token_id, format, host } = command;
+    let mut path =
+        format!("/access/explain?user={}&action={action}&target={}", escaped(user), escaped(target));
+    if let Some(id) = token_id {
+        path.push_str(&format!("&token={}", token::id_of(id)?));
+    }
+    let explained = ask(host, "GET", &path, None)?;
+    if *format == DocumentFormat::Json {
+        println!("{explained}");
+        return Ok(());
+    }
+    let verdict = if explained["allowed"] == true { "allowed" } else { "denied" };
+    println!("{verdict}: {action} in {target} for {user}");
+    for step in items(&explained["steps"]) {
+        let passed = if step["passed"] == true { "yes" } else { "no" };
+        println!("  {:<9}  {passed:<3}  {}", text(&step["step"]), plain(text(&step["sentence"])));
+    }
+    Ok(())
+}
+
+/// Accepts the names of privileges.
+pub(super) fn privileges() -> PossibleValuesParser {
+    PossibleValuesParser::new(Privilege::ALL.map(Privilege::name))
+}

@@ -1,0 +1,204 @@
+//! Where a host's API is, and how the client knows that it talks to that host.
+
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use hyper::Uri;
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
+use tokio::net::TcpSocket;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+use super::{ClientError, Stream, trust};
+use crate::cli::Failure;
+use crate::config::{Config, ConsoleSecurity};
+
+/// How long one address may take to accept a connection and finish the handshake.
+const CONNECT_TIME: Duration = Duration::from_secs(20);
+
+pub(in crate::cli) struct Endpoint {
+    /// The address that is tried first.
+    pub(super) address: SocketAddr,
+    /// More addresses of the same name.
+    others: Vec<SocketAddr>,
+    /// The `Host` header.
+    pub(super) authority: String,
+    /// The console's address for a browser on another machine.
+    pub(super) url: String,
+    tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
+}
+
+impl Endpoint {
+    /// The host on this machine that has this configuration.
+    pub(in crate::cli) fn local(config: &Config) -> Result<Self, ClientError> {
+        let certificate = match &config.console.security {
+            ConsoleSecurity::HostCertificate => Some(&config.cluster.certificate),
+            ConsoleSecurity::Files { certificate, .. } => Some(certificate),
+            ConsoleSecurity::PlainOnLoopback => None,
+        };
+        let address = reachable(config.console.listen);
+        let tls = certificate.map(|path| trust::pinned(path)).transpose()?;
+        let url = format!("{}://{}", if tls.is_some() { "https" } else { "http" }, public(config));
+        let tls = tls.map(|tls| (Arc::new(tls), address.ip().into()));
+        Ok(Self { address, others: Vec::new(), authority: address.to_string(), url, tls })
+    }
+
+    /// The host at a URL, whose certificate is from an authority in `ca` or of the system.
+    pub(in crate::cli) fn remote(server: &str, ca: Option<&Path>) -> Result<Self, Failure> {
+        let Url { is_plain, authority, name, port } = Url::parse(server).map_err(Failure::Usage)?;
+        let tls = (!is_plain).then(|| trust::authorities(ca)).transpose().map_err(Failure::Usage)?;
+        let unknown = || format!("find the address of {}", name.to_str());
+        let addresses = (name.to_str().as_ref(), port).to_socket_addrs().with_context(unknown)?;
+        let mut addresses = addresses.filter(|address| !is_plain || is_loopback(address.ip()));
+        Ok(Self {
+            address: addresses.next().with_context(unknown)?,
+            others: addresses.collect(),
+            url: format!("{}://{authority}", if is_plain { "http" } else { "https" }),
+            authority,
+            tls: tls.map(|tls| (Arc::new(tls), name)),
+        })
+    }
+
+    /// Connects to the first address that answers.
+    pub(super) async fn open(&self, from: Option<IpAddr>) -> Result<Box<dyn Stream>, ClientError> {
+        let mut opened = self.open_at(self.address, from).await;
+        for address in &self.others {
+            if matches!(opened, Err(ClientError::Connect { .. })) {
+                opened = self.open_at(*address, from).await;
+            }
+        }
+        opened
+    }
+
+    async fn open_at(
+        &self,
+        address: SocketAddr,
+        from: Option<IpAddr>,
+    ) -> Result<Box<dyn Stream>, ClientError> {
+        let opened = timeout(CONNECT_TIME, self.connect(address, from)).await;
+        opened.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())).map_err(|source| {
+            match source.get_ref().and_then(|inner| inner.downcast_ref()) {
+                Some(error) => ClientError::Handshake { address, advice: trust::advice(error), source },
+                None => ClientError::Connect { address, source },
+            }
+        })
+    }
+
+    async fn connect(&self, address: SocketAddr, from: Option<IpAddr>) -> io::Result<Box<dyn Stream>> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        if let Some(from) = from {
+            socket.bind(SocketAddr::new(from, 0))?;
+        }
+        let tcp = socket.connect(address).await?;
+        tcp.set_nodelay(true)?;
+        Ok(match &self.tls {
+            None => Box::new(tcp),
+            Some((tls, name)) => {
+                Box::new(TlsConnector::from(Arc::clone(tls)).connect(name.clone(), tcp).await?)
+            }
+        })
+    }
+}
+
+/// A console's URL to which a token may be sent.
+#[derive(Debug)]
+struct Url {
+    is_plain: bool,
+    authority: String,
+    name: ServerName<'static>,
+    port: u16,
+}
+
+impl Url {
+    fn parse(text: &str) -> Result<Self, String> {
+        if text.contains('@') {
+            return Err("the server's address takes no user and no password; use --token-file".to_owned());
+        }
+        let shown = text.escape_debug();
+        let url = Self::split(text).ok_or_else(|| {
+            format!("'{shown}' is not the address of a console, such as https://10.0.0.1:8443")
+        })?;
+        let name = url.name.to_str().into_owned();
+        if url.is_plain && name != "localhost" && !name.parse().is_ok_and(is_loopback) {
+            return Err(format!("'{shown}' would send the token unencrypted; use https://{}", url.authority));
+        }
+        Ok(url)
+    }
+
+    fn split(text: &str) -> Option<Self> {
+        let uri: Uri = text.trim().parse().ok()?;
+        let (is_plain, usual_port) = match uri.scheme_str()? {
+            "https" => (false, 443),
+            "http" => (true, 80),
+            _ => return None,
+        };
+        let (authority, host) = (uri.authority()?.to_string(), uri.host()?);
+        let port = if authority == host { usual_port } else { uri.port_u16()? };
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).ok()?;
+        let is_root = matches!(uri.path().trim_end_matches('/'), "" | "/api/v1") && uri.query().is_none();
+        is_root.then_some(Self { is_plain, authority, name, port })
+    }
+}
+
+fn is_loopback(address: IpAddr) -> bool {
+    address.to_canonical().is_loopback()
+}
+
+/// The address on which this machine reaches a listener on `listen`.
+fn reachable(listen: SocketAddr) -> SocketAddr {
+    match listen.ip() {
+        IpAddr::V4(address) if address.is_unspecified() => (Ipv4Addr::LOCALHOST, listen.port()).into(),
+        IpAddr::V6(address) if address.is_unspecified() => (Ipv6Addr::LOCALHOST, listen.port()).into(),
+        IpAddr::V4(_) | IpAddr::V6(_) => listen,
+    }
+}
+
+/// Name and port under which other machines reach a host's console.
+fn public(config: &Config) -> String {
+    let listen = config.console.listen;
+    // The host's own certificate does not have the configured names.
+    if let (ConsoleSecurity::Files { .. }, Some(name)) =
+        (&config.console.security, config.console.names.first())
+    {
+        return format!("{name}:{}", listen.port());
+    }
+    let own = config.cluster.hosts.get(&config.host).filter(|_| listen.ip().is_unspecified());
+    own.map_or(listen, |host| SocketAddr::new(host.address.ip(), listen.port())).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_names_host_and_port() {
+        for (text, name, port) in [
+            ("https://192.0.2.1:8443", "192.0.2.1", 8443),
+            ("https://[2001:db8::1]:8443/", "2001:db8::1", 8443),
+            ("https://a.example/api/v1", "a.example", 443),
+            ("http://localhost:81", "localhost", 81),
+            ("http://[::1]", "::1", 80),
+        ] {
+            let url = Url::parse(text).unwrap();
+            assert_eq!((url.name.to_str().as_ref(), url.port), (name, port));
+        }
+        for text in
+            ["", "192.0.2.1:8443", "ftp://a", "https://", "https://a:99999", "https://a/b", "https://a?b"]
+        {
+            assert!(Url::parse(text).unwrap_err().contains("such as https://"), "{text}");
+        }
+        assert!(!Url::parse("https://ada:hunter2@a.example").unwrap_err().contains("hunter2"));
+    }
+
+    #[test]
+    fn plain_http_is_for_loopback_only() {
+        for text in ["http://192.0.2.1:8443", "HTTP://a.example", "http://localhost.example", "http://[::]"] {
+            assert!(Url::parse(text).unwrap_err().contains("unencrypted"), "{text}");
+        }
+    }
+}

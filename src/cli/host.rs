@@ -1,0 +1,119 @@
+//! The options that say which host a command asks, and in whose name.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the environment")]
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use super::client::{Client, Endpoint};
+use super::{Failure, secret};
+use crate::config::{self, Config};
+
+pub(super) const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
+/// The heading of [`Remote`] in help texts.
+pub(super) const REMOTE: &str = "From any machine";
+
+/// The host whose API is asked.
+#[derive(Args)]
+pub(super) struct Host {
+    /// Configuration file of a host that runs on this machine
+    /// [default: /etc/palisade/palisade.toml]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["server", "ca"])]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// A host on any machine, and the API token for it.
+#[derive(Args, Clone)]
+pub(super) struct Remote {
+    /// Address of a host's console, such as https://10.0.0.1:8443 [env: PALISADE_SERVER]
+    #[arg(long, value_name = "URL", help_heading = REMOTE)]
+    #[expect(rustdoc::bare_urls, reason = "this is a help text")]
+    server: Option<String>,
+    /// The cluster's ca.pem; without it, the system's authorities [env: PALISADE_CA]
+    #[arg(long, value_name = "FILE", help_heading = REMOTE)]
+    ca: Option<PathBuf>,
+    /// File with an API token; - for standard input [env: PALISADE_TOKEN, the token itself]
+    #[arg(long, value_name = "FILE", help_heading = REMOTE)]
+    token_file: Option<PathBuf>,
+    /// Standard input and pipes can be read only once.
+    #[arg(skip)]
+    read: std::sync::OnceLock<String>,
+}
+
+impl Host {
+    /// The host that an option names; `None` if only the environment or the default does.
+    pub(super) fn named(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
+        (config.is_some() || remote.server.is_some()).then_some(Self { config, remote })
+    }
+
+    /// Whether the host's files may be on another machine.
+    pub(super) fn is_remote(&self) -> bool {
+        self.server().is_some()
+    }
+
+    /// The configuration of the host on this machine.
+    pub(super) fn load(&self) -> Result<Config, Failure> {
+        let path = self.config.as_deref().unwrap_or(Path::new(USUAL_CONFIG));
+        config::load(path).map_err(Failure::from).map_err(|failure| {
+            if self.config.is_some() || path.exists() {
+                return failure;
+            }
+            Failure::Usage(format!(
+                "{failure}; name a host on this machine with --config, or any host with --server and --token-file"
+            ))
+        })
+    }
+
+    pub(super) fn client(&self) -> Result<Client, Failure> {
+        let Some(server) = self.server() else {
+            let config = self.load()?;
+            return Ok(match self.token()? {
+                Some(token) => Client::with_token(Endpoint::local(&config)?, token),
+                None => Client::new(&config)?,
+            });
+        };
+        let ca = self.remote.ca.clone().or_else(|| self.variable("PALISADE_CA").map(PathBuf::from));
+        let endpoint = Endpoint::remote(&server, ca.as_deref())?;
+        let advice = "give an API token with --token-file FILE or PALISADE_TOKEN; the console makes one, and so does \
+                      `palisade token create NAME` on a host";
+        Ok(Client::with_token(endpoint, self.token()?.ok_or_else(|| Failure::Usage(advice.to_owned()))?))
+    }
+
+    fn server(&self) -> Option<String> {
+        let variable = || Some(self.variable("PALISADE_SERVER")?.to_string_lossy().into_owned());
+        self.remote.server.clone().or_else(variable)
+    }
+
+    fn token(&self) -> Result<Option<String>, Failure> {
+        let Remote { token_file, read, .. } = &self.remote;
+        let (from, token) = match (read.get(), token_file, self.variable("PALISADE_TOKEN")) {
+            (Some(token), _, _) => return Ok(Some(token.clone())),
+            (None, Some(file), _) if file.to_string_lossy().starts_with("plsd_") && !file.exists() => {
+                let advice =
+                    "--token-file takes the name of a file; put the token in one, or in PALISADE_TOKEN";
+                return Err(Failure::Usage(advice.to_owned()));
+            }
+            (None, Some(file), _) => (file.display().to_string(), secret::read("API token", Some(file))?),
+            (None, None, Some(token)) => {
+                ("PALISADE_TOKEN".to_owned(), token.to_string_lossy().trim().to_owned())
+            }
+            (None, None, None) => return Ok(None),
+        };
+        // The text may be another secret, so the error does not quote it.
+        if !token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte)) {
+            return Err(Failure::Usage(format!(
+                "{from} does not hold an API token: one word that begins with plsd_"
+            )));
+        }
+        Ok(Some(read.get_or_init(|| token).clone()))
+    }
+
+    /// With `--config` the environment does not count: the command must not reach another cluster.
+    fn variable(&self, name: &str) -> Option<OsString> {
+        std::env::var_os(name).filter(|value| self.config.is_none() && !value.is_empty())
+    }
+}

@@ -1,0 +1,84 @@
+//! Lists of the API as tables or as JSON lines.
+
+use serde_json::Value;
+
+use super::print::plain;
+use super::{Failure, Format, Host, ask};
+
+/// The longest page of the API.
+const PER_PAGE: usize = 200;
+/// Pages that are read at most: more than the longest list has.
+const MAX_PAGES: usize = 5_000;
+
+/// The items of a list, or the members of an array.
+pub(super) fn items(list: &Value) -> &[Value] {
+    list.get("items").unwrap_or(list).as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// The items of all pages. `filter` is empty or begins with `&`.
+pub(super) fn all_pages(host: &Host, path: &str, filter: &str) -> Result<Vec<Value>, Failure> {
+    let mut all = Vec::new();
+    for page in 1..=MAX_PAGES {
+        let list = ask(host, "GET", &format!("{path}?per={PER_PAGE}&page={page}{filter}"), None)?;
+        all.extend_from_slice(items(&list));
+        if items(&list).len() < PER_PAGE {
+            break;
+        }
+    }
+    Ok(all)
+}
+
+/// The texts of an array with commas between them, or `empty`.
+pub(super) fn joined(array: &Value, empty: &str) -> String {
+    let texts: Vec<&str> = items(array).iter().filter_map(Value::as_str).collect();
+    if texts.is_empty() { empty.to_owned() } else { texts.join(",") }
+}
+
+/// How a list looks as text.
+pub(super) struct Table<const N: usize> {
+    pub(super) headings: [&'static str; N],
+    pub(super) row: fn(&Value) -> [String; N],
+    /// The line for an empty list.
+    pub(super) empty: &'static str,
+}
+
+impl<const N: usize> Table<N> {
+    pub(super) fn print(&self, items: &[Value], format: Format) {
+        match format {
+            Format::Jsonl => items.iter().for_each(|item| println!("{item}")),
+            Format::Text if items.is_empty() => println!("{}", self.empty),
+            Format::Text => self.lines(items).iter().for_each(|line| println!("{line}")),
+        }
+    }
+
+    fn lines(&self, items: &[Value]) -> Vec<String> {
+        let mut rows = vec![self.headings.map(str::to_owned)];
+        let shown = |cell: String| if cell.is_empty() { "-".to_owned() } else { plain(&cell) };
+        rows.extend(items.iter().map(|item| (self.row)(item).map(shown)));
+        let mut widths = [0; N];
+        for row in &rows {
+            widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+        }
+        let line = |row: &[String; N]| {
+            let cells: String =
+                row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+            cells.trim_end().to_owned()
+        };
+        rows.iter().map(line).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn columns_line_up_and_cannot_steer_the_terminal() {
+        let row = |item: &Value| [0, 1].map(|column| item[column].as_str().unwrap().to_owned());
+        let table = Table { headings: ["NAME", "ROLE"], row, empty: "" };
+        let lines = table.lines(&[json!(["Zoë", ""]), json!(["\u{1b}[2J", "viewer"])]);
+        assert_eq!(lines, ["NAME       ROLE", "Zoë        -", "\\u001b[2J  viewer"]);
+    }
+}

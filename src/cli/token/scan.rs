@@ -1,0 +1,94 @@
+//! `palisade token scan`: finds API tokens in files by their form and their checksum.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use anyhow::anyhow;
+use clap::Args;
+use log_format::event::ApiTokenId;
+use serde_json::json;
+
+use crate::cli::print::{plain, try_line};
+use crate::cli::{Failure, Format};
+
+/// Bytes of a file that are in memory at once.
+const PIECE: u64 = 1 << 20;
+const TOKEN_BYTES: usize = 63;
+
+#[derive(Args)]
+pub(in crate::cli) struct Arguments {
+    /// Files or folders; - for standard input. Links inside folders are not followed
+    #[arg(value_name = "PATH", required = true)]
+    paths: Vec<PathBuf>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+}
+
+pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure> {
+    let mut left: Vec<PathBuf> = paths.iter().rev().cloned().collect();
+    let (mut found, mut unread) = (0_u64, 0_u64);
+    while let Some(path) = left.pop() {
+        let name = path.to_string_lossy();
+        // A closed pipe must not turn a finding into success.
+        let report = |line, id: ApiTokenId| {
+            found += 1;
+            match format {
+                Format::Text => try_line(format_args!("{}:{line}: token {id}", plain(&name))),
+                Format::Jsonl => {
+                    try_line(format_args!("{}", json!({ "path": name, "line": line, "id": id.to_string() })))
+                }
+            }
+        };
+        let read = if name == "-" {
+            search(io::stdin(), report)
+        } else if path.is_dir() {
+            contents(&path).map(|paths| left.extend(paths.into_iter().rev()))
+        } else {
+            File::open(&path).and_then(|file| search(file, report))
+        };
+        if let Err(error) = read {
+            unread += 1;
+            eprintln!("cannot read {}: {error}", plain(&name));
+        }
+    }
+    match (found, unread) {
+        (0, 0) => eprintln!("no tokens found"),
+        (0, _) => return Err(Failure::Usage(format!("paths that could not be read: {unread}"))),
+        _ => return Err(anyhow!("tokens found: {found}; revoke each with `palisade token revoke ID`").into()),
+    }
+    Ok(())
+}
+
+/// The files and folders in a folder, sorted. Links could form a circle, and pipes never end.
+fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        if kind.is_file() || kind.is_dir() {
+            paths.push(entry.path());
+        }
+    }
+    paths.sort();
+    Ok(paths)
+}
+
+/// Reports each token with its line.
+fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::Result<()> {
+    let (mut bytes, mut line) = (Vec::new(), 1);
+    while 0 < input.by_ref().take(PIECE).read_to_end(&mut bytes)? {
+        let mut last = 0;
+        for (place, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
+            line += u64::from(0 < place);
+            api::find_tokens(text).into_iter().for_each(|id| report(line, id));
+            last = text.len();
+        }
+        // The end of the last line may begin a token, and is too short to hold one.
+        bytes.drain(..bytes.len() - last.min(TOKEN_BYTES - 1));
+    }
+    Ok(())
+}
