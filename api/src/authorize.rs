@@ -157,7 +157,8 @@ pub(crate) fn permit(app: &App, permission: Permission, caller: &Principal) -> R
     Ok(())
 }
 
-/// The token that a refused request showed in full, if it has only expired or is for other networks.
+/// The token that a refused request showed in full, if it has only expired or is for other
+/// networks.
 pub(crate) fn refused_token<'a>(accounts: &'a Accounts, headers: &HeaderMap) -> Option<&'a ApiToken> {
     let text = auth::bearer(headers)?;
     accounts.token(api_token::id_of(text)?).filter(|token| token.hash.ct_eq(&api_token::hash(text)).into())

@@ -1,5 +1,5 @@
-//! Requests and uses of tokens that wait for the log. Refusals are rationed, so that a client cannot
-//! fill the log with them; those beyond the ration are counted.
+//! Requests and uses of tokens that wait for the log. Refusals are rationed, so that a client
+//! cannot fill the log with them; those beyond the ration are counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! The text of an API token: `plsd_`, the id, `_`, a secret of 256 bits, and a CRC-32 of all that.
-//! The last three are in base 62. With the checksum a scanner confirms a find without asking a host.
+//! The last three are in base 62. With the checksum a scanner confirms a find without asking a
+//! host.
 
 use log_format::event::ApiTokenId;
 use log_format::ids::CommandId;

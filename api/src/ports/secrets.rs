@@ -4,7 +4,8 @@ use futures_util::future::BoxFuture;
 use log_format::event::Sealed;
 use thiserror::Error;
 
-/// Seals and opens secrets. `purpose` says what a secret is and whose; it must be the same for both.
+/// Seals and opens secrets. `purpose` says what a secret is and whose; it must be the same for
+/// both.
 pub trait Secrets: Send + Sync + 'static {
     /// Encrypts a secret under a new key. Returns once a majority of the voters has the key.
     fn seal(&self, secret: Vec<u8>, purpose: String) -> BoxFuture<'_, Result<Sealed, SecretError>>;

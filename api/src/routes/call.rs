@@ -57,7 +57,8 @@ impl Call {
         Ok(self.caller()?.pass.clone())
     }
 
-    /// Asks the cluster whether a user's credential still holds, for a change that no leader checks.
+    /// Asks the cluster whether a user's credential still holds, for a change that no leader
+    /// checks.
     pub(super) async fn confirm_caller(&mut self) -> Result<(), ApiError> {
         if self.rights()?.user.is_some() {
             self.app.ports.reads.confirm().await.ok_or_else(cut_off)?;

@@ -1,4 +1,5 @@
-//! Finds users, roles and tokens as a caller sees them: outside the caller's partitions nothing exists.
+//! Finds users, roles and tokens as a caller sees them: outside the caller's partitions nothing
+//! exists.
 
 use log_format::event::{AccountEvent, ApiTokenId, Role};
 use log_format::ids::UserId;

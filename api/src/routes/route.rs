@@ -17,7 +17,8 @@ pub(crate) type Handler = fn(Call) -> BoxFuture<'static, Result<Response, ApiErr
 pub(crate) enum Audit {
     /// Nothing: it only reads.
     Nothing,
-    /// A line in this host's log and a note in the cluster's: it has no event that names the caller.
+    /// A line in this host's log and a note in the cluster's: it has no event that names the
+    /// caller.
     HostLog,
     /// An event in the cluster's log, which names the caller.
     Event,

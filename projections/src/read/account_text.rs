@@ -1,7 +1,7 @@
 //! Describes an event about users and their rights in one plain sentence.
 
 use log_format::event::{
-    AccountEvent, CallerIdentified, Factor, Person, RequestNoted, Text, UserChanged, UserStatus,
+    AccountEvent, CallerIdentified, Factor, Person, RequestNoted, Text, UserChanged, UserSignedIn, UserStatus,
 };
 
 use super::event_text::counted;
@@ -28,14 +28,7 @@ pub(super) fn describe(event: &AccountEvent) -> String {
                 named(&new.profile.role)
             )
         }
-        AccountEvent::UserChanged(UserChanged { before, after, .. }) => {
-            let what = match after.status {
-                status if status == before.status => "changed",
-                UserStatus::Active => "activated",
-                UserStatus::Suspended => "suspended",
-            };
-            format!("The user {} was {what}.", named(&after.email))
-        }
+        AccountEvent::UserChanged(event) => changed(event),
         AccountEvent::UserRemoved(old) => user(&old.user, "was removed"),
         AccountEvent::PasswordLinkIssued(new) => {
             user(&new.user, &format!("may set a password through a link until {}", moment(new.link.until)))
@@ -47,14 +40,7 @@ pub(super) fn describe(event: &AccountEvent) -> String {
         AccountEvent::TotpEnrolled(new) => user(&new.user, "set up a second factor"),
         AccountEvent::TotpRemoved(old) => user(&old.user, "has no second factor any more"),
         AccountEvent::TotpFailed(failed) => user(&failed.user, "gave a wrong second factor"),
-        AccountEvent::UserSignedIn(signed) => {
-            let with = match signed.factor {
-                Factor::None => "",
-                Factor::Step(_) => " with a second factor",
-                Factor::RecoveryCode(_) => " with a recovery code",
-            };
-            user(&signed.user, &format!("signed in from {}{with}", signed.began.address))
-        }
+        AccountEvent::UserSignedIn(event) => signed_in(event),
         AccountEvent::ApiTokenCreated(new) => {
             user(&new.user, &format!("got the API token {}", named(&new.name)))
         }
@@ -88,6 +74,24 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             )
         }
     }
+}
+
+fn changed(UserChanged { before, after, .. }: &UserChanged) -> String {
+    let what = match after.status {
+        status if status == before.status => "changed",
+        UserStatus::Active => "activated",
+        UserStatus::Suspended => "suspended",
+    };
+    format!("The user {} was {what}.", named(&after.email))
+}
+
+fn signed_in(signed: &UserSignedIn) -> String {
+    let with = match signed.factor {
+        Factor::None => "",
+        Factor::Step(_) => " with a second factor",
+        Factor::RecoveryCode(_) => " with a recovery code",
+    };
+    user(&signed.user, &format!("signed in from {}{with}", signed.began.address))
 }
 
 fn user(person: &Person, what: &str) -> String {

@@ -270,6 +270,7 @@ pub(in crate::read) fn times(count: u32) -> String {
 pub(in crate::read) fn who(actor: &Actor) -> String {
     match actor {
         Actor::System => "the cluster itself".to_owned(),
+        Actor::Administrator(name) if name.as_bytes().contains(&b'@') => format!("user {}", quoted(name)),
         Actor::Administrator(name) => format!("administrator {}", quoted(name)),
     }
 }
