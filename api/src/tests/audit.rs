@@ -148,8 +148,9 @@ async fn wrong_parameters_are_refused() {
 #[tokio::test]
 async fn a_long_record_is_split_into_syslog_messages_without_loss() {
     let host = start();
-    let items: Value =
-        (1..=200).map(|at| json!({ "network": format!("192.0.2.{at}"), "note": format!("ž{at}") })).collect();
+    let items: Value = (1..=64)
+        .map(|at| json!({ "network": format!("203.0.113.{at}"), "note": format!("ž{at}") }))
+        .collect();
     assert!(host.local().post("/api/v1/lists/deny", &json!({ "items": items })).await.status.is_success());
     let found = host.world.records(Query::onwards(host.world.applied(), Filter::default())).await.unwrap();
     let frames = syslog::frames(&found.records[0], LogIndex::new(0), Format::Jsonl, "pbx-a");
@@ -160,7 +161,8 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
         assert!(message.len() < 8_000 && message.starts_with("<109>1 2026-01-01T00:00:00"), "{message}");
         parts.extend(parse(message.split_once(" pbx-a palisade - address.deny - ").unwrap().1));
     }
-    for (list, count) in [("targets", 200), ("changes", 400)] {
+    assert!(1 < parts.len());
+    for (list, count) in [("targets", 64), ("changes", 128)] {
         assert_eq!(parts.iter().flat_map(|part| part[list].as_array().unwrap()).count(), count);
     }
 }

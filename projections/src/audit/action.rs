@@ -100,9 +100,10 @@ pub(super) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
 /// The event that names an entry's record; `None` if it has no record. Some events also follow from
 /// others, as a suspension revokes tokens and ends sessions.
 pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
-    const FOLLOWING: [Kind; 5] = [
+    const FOLLOWING: [Kind; 6] = [
         Kind::AddressReleased,
         Kind::AddressDelisted,
+        Kind::AddressAllowed,
         Kind::ApiTokensRevoked,
         Kind::SessionsEnded,
         Kind::ChangeRequested,

@@ -187,15 +187,17 @@ fn sentence(told: &[&Event], hosts: &HostsView) -> String {
     }
 }
 
-/// Changes that all events share are listed once; otherwise each names its target.
+/// Changes that all events share are listed once; others name their target, if there are several.
 fn changes(seq: LogIndex, told: &[&Event], values: &Values) -> Vec<Change> {
     let each = told.iter().map(|event| (*event, values.changes(seq, event)));
     let mut each: Vec<_> = each.filter(|(_, changes)| !changes.is_empty()).collect();
     if each.is_sorted_by(|(_, one), (_, next)| one == next) {
         return each.pop().map(|(_, changes)| changes).unwrap_or_default();
     }
+    let name = |event| targets(event).into_iter().next().map(|target| target.name);
+    let has_several = !each.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
     let named = each.into_iter().flat_map(|(event, changes)| {
-        let of = targets(event).into_iter().next().map(|target| target.name);
+        let of = name(event).filter(|_| has_several);
         changes.into_iter().map(move |change| Change { of: of.clone(), ..change })
     });
     named.collect()

@@ -131,7 +131,7 @@ pub struct Index {
     /// By the span's first entry.
     summaries: BTreeMap<LogIndex, Summary>,
     values: Values,
-    /// The last entry that `values` has noted.
+    /// `values` has noted all entries up to this one, and those of every span with a summary.
     noted: LogIndex,
 }
 
@@ -236,10 +236,10 @@ impl Index {
                 self.summaries.pop_first();
             }
         }
+        for (index, envelope) in entries.iter().filter(|(index, _)| self.noted < *index) {
+            self.values.note(*index, envelope);
+        }
         if (span.first..=span.last).contains(&self.noted.next()) {
-            for (index, envelope) in entries.iter().filter(|(index, _)| self.noted < *index) {
-                self.values.note(*index, envelope);
-            }
             self.noted = span.last;
         }
         Ok(entries)
@@ -249,7 +249,7 @@ impl Index {
     fn note_upto<L: Log>(&mut self, log: &L, upto: LogIndex, read: &mut u64) -> Result<(), L::Error> {
         for span in Span::all(log, self.noted.next(), upto) {
             let part = span.seal.and_then(|seal| seal.parts.get(Part::Class(Class::Audit).place()));
-            if part.is_some_and(|part| part.leaves == 0) {
+            if part.is_some_and(|part| part.leaves == 0 || self.summaries.contains_key(&span.first)) {
                 self.noted = span.last;
                 continue;
             }

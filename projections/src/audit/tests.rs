@@ -87,6 +87,15 @@ fn a_suspension_names_its_record_and_a_move_needs_both_partitions() {
 }
 
 #[test]
+fn an_unblock_that_also_allows_is_an_unblock() {
+    let network = "198.18.0.1/32".parse().unwrap();
+    let allowed = AddressAllowed { network, until: None, by: ada(), note: Text::default() };
+    let record = last_record(vec![vec![unblocked(1), allowed.into()]]);
+    assert_eq!((record.action, record.targets.len(), record.changes.len()), ("address.unblock", 1, 4));
+    assert!(record.changes.iter().all(|change| change.of.is_none()));
+}
+
+#[test]
 fn no_record_has_a_secret() {
     let password = Sealed { key: SecretId::new([1; 16]), bytes: b"canary".to_vec() };
     let hook = |url: &str| set(SettingChange::Webhook(Text::new(url.as_bytes())));

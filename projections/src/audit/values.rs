@@ -48,7 +48,7 @@ impl Values {
         values
     }
 
-    /// Remembers what an entry sets. Entries come in order.
+    /// Remembers what an entry sets. Entries may come in any order, and again.
     pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
         events(envelope).filter(|event| is_followed(event)).for_each(|event| self.note_event(index, event));
     }
@@ -56,7 +56,7 @@ impl Values {
     fn note_event(&mut self, index: LogIndex, event: &Event) {
         let Some(target) = targets(event).into_iter().next() else { return };
         if MAX_CHANGES <= self.states.len() {
-            self.full_at.get_or_insert(index);
+            self.full_at = Some(self.full_at.map_or(index, |full| full.min(index)));
             return;
         }
         let set = changes(event).into_iter().filter(|change| change.field != "on_trial_until");
