@@ -1,3 +1,5 @@
+mod proof;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -5,10 +7,16 @@ use log_format::chapter::{self, ChapterPlan};
 use log_format::disk::MemoryDisk;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AttackEvent, ChapterSealed, ClusterForced, EnforcementMode, HostKeyAnnounced, SealWitnessed,
-    SettingChange, SettingsChanged, SettingsEvent, StrikesCounted, Text,
+    Actor, AddressReleased, AttackEvent, ChapterEvent, ChapterSealed, Class, ClusterForced, EnforcementMode,
+    Event, HostEvent, HostKeyAnnounced, MembershipEvent, ReleaseCause, SealWitnessed, SettingChange,
+    SettingsChanged, SettingsEvent, StrikesCounted, Text,
 };
-use log_format::ids::{ClusterId, CommandId, Incarnation, Origin, OriginSequence, Salt, Term};
+use log_format::ids::{
+    ChapterNumber, ClusterId, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term,
+};
+use log_format::seal::Seal;
+use log_format::time::Timestamp;
+use log_format::verify as log;
 use log_format::wal::{
     Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
     WalSetup,
@@ -109,7 +117,7 @@ fn exported(disk: &MemoryDisk, class: Class, from: u64) -> Vec<u8> {
     file
 }
 
-/// Two chapters of six entries, and a host's signature of the first.
+/// Two chapters of six entries, a host's signature of the first, and two unsealed changes.
 fn disk() -> MemoryDisk {
     disk_of([OURS, OURS], changed())
 }
@@ -156,6 +164,8 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
             host: HOST,
             signature: key.sign(&seal),
         })),
+        unblocked("eve"),
+        changed(),
     ];
     let said: Vec<LogEntry> = (13..).zip(said).map(|(index, event)| entry(index, event)).collect();
     append(&mut wal, &said);
@@ -184,6 +194,11 @@ fn changed() -> Event {
     let by = Actor::Administrator(Text::new(b"admin"));
     let changes = vec![SettingChange::Mode(EnforcementMode::Watch)];
     Event::Settings(SettingsEvent::Changed(SettingsChanged { by, changes }))
+}
+
+fn unblocked(name: &str) -> Event {
+    let by = Actor::Administrator(Text::new(name.as_bytes()));
+    AddressReleased { source: [192, 0, 2, 1].into(), cause: ReleaseCause::Manual { by } }.into()
 }
 
 fn strikes() -> Event {

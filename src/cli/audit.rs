@@ -1,94 +1,72 @@
-//! `palisade audit`: administrative changes with their authors, in a file that can be verified.
+//! `palisade audit`: who did what, as a list or as a file that can be verified.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the export")]
+mod export;
+mod list;
+mod search;
+mod verify;
 
-use std::fs::File;
-use std::io::BufReader;
-use std::path::PathBuf;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
 
-use anyhow::Context;
-use clap::{Args, Subcommand, ValueEnum};
-use log_format::event::Class;
-use node::witness;
-
-use super::Failure;
-use super::log::{self, Range};
-use crate::audit;
+use super::{Failure, Host, ask};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
-    /// Export changes of settings, join tokens and authorities, with proof
+    /// List who did what, the newest first
+    List(list::Arguments),
+    /// Export the audit log up to this second, with proof
     ///
-    /// The export also has erasures and recoveries. For blocks, unblocks, allowances and removed
-    /// hosts use `palisade log export --class control`.
-    Export(Export),
+    /// The proof covers whole chapters of the log. Another format, a search, --records, --follow or
+    /// --pseudonymise gives only the records, which `palisade audit verify` cannot check.
+    Export(export::Arguments),
     /// Verify an export, without access to the cluster
-    Verify(Verify),
+    Verify(verify::Arguments),
+    /// Show or set how long records are listed and exported
+    ///
+    /// Older records are hidden. Their events stay on the disks, because the cluster's state and
+    /// its seals are made of them.
+    Retention(Retention),
 }
 
 #[derive(Args)]
-pub(super) struct Export {
-    /// Data directory of a host
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+pub(super) struct Retention {
+    /// The new time: 90d or more, or for-ever
+    #[arg(value_name = "DAYS", value_parser = days)]
+    days: Option<Days>,
     #[command(flatten)]
-    range: Range,
-    /// Output format
-    #[arg(long, value_enum, default_value = "jsonl")]
-    format: Layout,
+    host: Host,
 }
 
-/// Formats of an export.
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Layout {
-    /// One JSON object per line
-    Jsonl,
-}
-
-#[derive(Args)]
-pub(super) struct Verify {
-    /// File from `palisade audit export` or `palisade log export`
-    file: PathBuf,
-    /// Hash of a seal that you kept elsewhere. Fails if the export does not contain it
-    #[arg(long, value_name = "HASH")]
-    seal: Option<String>,
-}
+/// `None`: for ever.
+#[derive(Clone, Copy)]
+struct Days(Option<u32>);
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Export(Export { data, range, format: Layout::Jsonl }) => {
-            log::export(data, Class::Audit, range)
-        }
-        Command::Verify(arguments) => verify(arguments),
+        Command::List(arguments) => list::run(arguments),
+        Command::Export(arguments) => export::run(arguments),
+        Command::Verify(arguments) => verify::run(arguments),
+        Command::Retention(arguments) => retention(arguments),
     }
 }
 
-fn verify(arguments: &Verify) -> Result<(), Failure> {
-    let Verify { file, seal } = arguments;
-    let opened = File::open(file).with_context(|| format!("open {}", file.display()))?;
-    let verified = audit::verify(BufReader::new(opened), &witness::is_signed)
-        .with_context(|| format!("verify {}", file.display()))?;
-    if let Some(seal) = seal.as_ref().filter(|seal| !verified.seals.contains(seal)) {
-        return Err(Failure::Failed(anyhow::anyhow!(
-            "{} does not contain the seal {seal}: it is from another log",
-            file.display()
-        )));
+fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
+    if let Some(Days(days)) = days {
+        ask(host, "PUT", "/audit/retention", Some(&json!({ "days": days })))?;
     }
-    let audit::Verified { cluster, class, chapters, events, erased, witnessed, sealed, sealed_at, .. } =
-        &verified;
-    println!("sound: {events} {class} events of cluster {cluster}");
-    for earlier in &verified.earlier {
-        println!("continues cluster {earlier} after a forced recovery");
+    match ask(host, "GET", "/audit/retention", None)?.get("days").and_then(Value::as_u64) {
+        Some(days) => {
+            println!("audit records are listed and exported for {days} days; their events stay on disk")
+        }
+        None => println!("audit records are kept for ever"),
     }
-    let Some(newest) = verified.seals.last() else {
-        println!("no chapter was sealed yet");
-        return Ok(());
-    };
-    println!("{chapters} chapters up to entry {sealed}, accepted at {sealed_at}; {erased} chapters erased");
-    println!("{witnessed} signatures");
-    for (host, keys) in &verified.keys {
-        println!("host {host} signed with {}", keys.join(" and "));
-    }
-    println!("newest seal {newest}");
     Ok(())
+}
+
+fn days(text: &str) -> Result<Days, &'static str> {
+    if matches!(text, "for-ever" | "forever") {
+        return Ok(Days(None));
+    }
+    let days = text.strip_suffix('d').unwrap_or(text).parse();
+    days.map(|days| Days(Some(days))).map_err(|_| "not a number of days such as 365d, or for-ever")
 }

@@ -77,7 +77,7 @@ pub(super) struct Export {
 
 /// The chapters of an export. It has whole chapters, because each is proven as a whole.
 #[derive(Args)]
-pub(super) struct Range {
+struct Range {
     /// Start with the chapter that contains this log index
     #[arg(long, value_name = "N", default_value_t = 1)]
     from: u64,
@@ -89,7 +89,7 @@ pub(super) struct Range {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum ClassName {
-    /// Changes of settings, join tokens and authorities; erasures and recoveries
+    /// Changes of settings, users, tokens and authorities; sign-ins; erasures and recoveries
     Audit,
     /// Blocks, unblocks and allowances with their authors; hosts; chapters
     Control,
@@ -250,8 +250,7 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints an export; also for `palisade audit export`.
-pub(super) fn export(data: &Path, class: Class, range: &Range) -> Result<(), Failure> {
+fn export(data: &Path, class: Class, range: &Range) -> Result<(), Failure> {
     let view =
         LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let seals = view.history().seals().map_err(anyhow::Error::from)?;

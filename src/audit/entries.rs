@@ -1,0 +1,97 @@
+//! Compares the records, seals and keys of an export with what its events say.
+
+use std::collections::BTreeMap;
+
+use log_format::envelope::{Envelope, Recorded};
+use log_format::event::{ChapterEvent, Event, HostEvent};
+use log_format::ids::{CommandId, HostId, LogIndex, Origin, Salt};
+use log_format::seal::hex;
+use log_format::time::Timestamp;
+use projections::audit::{Entry, Record, Values};
+use projections::read::HostsView;
+use serde_json::Value;
+
+use super::line::{EventLine, Line};
+
+/// Keys that are remembered: a host announces one for each data directory.
+const MAX_KEYS: usize = 65_536;
+
+pub(super) struct Entries {
+    /// The entry whose events are being read.
+    open: Option<Entry>,
+    /// The entry before it.
+    closed: LogIndex,
+    values: Values,
+    /// The hosts by their keys.
+    keys: BTreeMap<String, HostId>,
+}
+
+impl Entries {
+    pub(super) fn new(values: Values) -> Self {
+        Self { open: None, closed: LogIndex::new(0), values, keys: BTreeMap::new() }
+    }
+
+    /// Takes the next event. `seals` are the hashes of the file's seals so far.
+    pub(super) fn take_event(
+        &mut self,
+        line: &EventLine,
+        event: Event,
+        seals: &[String],
+    ) -> Result<(), &'static str> {
+        let (index, accepted_at) = (LogIndex::new(line.index), Timestamp::from_nanos(line.accepted_nanos));
+        if self.open.as_ref().is_some_and(|(open, _)| *open != index) {
+            self.finish()?;
+        }
+        if index <= self.closed {
+            return Err("the event stands behind its record");
+        }
+        if let Event::Chapter(ChapterEvent::Sealed(agreed)) = &event {
+            let place = usize::try_from(agreed.chapter.get().wrapping_sub(1)).unwrap_or(usize::MAX);
+            if seals.get(place).is_some_and(|seal| *seal != hex(&agreed.seal)) {
+                return Err("the cluster agreed on another seal than the file has");
+            }
+        }
+        if let Event::Host(HostEvent::KeyAnnounced(announced)) = &event
+            && self.keys.len() < MAX_KEYS
+        {
+            self.keys.insert(hex(&announced.key), announced.host);
+        }
+        let (_, envelope) = self.open.get_or_insert_with(|| {
+            let (host, incarnation, sequence) = Default::default();
+            let origin = Origin { host, incarnation, sequence };
+            (index, Envelope { command: CommandId::default(), origin, accepted_at, events: Vec::new() })
+        });
+        envelope.events.push(Recorded { observed_at: accepted_at, salt: Salt::default(), event });
+        Ok(())
+    }
+
+    /// Ends the open entry with its record. No event names the host that took a request, so only
+    /// the file's digest covers that column.
+    pub(super) fn take_record(&mut self, given: Value, sealed: LogIndex) -> Result<(), &'static str> {
+        let record = self.close().ok_or("the record has no events: some were removed")?;
+        let text = |pointer| given.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+        let host = HostId::new(text("/host/id").parse().unwrap_or_default());
+        let record = Record { host, host_name: text("/host/name").to_owned(), ..record };
+        if Line::record(&record, sealed) != Line::Record(given) {
+            return Err("the record does not say what its events say");
+        }
+        Ok(())
+    }
+
+    /// Ends the open entry without a record.
+    pub(super) fn finish(&mut self) -> Result<(), &'static str> {
+        self.close().map_or(Ok(()), |_| Err("the record of the events before it is missing"))
+    }
+
+    /// The host that announced a key.
+    pub(super) fn host_of(&self, key: &str) -> Option<u64> {
+        self.keys.get(key).map(|host| host.get())
+    }
+
+    fn close(&mut self) -> Option<Record> {
+        let (index, envelope) = self.open.take()?;
+        self.closed = index;
+        self.values.note(index, &envelope);
+        Record::of(index, &envelope, &self.values, &HostsView::default())
+    }
+}

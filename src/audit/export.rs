@@ -1,0 +1,175 @@
+//! Writes exports.
+
+use std::io::Write;
+use std::path::Path;
+
+use anyhow::Context;
+use log_format::chapter::{ChapterReader, Split};
+use log_format::disk::Disk;
+use log_format::event::Class;
+use log_format::ids::LogIndex;
+use log_format::seal::{Seal, hex};
+use log_format::verify::LogView;
+use projections::audit::{Log, Query, Record, Span, Values};
+
+use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name};
+use super::stored::StoredLog;
+use super::survey::Survey;
+
+/// The totals of an export.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Exported {
+    /// Seals.
+    pub chapters: u64,
+    /// Events.
+    pub events: u64,
+    /// The last entry under a seal.
+    pub sealed: LogIndex,
+}
+
+/// Writes the sealed events of one class in a host's data directory.
+pub fn export<D: Disk + Clone>(
+    disk: &D,
+    data: &Path,
+    wanted: Wanted,
+    out: &mut impl Write,
+) -> anyhow::Result<Exported> {
+    let view = LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let log = StoredLog::written(disk, data, &view)?;
+    let survey = Survey::of(&log)?;
+    let mut file = File::new(&log, &survey, wanted, out);
+    file.chapters(ONE_CLASS, |file, seal| file.class(ChapterReader::open(disk, data, seal)?))?;
+    file.end()
+}
+
+/// Writes the audit log with its proof: the chapters that meet the query's entries and times, and
+/// what is not sealed yet.
+pub fn prove<D: Disk>(
+    log: &StoredLog<'_, D>,
+    survey: &Survey,
+    query: &Query,
+    out: &mut impl Write,
+) -> anyhow::Result<Exported> {
+    let wanted = range(log, query);
+    let (mut file, mut values) = (File::new(log, survey, wanted, out), wanted.first_values());
+    file.chapters(WITH_RECORDS, |file, seal| file.records(&Span::of(seal), &mut values))?;
+    let sealed = file.totals.sealed;
+    file.line(&Line::Unsealed {
+        after: sealed.get(),
+        committed: log.committed.get(),
+        upto: log.last().get(),
+    })?;
+    for span in Span::all(log, wanted.from.max(sealed.next()), wanted.until) {
+        file.records(&span, &mut values)?;
+    }
+    let key = log.key().filter(|key| survey.keys.values().any(|announced| *announced == key.public()));
+    let hash = file.digest.hash();
+    let (key, signature) = key.map(|key| (hex(&key.public()), hex(&key.sign(&hash)))).unzip();
+    file.line(&Line::Digest { sha256: hex(&hash), key, signature })?;
+    file.end()
+}
+
+/// Turns a query's times into entries at the ends of chapters.
+fn range(log: &impl Log, query: &Query) -> Wanted {
+    let end = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
+    let seals = log.seals().iter();
+    let over = end(seals.clone().take_while(|seal| seal.last_accepted < query.filter.since).last());
+    let until = match query.filter.until {
+        Some(time) if seals.clone().any(|seal| time <= seal.last_accepted) => {
+            end(seals.take_while(|seal| seal.first_accepted <= time).last())
+        }
+        Some(_) | None => log.last(),
+    };
+    Wanted { class: Class::Audit, from: query.from.max(over.next()), until: query.upto.min(until) }
+}
+
+struct File<'a, D: Disk, W> {
+    log: &'a StoredLog<'a, D>,
+    survey: &'a Survey,
+    wanted: Wanted,
+    out: W,
+    digest: LineDigest,
+    totals: Exported,
+}
+
+impl<'a, D: Disk, W: Write> File<'a, D, W> {
+    fn new(log: &'a StoredLog<'a, D>, survey: &'a Survey, wanted: Wanted, out: W) -> Self {
+        Self { log, survey, wanted, out, digest: LineDigest::new(), totals: Exported::default() }
+    }
+
+    /// Writes the first line and all seals; `fill` writes the contents of a wanted chapter.
+    fn chapters(
+        &mut self,
+        format: u32,
+        mut fill: impl FnMut(&mut Self, &Seal) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let Self { log, survey, wanted, .. } = *self;
+        let (cluster, class) = (log.cluster.to_string(), class_name(wanted.class).to_owned());
+        self.line(&Line::Export {
+            format,
+            cluster,
+            class,
+            from: wanted.from.get(),
+            until: wanted.until.get(),
+        })?;
+        for seal in log.seals() {
+            let (chapter, bytes) = (seal.chapter.get(), hex(&seal.encode()));
+            self.line(&Line::Seal { chapter, hash: hex(&seal.hash()), bytes })?;
+            self.totals.chapters += 1;
+            self.totals.sealed = seal.last.index;
+            if wanted.touches(seal) {
+                fill(self, seal)?;
+            }
+            survey.witnesses.get(&seal.chapter).into_iter().flatten().try_for_each(|line| self.line(line))?;
+        }
+        Ok(())
+    }
+
+    /// Writes a chapter's events of the wanted class.
+    fn class(&mut self, mut reader: ChapterReader<D>) -> anyhow::Result<()> {
+        let class = self.wanted.class;
+        while let Some(Split { record, payloads }) = reader.next_split()? {
+            let events = Split::events(&record).unwrap_or_default();
+            for (event, payload) in events.iter().zip(payloads).filter(|(event, _)| event.class == class) {
+                let Some(payload) = payload else {
+                    return self.line(&Line::Erased { chapter: reader.seal().chapter.get() });
+                };
+                self.event(EventLine::new(event, &payload)?)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a span's events, and each entry's record behind them.
+    fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
+        let log = self.log;
+        log.each(span, |split, (index, envelope)| {
+            for (event, payload) in Split::events(&split.record).iter().flatten().zip(&split.payloads) {
+                let Some(payload) = payload else { continue };
+                self.event(EventLine::new(event, payload)?)?;
+            }
+            values.note(index, &envelope);
+            let record = Record::of(index, &envelope, values, &self.survey.hosts);
+            record.map_or(Ok(()), |record| self.line(&Line::record(&record, self.totals.sealed)))
+        })
+    }
+
+    fn event(&mut self, mut line: EventLine) -> anyhow::Result<()> {
+        line.sealed = (self.totals.sealed.get() < line.index).then_some(false);
+        self.totals.events += 1;
+        self.line(&Line::Event(Box::new(line)))
+    }
+
+    fn line(&mut self, line: &Line) -> anyhow::Result<()> {
+        let text = serde_json::to_string(line)?;
+        self.digest.push(&text);
+        Ok(writeln!(self.out, "{text}")?)
+    }
+
+    fn end(mut self) -> anyhow::Result<Exported> {
+        let Exported { chapters, events, .. } = self.totals;
+        self.line(&Line::End { chapters, events })?;
+        self.out.flush()?;
+        Ok(self.totals)
+    }
+}

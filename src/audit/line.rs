@@ -1,0 +1,195 @@
+//! The lines of an export.
+
+use anyhow::Context;
+use log_format::chapter::EventPart;
+use log_format::event::{Class, Event, Kind};
+use log_format::ids::LogIndex;
+use log_format::merkle::{self, Hash};
+use log_format::seal::{Seal, hex};
+use log_format::time::Timestamp;
+use log_format::{codec, render};
+use projections::audit::{Record, Values};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+
+/// The format with the sealed events of one class.
+pub(super) const ONE_CLASS: u32 = 1;
+/// The format with audit records.
+pub(super) const WITH_RECORDS: u32 = 2;
+/// Bytes of an erasable event's salt.
+const SALT: usize = 16;
+
+/// A line of the file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
+pub(super) enum Line {
+    /// The contents of the file.
+    Export { format: u32, cluster: String, class: String, from: u64, until: u64 },
+    /// A chapter, in order from the first.
+    Seal { chapter: u64, hash: String, bytes: String },
+    /// An event of the chapter before.
+    Event(Box<EventLine>),
+    /// The chapter's events of this class are erased.
+    Erased { chapter: u64 },
+    /// A host's signature of a seal, and the key that the host announced in the log.
+    Witness { chapter: u64, host: u64, key: String, signature: String },
+    /// The audit record of the events before it.
+    Record(Value),
+    /// No seal covers the events that follow. The log is sealed up to `after` and ends at `upto`;
+    /// the host knows that a majority has it up to `committed`.
+    Unsealed { after: u64, committed: u64, upto: u64 },
+    /// The hash of the lines before it, signed if the host's key was at hand.
+    Digest { sha256: String, key: Option<String>, signature: Option<String> },
+    /// The end, with the totals.
+    End { chapters: u64, events: u64 },
+}
+
+impl Line {
+    /// The line of an entry's record. It has no sentence: a later version could not verify words
+    /// that it writes in another way.
+    pub(super) fn record(record: &Record, sealed: LogIndex) -> Self {
+        let mut object = api::audit::json(record, sealed);
+        if let Some(object) = object.as_object_mut() {
+            object.shift_remove("sentence");
+        }
+        Self::Record(object)
+    }
+}
+
+/// The hash of a file's lines.
+#[derive(Clone)]
+pub(super) struct LineDigest(Sha256);
+
+impl LineDigest {
+    /// A seal begins with other bytes, so the signature of a file is never that of a seal.
+    pub(super) fn new() -> Self {
+        Self(Sha256::new_with_prefix("palisade audit export\n"))
+    }
+
+    /// Adds a line without its end.
+    pub(super) fn push(&mut self, line: &str) {
+        self.0.update(line);
+        self.0.update("\n");
+    }
+
+    pub(super) fn hash(&self) -> Hash {
+        self.0.clone().finalize().into()
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct EventLine {
+    pub(super) index: u64,
+    pub(super) ordinal: u16,
+    kind: String,
+    schema: u16,
+    accepted_at: String,
+    pub(super) accepted_nanos: u64,
+    observed_nanos: u64,
+    /// The salt, if the class has one, and the payload.
+    payload: String,
+    /// The payload as text.
+    text: String,
+    /// `false` behind the last seal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) sealed: Option<bool>,
+}
+
+/// What to export.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Wanted {
+    /// Events of this class.
+    pub class: Class,
+    /// From the chapter with this entry on.
+    pub from: LogIndex,
+    /// Up to the chapter with this entry.
+    pub until: LogIndex,
+}
+
+impl Wanted {
+    pub(super) fn touches(&self, seal: &Seal) -> bool {
+        self.from <= seal.last.index && seal.first.index <= self.until
+    }
+
+    /// The values before the file's first record: only what the file itself proves.
+    pub(super) fn first_values(&self) -> Values {
+        if self.from.get() <= 1 { Values::of_new_cluster() } else { Values::default() }
+    }
+}
+
+impl EventLine {
+    /// The line of a sealed event.
+    pub(super) fn new(event: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<Self> {
+        let (line, _) = Self::of(event.header, event.accepted_at, payload)
+            .with_context(|| format!("decode event {}.{}", event.index, event.ordinal))?;
+        Ok(Self { index: event.index.get(), ordinal: event.ordinal, ..line })
+    }
+
+    /// Decodes a header and a payload. The caller sets index and ordinal.
+    fn of(header: &[u8], accepted_at: Timestamp, payload: &[u8]) -> Option<(Self, Event)> {
+        let [k0, k1, s0, s1, class, observed @ ..] = <[u8; 13]>::try_from(header).ok()?;
+        let kind = Kind::from_code(u16::from_le_bytes([k0, k1]))?;
+        let schema = u16::from_le_bytes([s0, s1]);
+        let class = Class::from_code(class)?;
+        let salt = if class.is_erasable() { SALT } else { 0 };
+        let event = codec::decode(kind, schema, payload.get(salt..)?).ok()?;
+        let line = Self {
+            index: 0,
+            ordinal: 0,
+            kind: kind.name().to_owned(),
+            schema,
+            accepted_at: accepted_at.to_string(),
+            accepted_nanos: accepted_at.nanos(),
+            observed_nanos: u64::from_le_bytes(observed),
+            payload: hex(payload),
+            text: render::event_text(&event),
+            sealed: None,
+        };
+        Some((line, event))
+    }
+
+    /// The event and its leaf in the hash tree, if all columns agree with the payload.
+    pub(super) fn checked(&self) -> Option<(Event, Hash)> {
+        let kind = Kind::ALL.into_iter().find(|kind| kind.name() == self.kind)?;
+        let payload = unhex(&self.payload)?;
+        let mut header = Vec::with_capacity(13);
+        header.extend(kind.code().to_le_bytes());
+        header.extend(self.schema.to_le_bytes());
+        header.push(kind.class().code());
+        header.extend(self.observed_nanos.to_le_bytes());
+        let accepted_at = Timestamp::from_nanos(self.accepted_nanos);
+        let (decoded, event) = Self::of(&header, accepted_at, &payload)?;
+        let decoded = Self { index: self.index, ordinal: self.ordinal, sealed: self.sealed, ..decoded };
+        if decoded != *self {
+            return None;
+        }
+        let (before, observed_at) = header.split_at_checked(5)?;
+        let leaf = merkle::leaf([
+            self.index.to_le_bytes().as_slice(),
+            &self.ordinal.to_le_bytes(),
+            before,
+            &self.accepted_nanos.to_le_bytes(),
+            observed_at,
+            &payload,
+        ]);
+        Some((event, leaf))
+    }
+}
+
+/// The name of a class on the command line and in the file.
+pub(super) fn class_name(class: Class) -> &'static str {
+    match class {
+        Class::Audit => "audit",
+        Class::Control => "control",
+        Class::Attack => "attack",
+    }
+}
+
+/// Reads lower-case hexadecimal digits.
+pub(super) fn unhex(text: &str) -> Option<Vec<u8>> {
+    let digit = |byte: u8| char::from(byte).to_digit(16).filter(|_| !byte.is_ascii_uppercase());
+    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
+    pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()).collect()
+}

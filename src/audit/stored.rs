@@ -1,0 +1,138 @@
+//! A host's log without its attack data, which is most of it and is never unpacked here.
+
+use std::cell::Cell;
+use std::path::Path;
+
+use anyhow::Context;
+use log_format::chapter::{ChapterReader, Split};
+use log_format::disk::{Access, Disk, DiskFile};
+use log_format::event::Class;
+use log_format::history::History;
+use log_format::ids::{ClusterId, LogIndex};
+use log_format::seal::Seal;
+use log_format::verify::{self, LogView};
+use node::witness::WitnessKey;
+use projections::audit::{Entry, Log, Span};
+
+/// The key with which a host signs seals, in its data directory.
+const WITNESS_KEY: &str = "tls/witness.key";
+
+/// A place within a long chapter, so that reading on does not unpack it from its start.
+pub struct Bookmark<D: Disk> {
+    reader: ChapterReader<D>,
+    next: LogIndex,
+}
+
+/// The log in a data directory, up to a fixed entry.
+pub struct StoredLog<'a, D: Disk> {
+    disk: &'a D,
+    data: &'a Path,
+    history: &'a History<D>,
+    /// Where the last read ended.
+    pub bookmark: Cell<Option<Bookmark<D>>>,
+    seals: Vec<Seal>,
+    last: LogIndex,
+    /// That of the newest seal: after a forced recovery the new cluster has sealed nothing yet.
+    pub(super) cluster: ClusterId,
+    /// The last entry that is known to be committed.
+    pub(super) committed: LogIndex,
+}
+
+impl<'a, D: Disk + Clone> StoredLog<'a, D> {
+    /// The log of a running host, up to the last entry that it has applied.
+    pub fn applied(
+        disk: &'a D,
+        data: &'a Path,
+        history: &'a History<D>,
+        cluster: ClusterId,
+        last: LogIndex,
+    ) -> anyhow::Result<Self> {
+        let mut seals = history.seals().context("read the seals of the chapters")?;
+        seals.retain(|seal| seal.last.index <= last);
+        let cluster = seals.last().map_or(cluster, |seal| seal.cluster);
+        Ok(Self { disk, data, history, bookmark: Cell::new(None), seals, last, cluster, committed: last })
+    }
+
+    /// Everything in the files. They learn of a commit only with the next write, so ending at their
+    /// commit index would leave out the newest change.
+    pub fn written(disk: &'a D, data: &'a Path, view: &'a LogView<D>) -> anyhow::Result<Self> {
+        let history = view.history();
+        let sealed = history.seals()?.last().map(|seal| seal.last.index).unwrap_or_default();
+        let last = history.wal().last().index.max(sealed);
+        let log = Self::applied(disk, data, history, view.identity().cluster, last)?;
+        Ok(Self { committed: view.hard_state().commit.max(sealed), ..log })
+    }
+}
+
+impl<D: Disk> StoredLog<'_, D> {
+    /// The host's key; a copy of its directory may lack it.
+    pub(super) fn key(&self) -> Option<WitnessKey> {
+        let mut seed = [0; 32];
+        self.disk.open(&self.data.join(WITNESS_KEY), Access::Read).ok()?.read_at(0, &mut seed).ok()?;
+        WitnessKey::from_seed(&seed)
+    }
+
+    /// Passes on the entries of a span that have more than attack data, as bytes and decoded.
+    pub(super) fn each(
+        &self,
+        span: &Span<'_>,
+        mut take: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let mut pass = |split: Split| {
+            if split.payloads.iter().all(Option::is_none) {
+                return Ok(());
+            }
+            let entry = split.entry().context("join an entry with its events")?;
+            let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+            envelope.map_or(Ok(()), |envelope| take(&split, (entry.index, envelope)))
+        };
+        if let Some(seal) = span.seal {
+            let is_before = |mark: &Bookmark<D>| (seal.first.index..=span.first).contains(&mark.next);
+            let mut mark = match self.bookmark.take().filter(is_before) {
+                Some(mark) => mark,
+                None => Bookmark {
+                    reader: ChapterReader::open_without_attacks(self.disk, self.data, seal)?,
+                    next: seal.first.index,
+                },
+            };
+            while mark.next <= span.last {
+                let split = mark.reader.next_split()?.context("a chapter ends before its last entry")?;
+                if span.first <= mark.next {
+                    pass(split)?;
+                }
+                mark.next = mark.next.next();
+            }
+            self.bookmark.set((span.last < seal.last.index).then_some(mark));
+            return Ok(());
+        }
+        for entry in self.history.iter(span.first, span.last.next()) {
+            let mut split = Split::of(&entry.context("read an entry")?)?;
+            for (event, payload) in Split::events(&split.record).iter().flatten().zip(&mut split.payloads) {
+                payload.take_if(|_| event.class == Class::Attack);
+            }
+            pass(split)?;
+        }
+        Ok(())
+    }
+}
+
+impl<D: Disk> Log for StoredLog<'_, D> {
+    type Error = anyhow::Error;
+
+    fn seals(&self) -> &[Seal] {
+        &self.seals
+    }
+
+    fn last(&self) -> LogIndex {
+        self.last
+    }
+
+    fn read(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
+        let mut entries = Vec::new();
+        self.each(span, |_, entry| {
+            entries.push(entry);
+            Ok(())
+        })?;
+        Ok(entries)
+    }
+}

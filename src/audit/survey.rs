@@ -1,0 +1,65 @@
+//! What an export must know of the whole log before it writes its first line.
+
+use std::collections::BTreeMap;
+
+use log_format::disk::Disk;
+use log_format::event::{AccountEvent, ChapterEvent, Event, HostEvent, Kind};
+use log_format::ids::{ChapterNumber, HostId, LogIndex};
+use log_format::seal::hex;
+use projections::audit::{Log, Span};
+use projections::read::{HostsView, ReadModels};
+
+use super::line::Line;
+use super::stored::StoredLog;
+
+/// The result of one pass over a log.
+#[derive(Default)]
+pub struct Survey {
+    /// The hosts' names.
+    pub hosts: HostsView,
+    /// How long audit records are kept; `None`: for ever.
+    pub days: Option<u32>,
+    /// The hosts' newest keys.
+    pub(super) keys: BTreeMap<HostId, [u8; 32]>,
+    /// The signatures of each chapter's seal.
+    pub(super) witnesses: BTreeMap<ChapterNumber, Vec<Line>>,
+}
+
+impl Survey {
+    /// Reads the log.
+    pub fn of<D: Disk>(log: &StoredLog<'_, D>) -> anyhow::Result<Self> {
+        let (mut survey, mut views) = (Self::default(), ReadModels::default());
+        for span in Span::all(log, LogIndex::new(1), log.last()) {
+            log.each(&span, |_, (index, mut envelope)| {
+                envelope.events.iter().for_each(|recorded| survey.note(&recorded.event));
+                envelope.events.retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
+                if !envelope.events.is_empty() {
+                    views.evolve(index, &envelope);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(Self { hosts: views.hosts, ..survey })
+    }
+
+    fn note(&mut self, event: &Event) {
+        if let Event::Host(HostEvent::KeyAnnounced(announced)) = event {
+            self.keys.insert(announced.host, announced.key);
+        }
+        if let Event::Chapter(ChapterEvent::Witnessed(witnessed)) = event
+            && let Some(key) = self.keys.get(&witnessed.host)
+        {
+            self.witnesses.entry(witnessed.chapter).or_default().push(Line::Witness {
+                chapter: witnessed.chapter.get(),
+                host: witnessed.host.get(),
+                key: hex(key),
+                signature: hex(&witnessed.signature),
+            });
+        }
+        if let Event::Account(event) = event
+            && let AccountEvent::AuditRetentionSet(set) = &**event
+        {
+            self.days = set.days;
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! The export with records. Most forgers here hold the host's key and sign the file again, so that
+//! the seals alone must expose them.
+
+use log_format::disk::{Disk, DiskFile};
+use log_format::seal::hex;
+use projections::audit::{Filter, Log, Query, Span};
+
+use super::*;
+use crate::audit::line::{Line, LineDigest};
+
+/// The seed of the host's key, and that of a stranger's.
+const OWN: u8 = 3;
+const STRANGER: u8 = 4;
+
+#[test]
+fn it_reaches_to_the_last_entry_and_says_what_is_sealed() {
+    let lines = proof_of("ada");
+    let verified = check(&lines).unwrap();
+    assert_eq!((verified.sealed, verified.events, verified.records), (12, 6, 9));
+    assert_eq!(verified.recent, Some(Recent { events: 5, records: 3, committed: 17, upto: 17 }));
+    assert_eq!(verified.signer.unwrap().host, Some(1));
+    for (seq, name, is_sealed) in [(7, "ada", true), (16, "eve", false)] {
+        let record: serde_json::Value = serde_json::from_str(&lines[record_at(&lines, seq)]).unwrap();
+        assert!(record["actor"]["name"] == name && record["sealed"] == is_sealed, "{record}");
+    }
+    assert_eq!(signed(lines.clone(), OWN), lines);
+    let edited = format!("\u{feff}{}\r\n", lines.join("\r\n"));
+    assert!(verify(edited.as_bytes(), &witness::is_signed).is_ok());
+}
+
+#[test]
+fn a_changed_byte_is_detected() {
+    let lines = proof_of("ada");
+    let file = lines.join("\n").into_bytes();
+    // The digest covers all lines before it alike; behind it every byte is tried.
+    let end = lines[..lines.len() - 2].join("\n").len();
+    for at in (0..end).step_by(23).chain(end..file.len()) {
+        let mut changed = file.clone();
+        changed[at] ^= 1;
+        assert!(verify(changed.as_slice(), &witness::is_signed).is_err(), "byte {at}");
+    }
+    let (at, other, mut forged) = (record_at(&lines, 7), proof_of("adb"), lines);
+    forged[at] = other[at].clone();
+    refused(&signed(forged.clone(), OWN), "does not say what its events say");
+    forged[at - 1] = other[at - 1].clone();
+    refused(&signed(forged, OWN), "not the sealed ones");
+}
+
+#[test]
+fn a_removed_record_is_detected() {
+    let mut lines = proof_of("ada");
+    for at in 0..lines.len() {
+        assert!(check(&[&lines[..at], &lines[at + 1..]].concat()).is_err(), "without line {at}");
+    }
+    let at = record_at(&lines, 7);
+    lines.remove(at);
+    refused(&signed(lines.clone(), OWN), "record of the events before it is missing");
+    lines.remove(at - 1);
+    refused(&signed(lines, OWN), "not the sealed ones");
+}
+
+#[test]
+fn a_swapped_pair_is_detected() {
+    let mut lines = proof_of("ada");
+    for at in 1..lines.len() {
+        let mut swapped = lines.clone();
+        swapped.swap(at - 1, at);
+        assert!(check(&swapped).is_err(), "line {at}");
+    }
+    let at = record_at(&lines, 7);
+    lines[at - 1..at + 3].rotate_left(2);
+    refused(&signed(lines, OWN), "out of place");
+}
+
+#[test]
+fn a_cut_tail_is_detected() {
+    let lines = proof_of("ada");
+    for at in 1..lines.len() - 2 {
+        refused(&lines[..at], "a part is missing");
+        let count = |name| lines[..at].iter().filter(|line| is_a(line, name)).count() as u64;
+        let end = text(&Line::End { chapters: count("seal"), events: count("event") });
+        assert!(check(&[&lines[..at], &[end]].concat()).is_err(), "a new end behind line {at}");
+    }
+}
+
+#[test]
+fn a_forged_anchor_is_detected() {
+    let (lines, other) = (proof_of("ada"), proof_of("adb"));
+    let witness = lines.iter().position(|line| is_a(line, "witness")).unwrap();
+    let seal = chapter::seals(&disk(), Path::new(DATA)).unwrap().remove(0);
+    let sign = |seal: &Seal| {
+        let key = WitnessKey::from_seed(&[STRANGER; 32]).unwrap();
+        text(&Line::Witness {
+            chapter: 1,
+            host: 1,
+            key: hex(&key.public()),
+            signature: hex(&key.sign(&seal.hash())),
+        })
+    };
+    let mut forged = lines.clone();
+    forged[witness] = sign(&seal);
+    refused(&signed(forged, OWN), "no host has announced");
+
+    let (seal, mut forged) = (Seal { first_accepted: Timestamp::ZERO, ..seal }, lines.clone());
+    let line = |seal: &Seal| {
+        text(&Line::Seal { chapter: seal.chapter.get(), hash: hex(&seal.hash()), bytes: hex(&seal.encode()) })
+    };
+    forged[1] = line(&seal);
+    refused(&signed(forged.clone(), OWN), "the signature is wrong");
+    forged.remove(witness);
+    refused(&signed(forged.clone(), OWN), "does not follow the one before it");
+    let next = chapter::seals(&disk_of([OURS; 2], unblocked("ada")), Path::new(DATA)).unwrap().remove(1);
+    forged[witness] = line(&Seal { previous: seal.hash(), ..next });
+    refused(&signed(forged, OWN), "agreed on another seal");
+
+    // A log that was rewritten as a whole is sound in itself: a seal from elsewhere exposes it.
+    assert!(!check(&other).unwrap().seals.contains(&check(&lines).unwrap().seals[1]));
+}
+
+#[test]
+fn the_unsealed_part_is_as_safe_as_the_hosts_key() {
+    let mut lines = proof_of("ada");
+    let at = record_at(&lines, 16);
+    lines.drain(at - 1..=at);
+    refused(&lines, "another digest");
+    refused(&signed(lines.clone(), STRANGER), "no host has announced");
+    assert!(check(&signed(lines, OWN)).is_ok());
+}
+
+#[test]
+fn parts_and_copies_without_the_key_verify() {
+    let time = |index: u64| Timestamp::from_nanos(1_767_323_045_000_000_000 + index);
+    for (from, since, until, records) in
+        [(8, 0, 99, 6), (17, 0, 99, 1), (99, 0, 99, 0), (1, 7, 8, 3), (1, 0, 2, 3)]
+    {
+        let filter = Filter { since: time(since), until: Some(time(until)), ..Filter::default() };
+        let verified = check(&proof(&disk(), &Query::onwards(LogIndex::new(from), filter))).unwrap();
+        assert_eq!((verified.chapters, verified.records, verified.signer), (2, records, None));
+    }
+}
+
+#[test]
+fn parts_of_chapters_are_read_in_any_order() {
+    let disk = disk();
+    let view = log::LogView::open(&disk, Path::new(DATA)).unwrap();
+    let log = StoredLog::written(&disk, Path::new(DATA), &view).unwrap();
+    for index in [1, 3, 9, 7, 11, 5, 3, 3] {
+        let (first, seal) = (LogIndex::new(index), log.seals().get(index as usize / 6));
+        let read = log.read(&Span { first, last: first.next(), seal }).unwrap();
+        assert_eq!(read.iter().map(|(index, _)| *index).collect::<Vec<_>>(), [first]);
+    }
+}
+
+fn proof_of(name: &str) -> Vec<String> {
+    let disk = disk_of([OURS; 2], unblocked(name));
+    disk.create_dir(Path::new("/data/tls")).unwrap();
+    disk.create(Path::new("/data/tls/witness.key")).unwrap().write_at(0, &[OWN; 32]).unwrap();
+    proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default()))
+}
+
+fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
+    let (view, mut file) = (log::LogView::open(disk, Path::new(DATA)).unwrap(), Vec::new());
+    let log = StoredLog::written(disk, Path::new(DATA), &view).unwrap();
+    prove(&log, &Survey::of(&log).unwrap(), query, &mut file).unwrap();
+    String::from_utf8(file).unwrap().lines().map(str::to_owned).collect()
+}
+
+/// The lines with a new digest, signature and end.
+fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
+    lines.truncate(lines.len() - 2);
+    let mut digest = LineDigest::new();
+    lines.iter().for_each(|line| digest.push(line));
+    let (hash, key) = (digest.hash(), WitnessKey::from_seed(&[seed; 32]).unwrap());
+    let (key, signature) = (Some(hex(&key.public())), Some(hex(&key.sign(&hash))));
+    let events = lines.iter().filter(|line| is_a(line, "event")).count() as u64;
+    lines.extend(
+        [Line::Digest { sha256: hex(&hash), key, signature }, Line::End { chapters: 2, events }]
+            .iter()
+            .map(text),
+    );
+    lines
+}
+
+fn check(lines: &[String]) -> Result<Verified, AuditError> {
+    verify(lines.join("\n").as_bytes(), &witness::is_signed)
+}
+
+#[track_caller]
+fn refused(lines: &[String], why: &str) {
+    let error = check(lines).unwrap_err().to_string();
+    assert!(error.contains(why), "{error}");
+}
+
+fn record_at(lines: &[String], seq: u64) -> usize {
+    lines.iter().position(|line| line.contains(&format!("\"seq\":{seq},"))).unwrap()
+}
+
+fn is_a(line: &str, name: &str) -> bool {
+    line.starts_with(&format!("{{\"type\":\"{name}\""))
+}
+
+fn text(line: &Line) -> String {
+    serde_json::to_string(line).unwrap()
+}

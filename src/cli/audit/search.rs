@@ -1,0 +1,102 @@
+//! The options with which `audit list` and `audit export` choose records.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: 7d counts back from its clock")]
+
+use std::time::{Duration, SystemTime};
+
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use projections::audit::{Filter, Outcome, Query, Sought};
+
+use crate::cli::address::seconds;
+use crate::cli::client::escaped;
+use crate::cli::log::{self, Until};
+
+#[derive(Args, Clone)]
+pub(super) struct Search {
+    /// An address or network, or a part of an action or target, such as unblock
+    #[arg(value_name = "SEARCH")]
+    sought: Option<String>,
+    /// Only what this user did, also with tokens: an e-mail address or a name
+    #[arg(long, value_name = "EMAIL")]
+    user: Option<String>,
+    /// From then on: 7d or 2h ago, a day in UTC (2026-01-02), a time (2026-01-02T03:04:05Z), or a
+    /// log index
+    #[arg(long, value_name = "T", value_parser = |text: &str| place(text, "00:00:00"))]
+    since: Option<Until>,
+    /// Up to then, in the same forms; a day counts to its end
+    #[arg(long, value_name = "T", value_parser = |text: &str| place(text, "23:59:59.999999"))]
+    pub(super) until: Option<Until>,
+    /// Only records with this result
+    #[arg(long, value_parser = PossibleValuesParser::new(Outcome::ALL.map(Outcome::name)))]
+    result: Option<String>,
+    /// Leave out what the cluster did by itself
+    #[arg(long)]
+    no_automatic: bool,
+}
+
+impl Search {
+    /// Whether it leaves out records within its times.
+    pub(super) fn is_filtered(&self) -> bool {
+        self.sought.is_some() || self.user.is_some() || self.result.is_some() || self.no_automatic
+    }
+
+    /// Whether it names its beginning.
+    pub(super) fn has_beginning(&self) -> bool {
+        self.since.is_some()
+    }
+
+    /// As parameters of the API.
+    pub(super) fn parameters(&self) -> String {
+        let [since, until] = [self.since, self.until].map(|place| place.map(|place| place.to_string()));
+        let mut text = format!("automatic={}", !self.no_automatic);
+        for (name, value) in [
+            ("q", &self.sought),
+            ("user", &self.user),
+            ("result", &self.result),
+            ("since", &since),
+            ("until", &until),
+        ] {
+            text.extend(value.as_ref().map(|value| format!("&{name}={}", escaped(value))));
+        }
+        text
+    }
+
+    /// As a query of a data directory.
+    pub(super) fn query(&self, from: LogIndex) -> Query {
+        let filter = Filter {
+            user: self.user.as_deref().map(str::to_lowercase),
+            sought: self.sought.as_deref().map(Sought::parse),
+            result: Outcome::ALL.into_iter().find(|result| self.result.as_deref() == Some(result.name())),
+            is_without_automatic: self.no_automatic,
+            ..Filter::default()
+        };
+        let mut query = Query::onwards(from, filter);
+        match self.since {
+            Some(Until::Index(index)) => query.from = from.max(index),
+            Some(Until::Time(time)) => query.keep_since(time),
+            None => {}
+        }
+        match self.until {
+            Some(Until::Index(index)) => query.upto = index,
+            Some(Until::Time(time)) => query.filter.until = Some(time),
+            None => {}
+        }
+        query
+    }
+}
+
+/// Reads a place in the log; a day stands for this time of it.
+fn place(text: &str, time_of_day: &str) -> Result<Until, &'static str> {
+    let day = || Timestamp::parse(&format!("{text}T{time_of_day}Z"));
+    let ago = || seconds(text).ok().map(|seconds| now().before(Duration::from_secs(seconds)));
+    let place = log::until(text).ok().or_else(|| day().or_else(ago).map(Until::Time));
+    place.ok_or("not a log index or a time such as 7d (up to 365d), 2026-01-02 or 2026-01-02T03:04:05Z")
+}
+
+/// This machine's time.
+pub(super) fn now() -> Timestamp {
+    Timestamp::ZERO.after(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
+}

@@ -1,0 +1,102 @@
+//! Reads this host's audit log for the API and for syslog, on background threads.
+
+use std::io::{self, BufWriter, Write};
+use std::sync::Arc;
+
+use anyhow::Context;
+use api::ports::{AuditLog, PastError, Pieces};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::disk::StdDisk;
+use log_format::history::History;
+use projections::audit::{Found, Index, Query};
+use tokio::sync::{Mutex, Semaphore, mpsc};
+use tokio::task::spawn_blocking;
+
+use super::handle::HostHandle;
+use crate::audit::{self, Bookmark, StoredLog, Survey};
+
+/// Proofs that are written at once; each reads the whole log on one core.
+const PROOFS: usize = 2;
+/// Bytes of a proof that are passed on at once.
+const PIECE: usize = 64 << 10;
+
+/// Copies share what searches have learnt.
+#[derive(Clone)]
+pub(crate) struct AuditReader {
+    host: Arc<HostHandle>,
+    history: Arc<History<StdDisk>>,
+    /// Searches take turns, so together they use one core.
+    searches: Arc<Mutex<Searches>>,
+    proofs: Arc<Semaphore>,
+}
+
+/// What one search leaves for the next.
+#[derive(Default)]
+struct Searches {
+    index: Index,
+    bookmark: Option<Bookmark<StdDisk>>,
+}
+
+impl AuditReader {
+    pub(crate) fn new(host: Arc<HostHandle>) -> Self {
+        let (history, proofs) = (Arc::new(host.history()), Arc::new(Semaphore::new(PROOFS)));
+        Self { host, history, searches: Arc::default(), proofs }
+    }
+
+    fn log(&self) -> anyhow::Result<StoredLog<'_, StdDisk>> {
+        let applied = *self.host.state.applied.borrow();
+        StoredLog::applied(&StdDisk, &self.host.data, &self.history, self.host.identity.cluster, applied)
+    }
+}
+
+impl AuditLog for AuditReader {
+    fn records(&self, query: Query) -> BoxFuture<'_, Result<Found, PastError>> {
+        async move {
+            let (own, mut searches) = (self.clone(), Arc::clone(&self.searches).lock_owned().await);
+            let found = spawn_blocking(move || {
+                let log = own.log()?;
+                let hosts = own.host.views().hosts.clone();
+                log.bookmark.set(searches.bookmark.take());
+                let found = searches.index.find(&log, &query, &hosts);
+                searches.bookmark = log.bookmark.take();
+                found
+            });
+            found.await.context("the thread that reads the log panicked").flatten().map_err(unreadable)
+        }
+        .boxed()
+    }
+
+    fn proof(&self, query: Query) -> Result<Pieces, PastError> {
+        let permit = Arc::clone(&self.proofs).try_acquire_owned().map_err(|_| PastError::Busy)?;
+        let (own, (sender, pieces)) = (self.clone(), mpsc::channel(1));
+        spawn_blocking(move || {
+            let mut out = BufWriter::with_capacity(PIECE, Sink(&sender));
+            let written = own.log().and_then(|log| audit::prove(&log, &Survey::of(&log)?, &query, &mut out));
+            drop((out, permit));
+            if let Some(error) = written.err().filter(|_| !sender.is_closed()) {
+                let _ = sender.blocking_send(Err(unreadable(error))); // The client may have left.
+            }
+        });
+        Ok(pieces)
+    }
+}
+
+/// Waits until the client takes what is written.
+struct Sink<'a>(&'a mpsc::Sender<Result<Vec<u8>, PastError>>);
+
+impl Write for Sink<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.blocking_send(Ok(bytes.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn unreadable(error: anyhow::Error) -> PastError {
+    tracing::error!(error = format!("{error:#}"), "cannot read the audit log");
+    PastError::Unreadable(format!("{error:#}"))
+}
