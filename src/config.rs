@@ -14,11 +14,13 @@ use std::path::PathBuf;
 use actuators::fetch::Outside;
 use actuators::firewall::UseFastPath;
 use actuators::geo::GeoConfig;
+use api::audit::Format;
 use ipnet::IpNet;
 use log_format::event::PortRange;
 use log_format::ids::{ClusterId, HostId};
 use log_format::wal::ConfState;
 use node::ChapterSettings;
+use rustls_pki_types::ServerName;
 use thiserror::Error;
 
 pub(crate) use self::file::PortText;
@@ -60,6 +62,25 @@ pub struct Config {
     pub log: ChapterSettings,
     /// What this host protects, and whether it tests that by itself.
     pub selftest: SelfTestConfig,
+    /// Where this host sends the audit log.
+    pub syslog: Option<SyslogConfig>,
+}
+
+/// A syslog server that takes TLS.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SyslogConfig {
+    /// Its name or address, which its certificate must have.
+    pub server: ServerName<'static>,
+    /// Its port.
+    pub port: u16,
+    /// The authorities that may have signed its certificate.
+    pub ca: PathBuf,
+    /// This host's certificate and key, for a server that asks for them.
+    pub identity: Option<(PathBuf, PathBuf)>,
+    /// How records are written.
+    pub format: Format,
+    /// Whether what the cluster did by itself is sent, too.
+    pub has_automatic: bool,
 }
 
 /// What a host protects, as a person says, and whether it tests that by itself.

@@ -23,6 +23,7 @@ pub(super) struct File {
     pub(super) outside: OutsideSection,
     #[serde(default)]
     pub(super) log: LogSection,
+    pub(super) syslog: Option<SyslogSection>,
 }
 
 #[derive(Deserialize)]
@@ -150,6 +151,17 @@ pub(super) struct LogSection {
     pub(super) keep_bytes: Option<Spanned<u64>>,
     pub(super) retention_seconds: Option<Spanned<u64>>,
     pub(super) retention_every_seconds: Option<Spanned<u64>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct SyslogSection {
+    pub(super) server: Spanned<String>,
+    pub(super) ca: PathBuf,
+    pub(super) certificate: Option<Spanned<PathBuf>>,
+    pub(super) key: Option<Spanned<PathBuf>>,
+    pub(super) format: Option<Spanned<String>>,
+    pub(super) automatic: Option<bool>,
 }
 
 impl PortText {

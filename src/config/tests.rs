@@ -63,6 +63,29 @@ fn what_a_host_protects_is_systems_and_networks() {
 }
 
 #[test]
+fn a_syslog_server_is_a_name_or_an_address_with_a_usual_port() {
+    let file =
+        |server: &str, more: &str| format!("{GOOD}[syslog]\nserver = {server:?}\nca = \"ca.pem\"\n{more}");
+    for (text, server, port) in [
+        ("logs.example.net", "logs.example.net", 6514),
+        ("192.0.2.1:10514", "192.0.2.1", 10514),
+        ("2001:db8::1", "2001:db8::1", 6514),
+        ("[2001:db8::1]:7", "2001:db8::1", 7),
+    ] {
+        let syslog = parse(Path::new("palisade.toml"), &file(text, "")).unwrap().syslog.unwrap();
+        assert_eq!((&*syslog.server.to_str(), syslog.port), (server, port));
+    }
+    for (server, more, expected) in [
+        ("tls://logs:6514", "", "syslog.server: \"tls://logs:6514\" is not a server; write"),
+        ("logs:0", "", "is not a server"),
+        ("logs", "format = \"xml\"", "syslog.format: \"xml\" is not a format; use"),
+        ("logs", "key = \"a.key\"", "both certificate and key"),
+    ] {
+        assert!(refusal(&file(server, more)).contains(expected), "{expected}");
+    }
+}
+
+#[test]
 fn errors_name_the_key_the_line_and_what_to_do() {
     let cases = [
         (

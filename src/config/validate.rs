@@ -9,6 +9,7 @@ use std::time::Duration;
 use actuators::fetch::{self, Outside};
 use actuators::firewall::UseFastPath;
 use actuators::geo::GeoConfig;
+use api::audit::Format;
 use ipnet::IpNet;
 use log_format::event::{PortRange, Text};
 use log_format::ids::{ClusterId, HostId};
@@ -22,11 +23,12 @@ use toml::de::DeTable;
 
 use super::file::{
     ConsoleSection, File, FirewallSection, GeoSection, LogSection, PeerSection, PortText, SensorSection,
+    SyslogSection,
 };
 use super::{
     ClusterConfig, Config, ConfigError, ConsoleConfig, ConsoleSecurity, FirewallConfig, HepConfig,
-    HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, Surroundings, is_device,
-    is_name,
+    HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, Surroundings, SyslogConfig,
+    is_device, is_name,
 };
 use crate::exemptions::{self, hostnames};
 
@@ -37,6 +39,8 @@ const MIN_CHAPTER_ENTRIES: u64 = 64;
 const MAX_CANARIES: usize = 64;
 /// Lengths of a key that others have, too: short ones are guessed, and longer ones are not needed.
 const KEY_LENGTHS: RangeInclusive<usize> = 12..=64;
+/// The port of syslog over TLS (RFC 5425).
+const SYSLOG_PORT: u16 = 6_514;
 
 /// Reads and validates a configuration file. Paths in it are relative to the file.
 #[expect(clippy::disallowed_methods, reason = "start-up reads its one file here")]
@@ -84,6 +88,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
             .transpose()?,
         log: context.log(&file.log)?,
         selftest: context.selftest(&file.sensor)?,
+        syslog: file.syslog.as_ref().map(|section| context.syslog(section)).transpose()?,
     })
 }
 
@@ -122,6 +127,37 @@ impl Context<'_> {
                 retention_every,
             )?,
         })
+    }
+
+    fn syslog(&self, section: &SyslogSection) -> Result<SyslogConfig, ConfigError> {
+        let text = section.server.get_ref();
+        let name = |name: &str| ServerName::try_from(name.trim_matches(['[', ']']).to_owned()).ok();
+        let with_port = || {
+            let (server, port) = text.rsplit_once(':')?;
+            name(server).zip(port.parse().ok().filter(|port| *port != 0))
+        };
+        let (server, port) = name(text).zip(Some(SYSLOG_PORT)).or_else(with_port).ok_or_else(|| {
+            let reason = format!("{text:?} is not a server; write it like \"logs.example.net:6514\"");
+            self.refuse("syslog.server", section.server.span(), reason)
+        })?;
+        let identity = match (&section.certificate, &section.key) {
+            (Some(certificate), Some(key)) => {
+                Some((self.resolve(certificate.get_ref()), self.resolve(key.get_ref())))
+            }
+            (None, None) => None,
+            (Some(one), None) | (None, Some(one)) => {
+                let reason = "give both certificate and key, or neither".to_owned();
+                return Err(self.refuse("syslog.certificate", one.span(), reason));
+            }
+        };
+        let format = section.format.as_ref().map_or(Ok(Format::Jsonl), |name| {
+            Format::from_name(name.get_ref()).ok_or_else(|| {
+                let reason = format!("{:?} is not a format; use jsonl, csv, cef or ocsf", name.get_ref());
+                self.refuse("syslog.format", name.span(), reason)
+            })
+        })?;
+        let (ca, has_automatic) = (self.resolve(&section.ca), section.automatic.unwrap_or(true));
+        Ok(SyslogConfig { server, port, ca, identity, format, has_automatic })
     }
 
     fn chapter_entries(&self, value: &Option<Spanned<u64>>, default: u64) -> Result<u64, ConfigError> {
