@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use hyper::Uri;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::net::TcpSocket;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 use super::{ClientError, Stream, trust};
@@ -20,7 +20,11 @@ use crate::config::{Config, ConsoleSecurity};
 
 /// How long one address may take to accept a connection and finish the handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
+/// While a host renews its certificate, its file and its console differ for a moment.
+const RENEWAL_LOOKS: usize = 20;
+const RENEWAL_LOOK: Duration = Duration::from_millis(250);
 
+#[derive(Clone)]
 pub(in crate::cli) struct Endpoint {
     /// The address that is tried first.
     pub(super) address: SocketAddr,
@@ -31,6 +35,8 @@ pub(in crate::cli) struct Endpoint {
     /// The console's address for a browser on another machine.
     pub(super) url: String,
     tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
+    /// The file with the only certificate that is accepted.
+    pinned: Option<PathBuf>,
 }
 
 impl Endpoint {
@@ -45,7 +51,14 @@ impl Endpoint {
         let tls = certificate.map(|path| trust::pinned(path)).transpose()?;
         let url = format!("{}://{}", if tls.is_some() { "https" } else { "http" }, public(config));
         let tls = tls.map(|tls| (Arc::new(tls), address.ip().into()));
-        Ok(Self { address, others: Vec::new(), authority: address.to_string(), url, tls })
+        Ok(Self {
+            address,
+            others: Vec::new(),
+            authority: address.to_string(),
+            url,
+            tls,
+            pinned: certificate.cloned(),
+        })
     }
 
     /// The host at a URL, whose certificate is from an authority in `ca` or of the system.
@@ -61,6 +74,7 @@ impl Endpoint {
             url: format!("{}://{authority}", if is_plain { "http" } else { "https" }),
             authority,
             tls: tls.map(|tls| (Arc::new(tls), name)),
+            pinned: None,
         })
     }
 
@@ -71,6 +85,12 @@ impl Endpoint {
             if matches!(opened, Err(ClientError::Connect { .. })) {
                 opened = self.open_at(*address, from).await;
             }
+        }
+        for _ in 0..RENEWAL_LOOKS {
+            let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned) else { break };
+            sleep(RENEWAL_LOOK).await;
+            let tls = Some((Arc::new(trust::pinned(file)?), self.address.ip().into()));
+            opened = Self { tls, ..self.clone() }.open_at(self.address, from).await;
         }
         opened
     }
