@@ -13,8 +13,13 @@ mod guards;
 mod lost_data;
 pub(crate) mod membership;
 mod operation;
+mod people;
+mod remote;
+mod secrets;
 mod sessions;
+mod tokens;
 mod twins;
+mod users;
 
 use std::fs::{self, OpenOptions};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};

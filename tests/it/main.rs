@@ -2,6 +2,7 @@
 
 mod architecture;
 mod attacks;
+mod audit;
 mod captures;
 mod chaos;
 mod chapters;

@@ -12,7 +12,7 @@ use crate::support::{KilledOnDrop, Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
 
 /// Unpacks a host of an earlier version and gives it free addresses.
-fn unpack(archive: &str, into: &Path) -> PathBuf {
+pub(crate) fn unpack(archive: &str, into: &Path) -> PathBuf {
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("data").join(archive);
     output_of(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(into));
     let config = into.join("palisade.toml");
@@ -38,6 +38,14 @@ fn a_data_directory_of_format_3_opens_completely() {
     opens_completely(
         "format-3.tar.gz",
         &["LevelRaised", "SignedIn", "SignInsFailed", "SessionsEnded", "ChangeRequested"],
+    );
+}
+
+#[test]
+fn a_data_directory_of_format_4_opens_completely() {
+    opens_completely(
+        "format-4.tar.gz",
+        &["RoleDefined", "UserCreated", "TotpEnrolled", "ApiTokenCreated", "RequestNoted"],
     );
 }
 

@@ -48,13 +48,17 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
 /// Returns the headers of the new session's requests.
 fn sign_in(cluster: &Cluster, host: usize) -> String {
     let body = serde_json::json!({ "password": cluster.says(host, &["user", "one-time-password"]) });
-    let answer = send(cluster, host, "POST /api/v1/session", "", &body.to_string());
+    headers_of(&send(cluster, host, "POST /api/v1/session", "", &body.to_string()))
+}
+
+/// The headers of the session that this response opens.
+pub(super) fn headers_of(answer: &str) -> String {
     let after = |mark: &str| answer.split(mark).nth(1).unwrap().split([';', '"']).next().unwrap();
     format!("cookie: {}\r\nx-csrf-token: {}\r\n", after("set-cookie: "), after("csrf_token\":\""))
 }
 
 /// Sends a request without the local token; returns the whole response.
-fn send(cluster: &Cluster, host: usize, line: &str, headers: &str, body: &str) -> String {
+pub(super) fn send(cluster: &Cluster, host: usize, line: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(cluster.hosts[host].config.console.listen).unwrap();
     let usual = "host: localhost\r\nconnection: close\r\ncontent-type: application/json";
     write!(stream, "{line} HTTP/1.1\r\n{headers}{usual}\r\ncontent-length: {}\r\n\r\n{body}", body.len())
