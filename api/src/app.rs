@@ -12,6 +12,7 @@ use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
+use crate::rations::{Ration, Rations};
 use crate::request::RequestIds;
 use crate::searches::Searches;
 use crate::sign_ins::SignIns;
@@ -62,6 +63,7 @@ pub(crate) struct App {
     pub(crate) names: ServerNames,
     sign_ins: Mutex<SignIns>,
     notes: Mutex<Notes>,
+    rations: Mutex<Rations>,
     /// Connections that were closed because no place was free.
     pub(crate) refused_connections: AtomicU64,
     pub(crate) subscribers: BTreeSet<IpNet>,
@@ -106,6 +108,7 @@ impl App {
             names: ServerNames::new(names, &transport),
             sign_ins: Mutex::default(),
             notes: Mutex::default(),
+            rations: Mutex::default(),
             refused_connections: AtomicU64::new(0),
             subscribers,
             stop,
@@ -120,6 +123,11 @@ impl App {
     /// Requests and uses of tokens that wait for the log.
     pub(crate) fn notes(&self) -> MutexGuard<'_, Notes> {
         lock(&self.notes)
+    }
+
+    /// Takes one of a ration, if one is left.
+    pub(crate) fn take(&self, ration: Ration) -> bool {
+        lock(&self.rations).take(ration, self.clock())
     }
 
     /// The monotonic clock of sessions and back-off.

@@ -29,6 +29,7 @@ mod notes;
 pub mod offline;
 pub mod ports;
 mod proofs;
+mod rations;
 mod request;
 mod routes;
 mod searches;

@@ -5,34 +5,21 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
-use log_format::ids::UserId;
 use projections::decide::CommandBody;
 use tokio::time::Instant;
 
+use crate::rations::{Ration, Rations};
+
 /// Notes that wait.
 const MOST_WAITING: usize = 4_096;
-/// Refusals of one caller that are noted without a pause.
-const PROMPT: u32 = 20;
-/// After those, one is noted this often for a caller with a credential.
-const KNOWN_EVERY: Duration = Duration::from_secs(1);
-/// The same for all callers without one, together. Counts and uses are reported as often.
+/// How often counts and uses are reported.
 const MINUTE: Duration = Duration::from_secs(60);
-
-/// Who shares a ration.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Share {
-    Strangers,
-    /// Strangers who name a user, by a sign-in or an old token.
-    Guessers,
-    Caller(Option<UserId>),
-}
 
 /// What the log does not have yet.
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
     waiting: VecDeque<RequestNoted>,
-    /// When each ration is whole again. There is one for each user at most.
-    rested_at: BTreeMap<Share, Instant>,
+    rations: Rations,
     /// The last note beyond a ration with the count of the others, and when it is due.
     beyond: Option<(RequestNoted, Instant)>,
     /// One for each token at most.
@@ -50,13 +37,17 @@ impl Notes {
         self.beyond = Some((RequestNoted { left_out, ..note }, due));
     }
 
+    /// Takes back a note that the log has no room for yet.
+    pub(crate) fn put_back(&mut self, note: RequestNoted) {
+        self.waiting.push_front(note);
+    }
+
     pub(crate) fn note_use(&mut self, used: TokenUse) {
         self.uses.insert(used.token, used);
     }
 
     /// Takes the next command that is due.
     pub(crate) fn take(&mut self, now: Instant) -> Option<CommandBody> {
-        self.rested_at.retain(|_, at| now < *at);
         if !self.uses.is_empty() && self.uses_due.is_none_or(|due| due <= now) {
             let uses = std::iter::from_fn(|| self.uses.pop_first().map(|(_, used)| used));
             let uses = uses.take(ApiTokensUsed::MAX_USES).collect();
@@ -68,18 +59,12 @@ impl Notes {
     }
 
     fn take_ration(&mut self, note: &RequestNoted, now: Instant) -> bool {
-        let (share, every) = match (&note.requested, note.caller.user.as_ref().map(|user| user.id)) {
-            (Some(_), user) => (Share::Caller(user), KNOWN_EVERY),
-            (None, Some(_)) => (Share::Guessers, MINUTE),
-            (None, None) => (Share::Strangers, MINUTE),
+        let ration = match (&note.requested, note.caller.user.as_ref().map(|user| user.id)) {
+            (Some(_), user) => Ration::Refusals(user),
+            (None, Some(_)) => Ration::Guessers,
+            (None, None) => Ration::Strangers,
         };
-        let rested_at = self.rested_at.entry(share).or_insert(now);
-        let next = now.max(*rested_at) + every;
-        let is_within = next <= now + every * PROMPT;
-        if is_within {
-            *rested_at = next;
-        }
-        is_within
+        self.rations.take(ration, now)
     }
 }
 

@@ -11,6 +11,7 @@ use crate::app::App;
 use crate::auth::{self, password, totp};
 use crate::authorize::cut_off;
 use crate::error::{ApiError, Code};
+use crate::rations::Ration;
 use crate::write::IdempotentWrite;
 
 /// Refuses at a host that cannot check users: it has no keys, or may lack their latest changes.
@@ -67,8 +68,15 @@ pub(crate) async fn ask_again(
     app.auth.admit(from, Some(&user.profile.email))?;
     let key = check_password(app, Some(user), typed).await?;
     key.ok_or_else(|| ApiError::invalid_field(field, "this is not your password"))?;
-    app.auth.forgive(from, Some(&user.profile.email));
+    pardon(app, user, from, Some(&user.profile.email));
     Ok(())
+}
+
+/// Ends the back-off after a right password or link.
+pub(crate) fn pardon(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
+    if app.take(Ration::Pardons(user.id)) {
+        app.auth.forgive(from, account);
+    }
 }
 
 /// Reads a second factor; the leader checks that it is unused. A wrong one is counted in the log

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use log_format::event::{Actor, Kind, SessionEnd, SessionsEnded};
+use log_format::event::{AccountEvent, Actor, Kind, SessionEnd, SessionsEnded};
 use log_format::ids::HostId;
 use projections::decide::{Caller, CommandBody};
 
@@ -33,6 +33,18 @@ impl SignInReporter {
             let submitted = app.ports.submit.submit(app.keys.own_command(number), by, body.clone()).await;
             match submitted {
                 Ok(_) => app.sign_ins().done(number),
+                // A note waits for room where it holds up no sign-in.
+                Err(SubmitError::Rejected(refusal))
+                    if refusal.code == "disk_low" && matches!(body, CommandBody::Account(_)) =>
+                {
+                    app.sign_ins().done(number);
+                    if let CommandBody::Account(event) = body
+                        && let AccountEvent::RequestNoted(note) = *event
+                    {
+                        app.notes().put_back(note);
+                    }
+                    return Err(SubmitError::Rejected(refusal));
+                }
                 // It would be refused again, and hold up the others.
                 Err(SubmitError::Rejected(refusal)) => {
                     tracing::warn!(

@@ -16,6 +16,8 @@ use crate::connections::Neighbourhood;
 const FREE_ATTEMPTS: u32 = 3;
 /// The longest wait of one address.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// The longest wait at one account: shorter, so that one address cannot take all its attempts.
+const LONGEST_WAIT_OF_ACCOUNT: Duration = Duration::from_secs(8);
 /// After this long without an attempt an address starts from zero.
 const FORGET_AFTER: Duration = Duration::from_secs(15 * 60);
 /// Addresses remembered; the oldest is dropped first. [`SHARED_ATTEMPTS`] bounds the others as
@@ -78,7 +80,7 @@ impl BackOff {
     pub(super) fn admit_account(&mut self, account: &str, now: Instant) -> Result<(), Duration> {
         self.by_account.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
         let attempts = self.by_account.entry(key_of(account)).or_insert(Attempts { count: 0, last: now });
-        let due = attempts.last + attempts.wait();
+        let due = attempts.last + attempts.wait().min(LONGEST_WAIT_OF_ACCOUNT);
         if now < due {
             return Err(due - now);
         }

@@ -62,6 +62,8 @@ pub(crate) struct Arrival {
 pub(crate) struct Auth {
     sessions: Mutex<Sessions>,
     back_off: Mutex<BackOff>,
+    /// Apart, so that guesses at users' passwords do not close this way in.
+    one_time_back_off: Mutex<BackOff>,
     passwords: OneTimePasswords,
     /// For users' passwords. One-time passwords have their own, so they never wait behind guesses.
     pub(crate) hasher: password::Hasher,
@@ -84,6 +86,7 @@ impl Auth {
         Ok(Self {
             sessions: Mutex::new(Sessions::default()),
             back_off: Mutex::new(BackOff::default()),
+            one_time_back_off: Mutex::default(),
             passwords: OneTimePasswords::new(&random)?,
             hasher: password::Hasher::default(),
             token,
@@ -133,14 +136,14 @@ impl Auth {
 
     /// Opens a session for a pending password. A wrong password takes as long as the right one.
     pub(crate) async fn sign_in(&self, password: String, arrival: Arrival) -> Result<Opened, ApiError> {
-        self.admit(arrival.address, None)?;
+        lock(&self.one_time_back_off).admit(arrival.address, Instant::now()).map_err(too_many)?;
         if !self.passwords.spend(password, Instant::now()).await? {
             return Err(ApiError::new(
                 Code::WrongPassword,
                 "ask this host for a new one-time password: palisade user one-time-password",
             ));
         }
-        self.forgive(arrival.address, None);
+        lock(&self.one_time_back_off).forgive(arrival.address, None);
         let opened = self.open(CredentialKind::Session, ADMINISTRATOR, arrival)?;
         self.used_from(&opened.key, Some(arrival.address));
         Ok(opened)

@@ -49,10 +49,7 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
     let (rights, now, page, part) =
         (call.rights()?, context.now(), page::parse(page, per)?, q.to_lowercase());
     let owner = owner.map(|find| find(&call)).transpose()?;
-    let is_chosen = |user: &&User| {
-        owner.as_ref().is_none_or(|owner| owner.id == user.id)
-            && (rights.user == Some(user.id) || rights.covers(&user.profile.partitions))
-    };
+    let is_chosen = |user: &&User| owner.as_ref().is_none_or(|owner| owner.id == user.id);
     let list = context.view(|views| {
         let owners = views.accounts.users().filter(is_chosen);
         let mut found: Vec<_> = owners
@@ -60,6 +57,9 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             .collect();
         found.retain(|(token, user)| {
             user.profile.email.contains(&part) || token.name.to_lowercase().contains(&part)
+        });
+        found.retain(|(token, user)| {
+            rights.token == Some(token.id) || rights.covers(&user.profile.partitions)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
         let items =

@@ -4,24 +4,46 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use http::header::AUTHORIZATION;
-use log_format::event::{CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse};
+use log_format::event::{
+    CallerIdentified, ChangeRequested, HttpRequest, Privilege, RequestNoted, Text, TokenUse,
+};
 use projections::decide::User;
 use warp::reply::Response;
 
-use super::call::Call;
+use super::call::{Call, PathValues};
 use super::route::{Audit, Route};
 use super::{session, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
 use crate::authorize::{Permission, Principal, authenticate, permit, refused_token};
 use crate::error::{ApiError, Code};
+use crate::rations::Ration;
 use crate::request::Request;
 
 /// Bytes that are kept of the name of a token's client.
 const LONGEST_CLIENT: usize = 32;
 
-pub(super) async fn dispatch(app: Arc<App>, mut request: Request) -> Result<Response, ApiError> {
+#[expect(clippy::disallowed_methods, reason = "a request must get its note even if its client leaves")]
+pub(super) async fn dispatch(app: Arc<App>, request: Request) -> Result<Response, ApiError> {
     let (route, path_values) = table::find(&request.method, &request.path)?;
+    let answer = answer(app, route, path_values, request);
+    if !has_only_a_note(route) {
+        return answer.await;
+    }
+    tokio::spawn(answer).await.map_err(|_| ApiError::new(Code::Internal, "the request was not completed"))?
+}
+
+/// Whether a route needs a privilege, and has no entry that names its caller.
+fn has_only_a_note(route: &Route) -> bool {
+    route.audit == Audit::HostLog && matches!(route.permission, Permission::Has(_))
+}
+
+async fn answer(
+    app: Arc<App>,
+    route: &Route,
+    path_values: PathValues,
+    mut request: Request,
+) -> Result<Response, ApiError> {
     let asked = describe(route, &request);
     let caller = authenticate(&app, route.permission, &mut request).await;
     let known = caller.as_ref().ok().and_then(Option::as_ref);
@@ -43,8 +65,8 @@ pub(super) async fn dispatch(app: Arc<App>, mut request: Request) -> Result<Resp
         answer.as_ref().map_or_else(|error| (error.status(), error.code()), |answer| (answer.status(), ""));
     trace(route, request_id.as_str(), name.as_deref(), &note, code);
     let is_noted = match status {
-        // Clients repeat these, and the change may yet take effect.
-        StatusCode::SERVICE_UNAVAILABLE => false,
+        // Clients repeat these, and the change may yet take effect with an entry of its own.
+        StatusCode::SERVICE_UNAVAILABLE => has_only_a_note(route),
         StatusCode::FORBIDDEN => true,
         _ if route.path == session::PATH => is_turned_away,
         _ if answer.is_ok() => route.audit == Audit::HostLog,
@@ -62,7 +84,7 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
         return Ok(call); // The route is open.
     }
     let is_write = !route.method.is_safe() && route.audit != Audit::Nothing;
-    if is_write && route.audit == Audit::HostLog && matches!(route.permission, Permission::Has(_)) {
+    if is_write && has_only_a_note(route) {
         call.confirm_caller().await?;
     }
     if call.check_path().is_err() {
@@ -73,6 +95,14 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     permit(&call.app, route.permission, call.caller()?)?;
     if is_write {
         call.rights()?.need_to_write()?;
+    }
+    // A user who may block addresses is trusted with the size of the log.
+    let rights = call.rights()?;
+    let is_rationed =
+        route.audit != Audit::Nothing && route.path != session::PATH && !rights.has(Privilege::SipBlock);
+    if is_rationed && rights.user.is_some_and(|user| !call.app.take(Ration::Records(user))) {
+        return Err(ApiError::new(Code::TooManyAttempts, "too many changes and exports; send one a second")
+            .retry_soon());
     }
     Ok(call)
 }

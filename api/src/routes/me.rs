@@ -69,7 +69,7 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
     proofs::check_host(app).await?;
     let now = app.ports.reads.now();
     let user = app.ports.reads.views().accounts.user_by_link(&hash, now).cloned().ok_or(Refused::LinkVoid)?;
-    app.auth.forgive(from, None);
+    proofs::pardon(app, &user, from, None);
     auth::password::check_length(&password)?;
     let factor = proofs::check_factor(app, &user, code).await?;
     let password = proofs::seal_password(app, user.id, password).await?;

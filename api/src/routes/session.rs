@@ -71,7 +71,7 @@ async fn as_user(
     let key = proofs::check_password(app, user.as_ref(), password).await?;
     let (user, password) = user.zip(key).ok_or(Refused::WrongPassword)?;
     // The leader limits wrong codes.
-    app.auth.forgive(arrival.address, Some(&account));
+    proofs::pardon(app, &user, arrival.address, Some(&account));
     let factor = proofs::check_factor(app, &user, code).await?;
     // Opened first: a session that the log has and this host lacks is reported as expired.
     let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, arrival)?;

@@ -95,6 +95,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     }
     let mut secret = None;
     match form.password {
+        Some(_) if call.find_user(&user.to_string()).is_ok() => {}
         Some(password) => created.password = Some(proofs::seal_password(&call.app, user, password).await?),
         None => (created.link, secret) = Some(proofs::draw_link(&call.app, INVITATION)?).unzip(),
     }

@@ -72,3 +72,15 @@ async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_
     assert_eq!(token.get("/api/v1/users").await.code(), "no_leader");
     assert_eq!(token.get("/api/v1/hosts").await.header("x-behind"), "unknown");
 }
+
+#[tokio::test]
+async fn a_token_for_one_partition_rules_no_other_credential_of_its_owner() {
+    let host = Host::with_partitions().await;
+    let ana = host.user("ana@a.net", "administrator", &[]).await;
+    host.token(&ana, json!({})).await;
+    let narrow = host.token(&ana, json!({ "partitions": ["bank"] })).await;
+    assert_eq!(narrow.delete("/api/v1/sessions").await.ok()["ended"], 0);
+    let listed = narrow.get(TOKENS).await.ok();
+    assert_eq!(listed["total"], 1);
+    narrow.delete(&format!("{TOKENS}/{}", listed["items"][0]["id"].as_str().unwrap())).await.ok();
+}

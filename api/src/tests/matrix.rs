@@ -74,10 +74,12 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         (via != Via::Session && makes_credentials) || (via == Via::ReadOnlyToken && needs_writing);
     // An administrator is in every partition; only a token can be narrowed to one.
     let is_outside = partition != "system" && (role != 'A' || via != Via::Session);
+    let revokes_wider_tokens =
+        role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
     let is_foreign_token = path == "/me/tokens/{token}";
     if is_outside && (is_in_system || is_foreign_token) {
         Some(404)
-    } else if !is_public && (is_barred || !roles.contains(role)) {
+    } else if !is_public && (is_barred || revokes_wider_tokens || !roles.contains(role)) {
         Some(403)
     } else {
         // These paths name nothing of the caller.

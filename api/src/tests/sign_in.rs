@@ -114,3 +114,14 @@ async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
     enrol(&host, &ana).await;
     ana.get("/api/v1/blocks").await.ok();
 }
+
+#[tokio::test]
+async fn a_link_does_not_survive_a_promotion() {
+    let host = Host::with_partitions().await;
+    let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
+    host.local().put("/api/v1/users/ana@a.net", &json!({ "role": "administrator" })).await.ok();
+    assert_eq!(
+        host.client().post("/api/v1/password", &through(&invited, PASSWORD)).await.code(),
+        "link_void"
+    );
+}

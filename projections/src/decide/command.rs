@@ -369,7 +369,14 @@ impl CommandBody {
         match self {
             Self::Observe(_) | Self::DropSpool(_) => CommandPriority::Observation,
             Self::Account(event)
-                if matches!(**event, AccountEvent::ApiTokensUsed(_) | AccountEvent::RequestNoted(_)) =>
+                if matches!(
+                    **event,
+                    AccountEvent::ApiTokensUsed(_)
+                        | AccountEvent::RequestNoted(_)
+                        | AccountEvent::PartitionCreated(_)
+                        | AccountEvent::UserCreated(_)
+                        | AccountEvent::ApiTokenCreated(_)
+                ) =>
             {
                 CommandPriority::Ordinary
             }

@@ -99,7 +99,9 @@ impl KeyStore {
         let (path, shown) = (&self.wrapping_key, self.wrapping_key.display());
         if !path.try_exists().with_context(|| format!("look for {shown}"))? {
             let new = path.with_extension("new");
-            write(&new, &random::<KEY_BYTES>()?).with_context(|| format!("create {shown}"))?;
+            write(&new, &random::<KEY_BYTES>()?).with_context(|| {
+                format!("create {shown} (in a read-only folder, provide it: 32 random bytes)")
+            })?;
             StdDisk.rename(&new, path)?;
             File::open(path.with_file_name("."))?.sync_all()?;
         }

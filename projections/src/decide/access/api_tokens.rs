@@ -48,7 +48,9 @@ impl Rules<'_> {
     }
 
     pub(super) fn revoke_tokens(&self, ApiTokensRevoked { user, tokens }: ApiTokensRevoked) -> Decided {
-        let user = self.own_or_managed(user.id, Privilege::TokenAdmin)?;
+        let is_itself = self.rights.token.is_some_and(|own| tokens == [own]);
+        let user =
+            if is_itself { self.user(user.id) } else { self.own_or_managed(user.id, Privilege::TokenAdmin) }?;
         if let Some(unknown) = tokens.iter().find(|id| !user.tokens.contains(id)) {
             return Err(Refused::NotFound("token", unknown.to_string()));
         }

@@ -155,6 +155,11 @@ impl Rights {
             || (partitions.is_empty() && self.reaches(SYSTEM))
     }
 
+    /// Whether the caller is this user, and not a token for only some of the user's partitions.
+    pub fn is_wholly(&self, user: &User) -> bool {
+        self.user == Some(user.id) && self.covers(&user.profile.partitions)
+    }
+
     /// Whether a role exists for the caller.
     pub fn sees_role(&self, role: &Role) -> bool {
         role.partition == SYSTEM || self.reaches(&role.partition)
@@ -172,9 +177,7 @@ impl Rights {
     /// opened it, so it has every right.
     pub fn rules_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
         match user.and_then(|id| accounts.user(id)) {
-            Some(user) => {
-                self.user == Some(user.id) || self.need_over(accounts, user, Privilege::UserEdit).is_ok()
-            }
+            Some(user) => self.is_wholly(user) || self.need_over(accounts, user, Privilege::UserEdit).is_ok(),
             None => self.reaches_all() && self.privileges.len() == Privilege::ALL.len(),
         }
     }

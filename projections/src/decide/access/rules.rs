@@ -77,7 +77,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn own_or_managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
-        if self.rights.user == Some(id) { self.user(id) } else { self.managed(id, privilege) }
+        if self.rights.is_wholly(self.user(id)?) { self.user(id) } else { self.managed(id, privilege) }
     }
 
     pub(super) fn need_a_host(&self) -> Result<(), Refused> {
