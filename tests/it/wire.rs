@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr};
 use std::process::{Command, Stdio};
+use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -105,7 +106,8 @@ fn the_prober_finds_the_first_dropped_probe() {
         nft(&network, place, BLOCK);
     }
     let blocked = now();
-    wait_until("the second host's kernel drops probes", || 100 < dropped(&network, Place::Host2));
+    let before = dropped(&network, Place::Host2);
+    wait_until("the second host's kernel drops probes", || before + 100 < dropped(&network, Place::Host2));
     prober_stop.end();
     let sent = prober.join().unwrap();
     stop.end();
@@ -131,16 +133,23 @@ fn the_prober_finds_the_first_dropped_probe() {
     println!("probes: {} numbers to each of 3 hosts in {took:?}", sent[0].at.len());
 }
 
-/// Starts a sink for probes on the second and the third host. Each reports the numbers that arrived
-/// when it is stopped.
+/// Starts a sink for probes on the second and the third host, and waits until both listen. Each
+/// reports the numbers that arrived when it is stopped.
 pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arrived>; 2] {
     [Place::Host2, Place::Host3].map(|place| {
         let (listen, stop) = (SocketAddr::new(place.ipv4().unwrap().into(), 5060), stop.clone());
-        thread_in(network, place, move || {
+        let (reported, listens) = mpsc::channel();
+        let sink = thread_in(network, place, move || {
             let mut arrived = None;
-            sink::run(listen, &stop, |report| arrived = report.first().cloned()).unwrap();
+            let note = |report: &[Arrived]| {
+                arrived = report.first().cloned();
+                let _first_only = reported.send(());
+            };
+            sink::run(listen, &stop, note).unwrap();
             arrived.unwrap()
-        })
+        });
+        listens.recv().unwrap();
+        sink
     })
 }
 

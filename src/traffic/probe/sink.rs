@@ -84,7 +84,8 @@ pub enum SinkError {
     Receive(#[source] io::Error),
 }
 
-/// Listens until stopped. `report` receives the arrivals on request and at the end.
+/// Listens until stopped. `report` receives the arrivals as soon as the sink listens, on request
+/// and at the end.
 ///
 /// # Errors
 /// When the address cannot be used or the socket breaks.
@@ -93,6 +94,7 @@ pub fn run(listen: SocketAddr, stop: &Stop, mut report: impl FnMut(&[Arrived])) 
     let address = socket.local_addr().map_err(|error| SinkError::Listen(listen, error))?;
     let mut arrivals = Arrivals::default();
     let mut buffer = vec![0; DATAGRAM_BYTES];
+    report(&arrivals.report(address));
     while !stop.ended() {
         match socket.recv_from(&mut buffer) {
             Ok((length, _from)) => {
