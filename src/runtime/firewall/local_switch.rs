@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use log_format::event::EnforcementMode;
+use log_format::time::Timestamp;
 use node::panic_open::{FILE, LOOK_EVERY, Switch};
 
 use super::status::in_brackets;
@@ -47,6 +48,11 @@ impl LocalSwitch {
     /// Whether this host may drop packets.
     pub(crate) fn may_drop(&self) -> bool {
         self.switch.as_ref().is_none_or(|switch| switch.mode == EnforcementMode::Block)
+    }
+
+    /// When the last order was given.
+    pub(crate) fn ordered_at(&self) -> Option<Timestamp> {
+        self.switch.as_ref()?.at
     }
 
     /// The last order and those before it.

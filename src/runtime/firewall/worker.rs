@@ -199,9 +199,13 @@ impl FirewallWorker {
 
     /// Follows `palisade panic-open`.
     fn look_at_switch(&mut self) {
-        let before = self.may_drop();
+        let (before, ordered_at) = (self.may_drop(), self.switch.ordered_at());
         self.switch.look(self.host.clocks.now().monotonic);
         if before == self.may_drop() {
+            // Opened and ended between two looks: the command has taken the table out by itself.
+            if ordered_at != self.switch.ordered_at() {
+                self.ask_for_plan();
+            }
             return;
         }
         tracing::warn!(switch = ?self.switch.switch(), "palisade panic-open changed whether this host drops packets");
