@@ -18,7 +18,7 @@ use super::{AttackError, AttackFigures, AttackOptions, Ended, FOUND};
 const OPEN_REQUESTS: usize = 8_192;
 /// Longest answer taken.
 const DATAGRAM_BYTES: usize = 4 << 10;
-/// How long the last answers are waited for.
+/// How long the last answers are waited for after a stop, or after giving up.
 const LINGER: Duration = Duration::from_millis(300);
 
 /// An attack under way.
@@ -75,11 +75,15 @@ impl Exchange {
             Some(Ended::Stopped)
         } else if self.options.requests <= self.sent {
             Some(Ended::Done)
-        } else if self.options.give_up < self.last_heard.elapsed() {
+        } else if self.has_given_up() {
             Some(Ended::Silence)
         } else {
             None
         }
+    }
+
+    fn has_given_up(&self) -> bool {
+        self.options.give_up < self.last_heard.elapsed()
     }
 
     /// Sends one request; then it is the next one's turn a pace later.
@@ -136,8 +140,9 @@ impl Exchange {
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<AttackFigures, AttackError> {
         let last = Instant::now() + LINGER;
-        while !self.open.is_empty() && Instant::now() < last {
-            self.receive_one(last, &mut receive)?;
+        while !self.open.is_empty() && (Instant::now() < last || !(self.stop.ended() || self.has_given_up()))
+        {
+            self.wait_for_answer(clock::LOOK_UP, &mut receive)?;
         }
         Ok(AttackFigures {
             sent: self.sent,

@@ -59,14 +59,16 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
         options.targets.iter().map(|target| SentTimes::new(options.run, *target)).collect();
     let mut turn = Instant::now();
     for number in (0..options.numbers.min(NUMBERS)).map(ProbeNumber) {
-        if stop.ended() {
-            break;
-        }
+        // One number follows the stop, and so meets every block that the caller has waited for.
+        let is_last = stop.ended();
         for times in &mut sent {
             let text = datagram(options.run, number, (source, times.target));
             times.at.push(clock::now());
             // See above: a refusal is a drop.
             let _sent = socket.send_to(text.as_bytes(), times.target);
+        }
+        if is_last {
+            break;
         }
         turn = wait_for_turn(turn + options.pace);
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 
 use super::super::clock;
 use super::super::stop::Stop;
@@ -53,6 +53,18 @@ impl Arrivals {
             self.not_recorded += 1;
         }
         true
+    }
+
+    /// Empties a socket at its end. On a busy machine the last probes still wait there, and would
+    /// look dropped.
+    pub(crate) fn observe_waiting(&mut self, socket: &UdpSocket) -> io::Result<()> {
+        socket.set_nonblocking(true)?;
+        let mut buffer = [0; DATAGRAM_BYTES];
+        for _ in 0..MOST_WAITING {
+            let Ok(length) = socket.recv(&mut buffer) else { break };
+            self.observe(buffer.get(..length).unwrap_or_default());
+        }
+        Ok(())
     }
 
     /// What arrived at `sink`, run by run.
@@ -107,12 +119,7 @@ pub fn run(listen: SocketAddr, stop: &Stop, mut report: impl FnMut(&[Arrived])) 
             report(&arrivals.report(address));
         }
     }
-    // On a busy machine the last probes still wait in the socket, and would look dropped.
-    socket.set_nonblocking(true).map_err(SinkError::Receive)?;
-    for _ in 0..MOST_WAITING {
-        let Ok(length) = socket.recv(&mut buffer) else { break };
-        arrivals.observe(buffer.get(..length).unwrap_or_default());
-    }
+    arrivals.observe_waiting(&socket).map_err(SinkError::Receive)?;
     report(&arrivals.report(address));
     Ok(())
 }

@@ -144,7 +144,9 @@ impl Server {
                 self.answer(port, arrival, datagram, tell);
             }
         }
-        Ok(())
+        held(&port.probes)
+            .observe_waiting(&port.socket)
+            .map_err(|error| ServerError::Receive(port.local, error))
     }
 
     fn answer(&self, port: &Port, arrival: Arrival, datagram: &[u8], tell: &(impl Fn(Report) + Sync)) {
