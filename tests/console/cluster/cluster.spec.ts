@@ -85,7 +85,8 @@ test.describe.serial('the leader is killed', () => {
     const left = await open(watch, dead, '/');
     for (const one of [page, left]) await expect(one.getByText('Live', { exact: true })).toBeVisible();
 
-    watch.expectError(/net::ERR_(CONNECTION|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)/);
+    // The browser's name for a broken connection depends on the moment at which the host dies.
+    watch.expectError(/Failed to load resource: net::ERR_/);
     process.kill(dead.process, 'SIGKILL');
     await expect(page.getByText(/The cluster has no leader|does not answer/).first()).toBeVisible();
     await expect(left.getByText(/^Last updated .* reconnecting\.$/)).toBeVisible();
@@ -111,7 +112,6 @@ test.describe.serial('the leader is killed', () => {
     const enforced = page.getByRole('list', { name: 'Where it is enforced' }).getByRole('listitem');
     await expect(enforced.filter({ hasText: 'drops it' })).toHaveCount(2);
     await expect(enforced.filter({ hasText: dead.name })).toContainText('no answer');
-    await page.unrouteAll({ behavior: 'ignoreErrors' });
   });
 });
 

@@ -22,7 +22,11 @@ export const test = base.extend<{ watch: Watch }>({
     await use({
       open: async (path, options) => {
         const page = await newPage(browser, options, problems);
-        close.push(() => page.context().close());
+        close.push(async () => {
+          // A route that still waits for the host's answer would fail with its context.
+          if (!page.isClosed()) await page.unrouteAll({ behavior: 'ignoreErrors' });
+          await page.context().close();
+        });
         await page.goto(path);
         return page;
       },

@@ -47,6 +47,9 @@ test('an entry opens the whole console at its moment, and so does a date', async
   const moment = page.getByLabel('Another moment');
   await moment.fill('2020-01-02T03:04');
   await expect(page.getByText(/^The log begins at/)).toBeVisible();
+  // The field takes whole minutes, and on a quick machine the log began within this one.
+  const [oldest] = (await (await page.request.get('/api/v1/log?sort=index&per=1')).json()).items;
+  await expect.poll(() => new Date().setSeconds(0, 0), { timeout: 75_000 }).toBeGreaterThan(Date.parse(oldest.at));
   const now = await page.evaluate(() => new Date(Date.now() - new Date().getTimezoneOffset() * 60_000).toISOString().slice(0, 16));
   await moment.fill(now);
   await page.getByRole('button', { name: 'Open the console then' }).click();

@@ -30,6 +30,8 @@ test('a host can be excluded from protection, and taken back', async ({ watch })
 
 test('a test shows whether the telephone systems of a host are protected', async ({ watch }) => {
   const page = await watch.open('/hosts?open=2');
+  // A host tests itself five minutes after its start. Only this answer shows whether it does now.
+  await (await page.waitForResponse(/\/api\/v1\/selftest/)).finished();
   await page.getByRole('button', { name: 'Test now' }).click();
   await expect(page.getByRole('button', { name: 'Testing…' })).toBeVisible();
   await expect(page.getByRole('button', { name: 'Test now' })).toBeVisible({ timeout: 60_000 });
