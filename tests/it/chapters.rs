@@ -107,7 +107,7 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     assert!(cluster.log(2).contains("start again when the others can be reached"));
     assert_eq!(fs::read(&control).unwrap(), damaged);
     (0..2).for_each(|host| cluster.restart(host));
-    wait_until("the other hosts respond", || cluster.leader(0).is_some());
+    cluster.wait_for_leader(0);
     cluster.restart(2);
     cluster.wait_until_whole();
     cluster.wait_for_one_state();
@@ -157,6 +157,9 @@ fn with_a_returned_host() -> Cluster {
     cluster.restart(2);
     cluster.wait_until_whole();
     wait_until("the host has fetched the missing chapters", || cluster.log(2).contains("chapters fetched"));
+    wait_until("every host has the fifth chapter", || {
+        (0..3).all(|host| chapter(&cluster, host, 5).join("seal").exists())
+    });
     cluster.wait_for_one_state();
     cluster
 }

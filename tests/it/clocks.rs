@@ -45,7 +45,7 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
     let mut number = 0;
     for of_leader in [true, false] {
         for step in STEPS {
-            let leader = cluster.leader(0).unwrap();
+            let leader = cluster.wait_for_leader(0);
             let host = if of_leader { leader } else { (leader + 1) % 3 };
             number += 1;
             let before = format!("20.1.1.{number}");
@@ -53,11 +53,13 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
             set(&clock(host), step);
             let after = format!("20.1.2.{number}");
             block(&cluster, &after, 2);
-            wait_until(&format!("short blocks end after {step}"), || {
-                let blocked = blocked(&cluster, host);
-                !blocked.contains(&before) && !blocked.contains(&after)
-            });
+            // A host that has not applied the blocks yet does not list them either.
+            cluster.wait_for_one_state();
             (0..cluster.len()).for_each(|host| {
+                wait_until(&format!("short blocks end after {step}"), || {
+                    let blocked = blocked(&cluster, host);
+                    !blocked.contains(&before) && !blocked.contains(&after)
+                });
                 assert_eq!(blocked(&cluster, host), ["20.1.0.1"], "after {step} at host {host}");
             });
         }

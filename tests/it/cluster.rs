@@ -129,6 +129,18 @@ impl Cluster {
         leader.checked_sub(1)
     }
 
+    /// Waits for a leader that a majority confirms, and until this host has applied what is
+    /// committed. [`Self::leader`] knows none during an election, and may name a dead one.
+    pub(crate) fn wait_for_leader(&self, host: usize) -> usize {
+        let mut leader = None;
+        wait_until("a majority confirms a leader", || {
+            let read = self.api(host).call("GET", "/blocks?per=1&consistency=linearizable");
+            leader = read.ok().filter(|read| read.status == 200).and_then(|_| self.leader(host));
+            leader.is_some()
+        });
+        leader.unwrap()
+    }
+
     /// The cluster's status according to this host; `None` if it does not respond.
     pub(crate) fn status(&self, host: usize) -> Option<Value> {
         let answer = self.api(host).call("GET", "/cluster?state_hash=true").ok()?;

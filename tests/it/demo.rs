@@ -179,7 +179,9 @@ impl Demo {
         };
         let binary = binary();
         let status = [binary.to_str().unwrap(), "cluster", "status", "--format", "jsonl", "--config"];
-        let status: Value = serde_json::from_str(&output_of(inside(&status).arg(configuration))).unwrap();
+        // During an election the command fails, but prints the status.
+        let output = inside(&status).arg(configuration).output().unwrap();
+        let status: Value = serde_json::from_slice(&output.stdout).unwrap();
         let said = status["hosts"][usize::from(host - 1)]["firewall"]["reason"].as_str().unwrap();
         dropped_early(said) + dropped_by_rules(&output_of(&mut inside(&["/usr/sbin/nft", "list", "ruleset"])))
     }
@@ -202,11 +204,14 @@ impl Demo {
     fn end(self) -> Vec<String> {
         assert!(!self.is_running);
         let own = format!("palisade-demo-{}", self.process.id());
+        // The id of another process may begin with the same digits.
+        let names_it = |text: &str| text.split(&own).skip(1).any(|rest| !rest.starts_with(char::is_numeric));
         assert!(!self.folder().exists(), "{} is still there", self.folder().display());
         let namespaces = output_of(Command::new("/usr/sbin/ip").args(["netns", "list"]));
-        assert!(!namespaces.contains(&own), "{namespaces}");
+        assert!(!names_it(&namespaces), "{namespaces}");
         let processes = output_of(Command::new("/usr/bin/ps").args(["-eo", "args"]));
-        assert!(!processes.contains(&own), "{processes}");
+        assert!(!names_it(&processes), "{processes}");
+        wait_until("both outputs are read to their end", || Arc::strong_count(&self.printed) == 1);
         self.lines()
     }
 

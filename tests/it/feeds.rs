@@ -48,7 +48,7 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
         wait_until("the attacker's packet is counted", || before < dropped(&cluster, place));
         assert_eq!(dropped(&cluster, place), before + 1, "{place} drops the customer");
     }
-    assert!(cluster.is_whole(), "the hosts are still connected");
+    wait_until("the hosts are still connected", || cluster.is_whole());
     let listed = run(&["feeds", "list"]);
     assert!(listed.contains("2 entries (6 left out)"), "{listed}");
     let explained = run(&["explain", ATTACKER]);

@@ -19,7 +19,8 @@ mod world;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::process::Command;
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 use actuators::firewall::{
     Change, Desired, Enforcement, Firewall, FirewallError, Layout, Refusal, TableState, WatchReason,
@@ -33,6 +34,13 @@ use world::{WIRE, World, drops, elements, isolated, isolated_with, nft, on_devic
 
 const NOW: Timestamp = Timestamp::from_seconds(1_767_000_000);
 const HOUR: Duration = Duration::from_secs(3_600);
+
+/// A clock that starts at [`NOW`] and runs as the kernel's does. By a clock that stands still, the
+/// timeouts that a firewall reads back are wrong after two seconds.
+fn now() -> Timestamp {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    NOW.after(START.elapsed())
+}
 
 fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
@@ -303,9 +311,9 @@ fn converging_repairs_foreign_changes_to_the_sets() {
         world.connect_peer(TEST);
         let mut firewall = open();
         let desired = everything();
-        let drift = firewall.converge(&desired, NOW).unwrap();
+        let drift = firewall.converge(&desired, now()).unwrap();
         assert!(drift.added > 0 && drift.removed == 0 && drift.table == TableState::Intact, "{drift:?}");
-        assert!(firewall.converge(&desired, NOW).unwrap().is_none());
+        assert!(firewall.converge(&desired, now()).unwrap().is_none());
         for disturbance in [
             "flush set netdev palisade blocked4",
             "flush set netdev palisade denied_nets4",
@@ -321,9 +329,9 @@ fn converging_repairs_foreign_changes_to_the_sets() {
             "add element netdev palisade allowed_nets6 { 2001:db8:1::/48 }",
         ] {
             nft(&disturbance.split_whitespace().collect::<Vec<_>>());
-            let drift = firewall.converge(&desired, NOW).unwrap();
+            let drift = firewall.converge(&desired, now()).unwrap();
             assert!(!drift.is_none() && drift.table == TableState::Intact, "{disturbance}: {drift:?}");
-            let again = firewall.converge(&desired, NOW).unwrap();
+            let again = firewall.converge(&desired, now()).unwrap();
             assert!(again.is_none(), "{disturbance}: {again:?}");
         }
         world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
@@ -361,7 +369,7 @@ fn converging_repairs_foreign_changes_to_the_table() {
         world.connect_peer(TEST);
         let mut firewall = open();
         let desired = everything();
-        firewall.converge(&desired, NOW).unwrap();
+        firewall.converge(&desired, now()).unwrap();
         for disturbance in [
             "delete table netdev palisade",
             "flush ruleset",
@@ -372,9 +380,9 @@ fn converging_repairs_foreign_changes_to_the_table() {
             "add set netdev palisade foreign { type ipv4_addr; }",
         ] {
             output_of(Command::new("nft").arg(disturbance));
-            let drift = firewall.converge(&desired, NOW).unwrap();
+            let drift = firewall.converge(&desired, now()).unwrap();
             assert_eq!(drift.table, TableState::Rebuilt, "{disturbance}");
-            let again = firewall.converge(&desired, NOW).unwrap();
+            let again = firewall.converge(&desired, now()).unwrap();
             assert!(again.is_none(), "{disturbance}: {again:?}");
             world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
             world.is_dropped(&mut firewall, "fd77::2", 5090, "blocked6");
@@ -402,7 +410,7 @@ fn a_restart_keeps_elements_and_counters() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut former = open();
-        former.converge(&everything(), NOW).unwrap();
+        former.converge(&everything(), now()).unwrap();
         world.is_dropped(&mut former, "10.77.0.2", 5090, "blocked4");
         let before = nft(&["-s", "-t", "list", "ruleset"]);
         drop(former);
@@ -412,7 +420,7 @@ fn a_restart_keeps_elements_and_counters() {
         assert_eq!(drops(&mut firewall, "blocked4"), 1);
         assert_eq!(elements("blocked4"), ["10.77.0.2"]);
         world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-        assert!(firewall.converge(&everything(), NOW).unwrap().is_none());
+        assert!(firewall.converge(&everything(), now()).unwrap().is_none());
     });
 }
 
@@ -422,7 +430,7 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        firewall.converge(&everything(), NOW).unwrap();
+        firewall.converge(&everything(), now()).unwrap();
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
         let (layout, ports) = (on_devices(&[WIRE]), PortRange { first: 5080, last: 5090 });
         assert_eq!(firewall.relayout(on_ports(&layout, &[ports]).unwrap()).unwrap(), TableState::Rebuilt);
@@ -434,7 +442,7 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo"])).unwrap();
         world.passes("10.77.0.3", 5060);
-        assert!(firewall.converge(&everything(), NOW).unwrap().is_none());
+        assert!(firewall.converge(&everything(), now()).unwrap().is_none());
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo", WIRE])).unwrap();
         assert_eq!(firewall.mode().to_string(), format!("enforcing on lo, {WIRE}"));
@@ -448,12 +456,12 @@ fn blocks_move_from_the_inet_table_to_the_netdev_table() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut former = Firewall::open(Layout::default()).unwrap();
-        former.converge(&everything(), NOW).unwrap();
+        former.converge(&everything(), now()).unwrap();
         drop(former);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
         assert!(!nft(&["list", "tables"]).contains("inet"));
-        let drift = firewall.converge(&everything(), NOW).unwrap();
+        let drift = firewall.converge(&everything(), now()).unwrap();
         assert!(drift.is_none(), "{drift:?}");
     });
 }
@@ -464,7 +472,7 @@ fn a_resized_set_keeps_its_elements() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut former = open();
-        former.converge(&everything(), NOW).unwrap();
+        former.converge(&everything(), now()).unwrap();
         drop(former);
         let listed = nft(&["list", "table", "netdev", "palisade"]);
         let smaller = listed.replace("size 262144", "size 4096");
@@ -478,7 +486,7 @@ fn a_resized_set_keeps_its_elements() {
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert!(!nft(&["list", "table", "netdev", "palisade"]).contains("size 4096"));
         world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-        let drift = firewall.converge(&everything(), NOW).unwrap();
+        let drift = firewall.converge(&everything(), now()).unwrap();
         assert!(drift.is_none(), "{drift:?}");
     });
 }
@@ -589,10 +597,10 @@ fn a_device_that_appears_later_is_protected_by_the_next_convergence() {
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert_eq!(firewall.mode().to_string(), format!("not enforcing: no such device: {WIRE}"));
         let desired = everything();
-        firewall.converge(&desired, NOW).unwrap();
-        assert!(firewall.converge(&desired, NOW).unwrap().is_none());
+        firewall.converge(&desired, now()).unwrap();
+        assert!(firewall.converge(&desired, now()).unwrap().is_none());
         world.connect_peer(TEST);
-        let drift = firewall.converge(&desired, NOW).unwrap();
+        let drift = firewall.converge(&desired, now()).unwrap();
         assert_eq!((drift.added, drift.table), (0, TableState::Rebuilt));
         assert_eq!(firewall.mode().to_string(), format!("enforcing on {WIRE}"));
         world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");

@@ -25,9 +25,9 @@ use traffic::registrar::Incident;
 use traffic::stop::Stop;
 
 use crate::chaos::{Hook, drop_packets};
-use crate::support::{may_make_namespaces, output_of, thread_in};
+use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
 use crate::traffic::{Registrar, with_accounts};
-use crate::wire::start_sinks;
+use crate::wire::{start_sinks, wait_for_probes};
 use crate::wire_cluster::WireCluster;
 
 /// Default number of runs: enough to check that the measurement works.
@@ -94,18 +94,26 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
         let stop = prober_stop.clone();
         move || prober::run(&options, &stop).unwrap()
     });
-    // The guesser gives up when it gets no more responses. All hosts have been notified long
-    // before.
-    let guessing = guesses(listen, attacker, run);
-    let guesser = thread_in(network, Place::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap());
-    let figures = guesser.join().unwrap();
+    wait_for_probes(&registrar);
+    // The guesser gives up after a silent second, in which nothing disturbs the measurement. On a
+    // busy machine the silence may also be that of a late registrar.
+    wait_until("ten guesses are rejected", || {
+        let guessing = guesses(listen, attacker, run);
+        thread_in(network, Place::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap())
+            .join()
+            .unwrap();
+        10 <= registrar.figures().rejected
+    });
+    for place in Place::HOSTS {
+        wait_until("every kernel holds the attacker", || cluster.kernel_holds(place, attacker));
+    }
     prober_stop.end();
     let sent = prober.join().unwrap();
     stop.end();
     let [second, third] = sinks.map(|sink| sink.join().unwrap());
     registrar.close();
     let first = registrar.arrived().unwrap();
-    let tip = tenth_rejection(registrar).unwrap_or_else(|| panic!("no tenth rejection: {figures:?}"));
+    let tip = tenth_rejection(registrar).unwrap();
     let delay = |host: usize, arrived: &Arrived| {
         let drop = first_drop_after(&sent[host], arrived, tip);
         drop.unwrap_or_else(|| panic!("host{} never dropped {attacker}", host + 1)).delay

@@ -16,6 +16,7 @@ use crate::support::{may_make_namespaces, not_run, thread_in, wait_until};
 use crate::wire_cluster::WireCluster;
 
 const TEST: &str = "prometheus_accepts_the_metrics_of_an_attack";
+const VERDICTS: &str = "palisade_rule_verdicts_total{rule=\"bad-registrations\"}";
 
 #[test]
 fn prometheus_accepts_the_metrics_of_an_attack() {
@@ -27,23 +28,31 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
     cluster.network.add_addresses(Place::Attacker, [attacker]).unwrap();
     latency::measure(&cluster, 0, attacker);
 
-    let scrape = || {
-        let data = cluster.data(Place::Host1);
-        thread_in(&cluster.network, Place::Host1, move || scrape(&data)).join().unwrap()
-    };
     let mut text = String::new();
-    wait_until("the host has counted dropped packets", || {
-        text = scrape();
-        0.0 < sum(&text, "palisade_firewall_dropped_packets_total")
+    wait_until("the host has counted packets, drops and its verdict", || {
+        text = of_first_host(&cluster);
+        // Sensor and firewall publish their figures at different times.
+        ["palisade_firewall_dropped_packets_total", "palisade_sensor_packets_total", VERDICTS]
+            .iter()
+            .all(|family| 0.0 < sum(&text, family))
     });
-    assert_eq!(value(&text, "palisade_rule_verdicts_total{rule=\"bad-registrations\"}"), 1.0, "{text}");
+    assert_eq!(value(&text, VERDICTS), 1.0, "{text}");
     assert!(value(&text, "palisade_rule_idle_seconds{rule=\"bad-registrations\"}") < 3_600.0);
     assert!(value(&text, "palisade_rule_idle_seconds{rule=\"decoy\"}").is_infinite());
     assert_eq!(value(&text, "palisade_drop_delay_seconds_count"), 1.0);
-    assert!(0.0 < value(&text, "palisade_sensor_packets_total"));
     assert!(0.0 < value(&text, "palisade_log_index{upto=\"enforced\"}"));
     assert_eq!(sum(&text, "palisade_host_active"), 3.0);
     check(&text);
+}
+
+/// How often the sensor of the first host has found a password guesser.
+pub(crate) fn verdicts_on_guesses(cluster: &WireCluster) -> f64 {
+    sum(&of_first_host(cluster), VERDICTS)
+}
+
+fn of_first_host(cluster: &WireCluster) -> String {
+    let data = cluster.data(Place::Host1);
+    thread_in(&cluster.network, Place::Host1, move || scrape(&data)).join().unwrap()
 }
 
 /// Reads the metrics with the host's token for monitoring.

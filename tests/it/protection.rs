@@ -6,7 +6,6 @@
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
 use ipnet::IpNet;
-use serde_json::Value;
 use traffic::namespaces::Place;
 
 use crate::cluster::Cluster;
@@ -87,7 +86,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
         output_of(cluster.network.run_in(Place::Attacker, "/bin/bash").args(["-c", &send]));
         counted()
     });
-    assert!(cluster.is_whole(), "hosts stay connected, whatever their country");
+    wait_until("hosts stay connected, whatever their country", || cluster.is_whole());
 
     assert!(run(&["settings", "confirm"]).contains("the countries are confirmed"));
     assert!(run(&["settings", "confirm"]).contains("no change is on trial"));
@@ -110,8 +109,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
     let said = output_of(&mut cluster.palisade(Place::Host2, &["panic-open", "--note", "phones are silent"]));
     assert!(said.contains("drops nothing any more"), "{said}");
     assert!(!cluster.rules(Place::Host2).contains("palisade"), "the table is gone at once");
-    let status =
-        || output_of(&mut cluster.palisade(Place::Host1, &["cluster", "status", "--format", "jsonl"]));
+    let status = || cluster.status(Place::Host1).to_string();
     wait_until("the other hosts see the reason", || {
         status().contains("made this host drop nothing (phones are silent)")
     });
@@ -144,6 +142,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
         let log = log();
         notes.iter().all(|note| log.contains(note)) && log.matches("HostSwitched").count() == 8
     });
+    wait_until("the host has its table back", || holds() == [true; 3]);
 }
 
 /// A socket in another place's namespace.
@@ -212,17 +211,20 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     gets_through(&scanner);
 
     cluster.reboot(Place::Host2, |configuration| configuration);
-    let is_excluded = || {
-        let status = cluster.palisade(Place::Host3, &["cluster", "status", "--format", "jsonl"]).output();
-        let status: Value = serde_json::from_slice(&status.unwrap().stdout).unwrap_or_default();
+    let is_excluded = |asked| {
+        let status = cluster.status(asked);
         let host = &status["hosts"][1];
         let reason = host["firewall"]["reason"].as_str().unwrap_or_default();
-        host["status"] == "active"
+        !status["leader"].is_null()
+            && host["status"] == "active"
             && host["firewall"]["mode"] == "watch-only"
             && host["excluded"]["note"] == "another firewall"
             && reason.contains("excluded this host from protection (another firewall)")
     };
-    wait_until("the host is excluded after a restart", is_excluded);
+    // Another host may still show what it heard before the restart.
+    wait_until("the host is excluded after a restart", || {
+        is_excluded(Place::Host2) && is_excluded(Place::Host3)
+    });
     gets_through(&attacker);
     assert_eq!(holds(&cluster, attacks_from), [true, false, true]);
 

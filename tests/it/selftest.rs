@@ -127,7 +127,8 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     });
 
     output_of(&mut cluster.palisade(Place::Host2, &["cluster", "exclude", "host1", "--note", "repairs"]));
-    wait_until("the host is excluded", || !cluster.is_whole());
+    let watches = || cluster.status(Place::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
+    wait_until("the host is excluded", watches);
     let (code, said) = selftest(&cluster, Place::Host1, &[]);
     let is_explained = |system| says(&said, system, "excluded this host from protection (repairs)");
     assert!(code == Some(1) && SYSTEMS.into_iter().all(is_explained), "{said}");
@@ -135,7 +136,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     wait_until("the host blocks again", || cluster.is_whole());
 
     output_of(&mut cluster.palisade(Place::Host1, &["settings", "mode", "watch"]));
-    wait_until("the host only watches", || !cluster.is_whole());
+    wait_until("the host only watches", watches);
     let (code, said) = selftest(&cluster, Place::Host1, &[]);
     assert!(code == Some(1) && SYSTEMS.iter().all(|system| says(&said, system, "NOT protected")), "{said}");
     output_of(&mut cluster.palisade(Place::Host1, &["settings", "mode", "block"]));

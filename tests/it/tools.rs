@@ -117,7 +117,7 @@ fn answers(network: &Namespaces, place: Place, server: SocketAddr) -> bool {
         source: SocketAddr::new(server.ip(), 0),
         pace: Duration::from_millis(1),
         requests: 1,
-        give_up: Duration::from_secs(1),
+        give_up: Duration::from_millis(300),
     };
     let options = ScanOptions { attack, targets: vec![server], rounds: 1 };
     let asked = thread_in(network, place, move || scan::run(&options, &Stop::new()).unwrap());

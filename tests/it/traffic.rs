@@ -42,7 +42,10 @@ fn a_hundred_phones_register_renew_and_respond() {
     let office = Office::open(office_at(registrar.address, 100));
     wait_until("every phone has renewed twice and answered an OPTIONS", || {
         let figures = office.figures();
-        300 <= figures.sum.successes && 100 <= figures.sum.options && 100 <= figures.sum.keep_alives
+        figures.registered == 100
+            && 300 <= figures.sum.successes
+            && 100 <= figures.sum.options
+            && 100 <= figures.sum.keep_alives
     });
     assert_eq!(registrar.server.bound(), 100);
     let figures = office.close();
@@ -221,7 +224,13 @@ fn the_relay_forwards_both_directions_until_stopped() {
         let (path, stop) = (path.clone(), stop.clone());
         move || relay::inner(&path, target, &stop).unwrap()
     });
-    wait_until("the inner side listens", || path.exists());
+    // The path exists a moment before the socket listens, which the kernel shows by this flag.
+    wait_until("the inner side listens", || {
+        let sockets = fs::read("/proc/net/unix").unwrap();
+        String::from_utf8_lossy(&sockets)
+            .lines()
+            .any(|line| line.ends_with(path.to_str().unwrap()) && line.contains(" 00010000 "))
+    });
     let outer = thread::spawn({
         let (path, stop) = (path.clone(), stop.clone());
         move || relay::outer(&outside, &path, &stop).unwrap()
@@ -285,6 +294,10 @@ impl Registrar {
             Report::Arrived(arrived) => Some(arrived.clone()),
             Report::Incident(_) | Report::Figures(_) => None,
         })
+    }
+
+    pub(crate) fn figures(&self) -> RegistrarFigures {
+        self.server.figures()
     }
 
     /// Stops the registrar and waits for its last reports.
@@ -366,7 +379,7 @@ pub(crate) fn attack() -> AttackOptions {
     AttackOptions {
         source: "127.0.0.1:0".parse().unwrap(),
         pace: Duration::from_millis(2),
-        requests: 1_000,
+        requests: 10_000,
         give_up: Duration::from_secs(10),
     }
 }

@@ -4,8 +4,8 @@
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read the clock")]
 
 use std::collections::BTreeSet;
-use std::io::Write;
-use std::net::{IpAddr, SocketAddr};
+use std::io::{ErrorKind, Write};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::thread::JoinHandle;
@@ -51,6 +51,7 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
         (Place::Host1, IpAddr::from(Place::Host1.ipv4().unwrap()), extra),
         (Place::Host2, IpAddr::from(Place::Host2.ipv6().unwrap()), v6),
     ] {
+        wait_for_link(&network, address);
         let registrar = registrar_at(&network, host, address);
         let source = SocketAddr::new(attacker, 5060);
         let words = (0..10).map(|number| format!("secret{number}")).collect();
@@ -81,6 +82,7 @@ fn the_prober_finds_the_first_dropped_probe() {
     }
     let network = Namespaces::create().unwrap();
     let address = |place: Place| SocketAddr::new(place.ipv4().unwrap().into(), 5060);
+    Place::HOSTS.into_iter().for_each(|place| wait_for_link(&network, address(place).ip()));
     let stop = Stop::new();
     let sinks = start_sinks(&network, &stop);
     let mut registrar = registrar_at(&network, Place::Host1, address(Place::Host1).ip());
@@ -97,10 +99,7 @@ fn the_prober_finds_the_first_dropped_probe() {
         let stop = prober_stop.clone();
         move || prober::run(&options, &stop).unwrap()
     });
-    wait_until("probes arrive", || {
-        registrar.stop.ask_for_report();
-        registrar.arrived().is_some()
-    });
+    wait_for_probes(&registrar);
     let tip = now();
     for place in [Place::Host1, Place::Host2] {
         nft(&network, place, BLOCK);
@@ -151,6 +150,23 @@ pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arri
         listens.recv().unwrap();
         sink
     })
+}
+
+/// Waits until the first host has a second number: then the first was sent to all hosts.
+pub(crate) fn wait_for_probes(registrar: &Registrar) {
+    wait_until("probes arrive", || {
+        registrar.stop.ask_for_report();
+        registrar.arrived().is_some_and(|arrived| arrived.stretches.iter().any(|(_, last)| 0 < last.0))
+    });
+}
+
+/// Waits until a host's kernel answers the attacker. A new port of a bridge forwards only after
+/// work that the kernel does in the background.
+fn wait_for_link(network: &Namespaces, host: IpAddr) {
+    let refuses = move || {
+        TcpStream::connect((host, 9)).is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+    };
+    thread_in(network, Place::Attacker, move || wait_until("the link is up", refuses)).join().unwrap();
 }
 
 fn registrar_at(network: &Namespaces, place: Place, address: IpAddr) -> Registrar {

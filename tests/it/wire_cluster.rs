@@ -63,14 +63,25 @@ impl WireCluster {
             Host { place, provisioned, process }
         });
         let cluster = Self { hosts: hosts.collect(), network, folder };
+        for place in Place::HOSTS {
+            let log = cluster.folder.path().join(format!("{place}.log"));
+            wait_until("the sensor captures", || {
+                fs::read_to_string(&log).unwrap().contains("capture started")
+            });
+        }
         wait_until("the hosts have a leader and enforce blocks", || cluster.is_whole());
         cluster
     }
 
+    /// The cluster's status according to a host, also during an election; `null` if the host does
+    /// not respond.
+    pub(crate) fn status(&self, place: Place) -> Value {
+        let output = self.palisade(place, &["cluster", "status", "--format", "jsonl"]).output().unwrap();
+        serde_json::from_slice(&output.stdout).unwrap_or_default()
+    }
+
     pub(crate) fn is_whole(&self) -> bool {
-        let output =
-            self.palisade(Place::Host1, &["cluster", "status", "--format", "jsonl"]).output().unwrap();
-        let Ok(status) = serde_json::from_slice::<Value>(&output.stdout) else { return false };
+        let status = self.status(Place::Host1);
         let enforces = |host: &Value| host["status"] == "active" && host["firewall"]["mode"] == "enforcing";
         let hosts = status["hosts"].as_array().cloned().unwrap_or_default();
         !status["leader"].is_null() && hosts.len() == 3 && hosts.iter().all(enforces)
@@ -107,6 +118,8 @@ impl WireCluster {
         host.process.kill().unwrap();
         host.process.wait().unwrap();
         output_of(self.network.run_in(place, "/usr/sbin/nft").args(["flush", "ruleset"]));
+        let rules = output_of(self.network.run_in(place, "/usr/sbin/nft").args(["list", "ruleset"]));
+        assert_eq!(rules, "", "the reboot has emptied the kernel's tables");
         let configuration = &host.provisioned.configuration;
         fs::write(configuration, change(fs::read_to_string(configuration).unwrap())).unwrap();
         host.process = serve(&self.network, &self.folder, place, configuration);
@@ -139,8 +152,7 @@ impl WireCluster {
 
     /// Packets that this host's XDP program and its nftables rules have dropped.
     pub(crate) fn dropped(&self, place: Place) -> u64 {
-        let status = output_of(&mut self.palisade(place, &["cluster", "status", "--format", "jsonl"]));
-        let status: Value = serde_json::from_str(&status).unwrap();
+        let status = self.status(place);
         let hosts = status["hosts"].as_array().unwrap();
         let host = hosts.iter().find(|host| host["name"] == place.to_string()).unwrap();
         dropped_early(host["firewall"]["reason"].as_str().unwrap()) + dropped_by_rules(&self.rules(place))

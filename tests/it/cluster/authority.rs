@@ -27,7 +27,7 @@ fn of_concurrent_rotations_only_one_succeeds() {
 #[test]
 fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let mut cluster = Cluster::start(3);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let [one, off] = [1, 2].map(|step| (leader + step) % 3);
     let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
     assert!(String::from_utf8_lossy(&early.stdout).contains("one authority"), "{early:?}");
@@ -98,10 +98,11 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
 
 #[test]
 fn old_certificates_are_renewed_without_a_restart() {
-    let cluster = Cluster::start(3);
+    let mut cluster = Cluster::make(3);
     // The first certificates are dated to the start of the cluster's year, so they are over 30 days
     // old.
     let before: Vec<_> = (0..3).map(|host| certificate(&cluster, host)).collect();
+    (0..3).for_each(|host| cluster.restart(host));
     wait_until("every host has renewed its certificate", || {
         (0..3).all(|host| cluster.log(host).contains("certificate renewed"))
     });

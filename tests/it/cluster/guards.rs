@@ -95,7 +95,13 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     wait_until("the host serves", || cluster.log(0).contains("serves"));
     assert!(!cluster.log(0).contains("one-time password:"), "{}", cluster.log(0));
     assert_eq!(
-        output_of(Command::new("find").arg(cluster.data(0)).args(["-mindepth", "1", "-perm", "/077"])),
+        output_of(Command::new("find").arg(cluster.data(0)).args([
+            "-ignore_readdir_race",
+            "-mindepth",
+            "1",
+            "-perm",
+            "/077"
+        ])),
         ""
     );
     assert!(cluster.says(0, &["doctor"]).contains("good     secrets"));

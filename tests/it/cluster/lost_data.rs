@@ -20,7 +20,9 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     wait_until("every host has announced its incarnation", || {
         (0..3).all(|host| announced(&cluster, host) == 3)
     });
-    let leader = cluster.leader(0).unwrap();
+    // A dump also shows entries that the host has not applied yet.
+    (0..3).for_each(|host| _ = cluster.wait_for_leader(host));
+    let leader = cluster.wait_for_leader(0);
     let (lost, other) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.kill9(lost);
     fs::remove_dir_all(cluster.data(lost)).unwrap();
@@ -36,7 +38,7 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
 
     // The leader returns. The host without data is refused again.
     cluster.restart(leader);
-    wait_until("two hosts have a leader", || cluster.leader(other).is_some());
+    cluster.wait_for_leader(other);
     let heard = cluster.log(lost).len();
     cluster.restart(lost);
     wait_until("the host is refused again", || cluster.ended(lost).is_some());

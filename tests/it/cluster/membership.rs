@@ -13,7 +13,7 @@ use crate::wire_cluster::binary;
 fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     let mut cluster = Cluster::start(3);
     assert_eq!(cluster.block(0, 1), 201);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let (dead, other) = ((leader + 1) % 3, (leader + 2) % 3);
 
     // The join goes through a follower, which redirects it to the leader.
@@ -83,7 +83,7 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
 #[test]
 fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
     let mut cluster = Cluster::start(4);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let [one, other] = [1, 2].map(|step| (leader + step) % 3);
     for (asked, to) in [(one, other), (leader, one), (one, one)] {
         let done = transfer(&cluster, asked, &(to + 1).to_string());

@@ -17,7 +17,7 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
         assert_eq!(cluster.block(usize::from(number) % 3, number), 201);
     }
     let before = cluster.wait_for_one_state();
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     for host in (0..3).map(|step| (leader + step) % 3) {
         let ended = cluster.term(host);
         assert!(ended.success(), "host {host}: {ended}\n{}", cluster.log(host));
@@ -70,7 +70,7 @@ fn every_host_passes_a_refusal_on_to_the_caller() {
 #[test]
 fn without_a_majority_writes_fail_and_reads_work() {
     let mut cluster = Cluster::start(3);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let left = (leader + 1) % 3;
     cluster.kill9(leader);
     cluster.kill9((leader + 2) % 3);
@@ -101,7 +101,7 @@ fn without_a_majority_writes_fail_and_reads_work() {
 #[test]
 fn dead_hosts_are_shown_as_unknown_since_a_time() {
     let mut cluster = Cluster::start(3);
-    let left = cluster.leader(0).unwrap();
+    let left = cluster.wait_for_leader(0);
     let dead = [(left + 1) % 3, (left + 2) % 3];
     dead.iter().for_each(|host| cluster.kill9(*host));
     for host in dead {

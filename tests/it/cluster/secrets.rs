@@ -59,7 +59,7 @@ fn no_byte_of_any_host_holds_a_secret() {
 #[test]
 fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
     let mut cluster = Cluster::start(3);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let down = (leader + 1) % 3;
     cluster.add_user(leader, ADA);
     wait_until("all have the key", || (0..3).all(|host| has_one_key(&cluster, host)));

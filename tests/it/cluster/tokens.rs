@@ -16,8 +16,9 @@ const CREATES: usize = 200;
 fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
     let mut cluster = Cluster::start(3);
     cluster.run(0, &format!("user add {ADA} --role operator"));
-    for victim in [None, cluster.leader(0)] {
+    for leader_dies in [false, true] {
         cluster.wait_for_one_state();
+        let victim = leader_dies.then(|| cluster.wait_for_leader(0));
         let answers = race(&mut cluster, victim);
         victim.into_iter().for_each(|host| cluster.restart(host));
         cluster.wait_for_one_state();
@@ -40,6 +41,7 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
             let ids = list.lines().map(|line| line.parse::<Value>().unwrap()["id"].to_string());
             assert_eq!(ids.collect::<BTreeSet<_>>(), created, "the clients know of every token");
         }
+        cluster.wait_for_leader(0);
         cluster.run(0, &format!("token revoke --all --user {ADA}"));
     }
 }
@@ -47,7 +49,7 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
 #[test]
 fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
     let mut cluster = Cluster::start(3);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let (stale, other) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.run(stale, &format!("user add {ADA} --role operator"));
     let token = cluster.run(stale, &format!("token create script --user {ADA}"));

@@ -9,7 +9,7 @@ use crate::support::wait_until;
 #[test]
 fn a_new_user_signs_in_at_any_host_until_suspended() {
     let mut cluster = Cluster::start(3);
-    let leader = cluster.leader(0).unwrap();
+    let leader = cluster.wait_for_leader(0);
     let (first, other) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.add_user(first, ADA);
     let session = cluster.sign_in(other, ADA, None).unwrap();
