@@ -71,6 +71,10 @@ macro_rules! bytes16 {
 }
 
 number!(
+    /// A message of the outbox, counted from 1 in the order of the log.
+    MessageNumber(u64)
+);
+number!(
     /// A host of the cluster. Never zero, and never reused, even after the host was removed.
     HostId(u64)
 );

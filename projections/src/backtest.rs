@@ -170,6 +170,7 @@ impl Backtest {
             | Event::Chapter(_)
             | Event::Access(_)
             | Event::Account(_)
+            | Event::Mail(_)
             | Event::Feed(_) => Replay::Keep,
             Event::Erased(_) => Replay::Keep,
         }
@@ -320,6 +321,7 @@ impl Penalties {
                 | Event::Chapter(_)
                 | Event::Access(_)
                 | Event::Account(_)
+                | Event::Mail(_)
                 | Event::Feed(_)
                 | Event::Erased(_) => continue,
             };

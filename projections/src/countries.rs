@@ -1,18 +1,24 @@
-//! Country codes that settings accept.
+//! Country codes that settings accept, and their names.
 
 use log_format::event::Country;
 
-/// ISO 3166-1 (2024) and Kosovo's XK, which GeoIP databases use although ISO does not. Sorted.
-const CODES: &str = "AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ \
-    CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR GA GB GD GE GF \
-    GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR IS IT JE JM JO JP KE KG KH KI KM KN KP KR KW \
-    KY KZ LA LB LC LI LK LR LS LT LU LV LY MA MC MD ME MF MG MH MK ML MM MN MO MP MQ MR MS MT MU MV MW MX MY MZ NA NC NE NF NG NI NL \
-    NO NP NR NU NZ OM PA PE PF PG PH PK PL PM PN PR PS PT PW PY QA RE RO RS RU RW SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST \
-    SV SX SY SZ TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS XK YE YT ZA ZM ZW";
+/// ISO 3166-1 (2024) and Kosovo's XK, which GeoIP databases use although ISO does not: one line
+/// each, with the code and the English name of Unicode CLDR. Sorted.
+const COUNTRIES: &str = include_str!("countries.txt");
 
 /// Reads an existing country's code in capital letters.
 pub fn read_country(code: &str) -> Option<Country> {
-    Country::read(code).filter(|_| CODES.split_ascii_whitespace().any(|known| known == code))
+    Country::read(code).filter(|_| name_of(code).is_some())
+}
+
+/// A country's English name; the code if it has none.
+pub(crate) fn country_name(country: Country) -> String {
+    let code = country.to_string();
+    name_of(&code).map_or(code, str::to_owned)
+}
+
+fn name_of(code: &str) -> Option<&'static str> {
+    COUNTRIES.lines().find_map(|line| line.strip_prefix(code)?.strip_prefix(' '))
 }
 
 /// The error message for an invalid code.
@@ -26,8 +32,8 @@ mod tests {
 
     #[test]
     fn only_existing_country_codes_are_accepted() {
-        assert_eq!(CODES.split_ascii_whitespace().count(), 250);
-        assert!(CODES.split_ascii_whitespace().is_sorted());
+        assert_eq!(COUNTRIES.lines().count(), 250);
+        assert!(COUNTRIES.lines().is_sorted());
         for code in ["CN", "KP", "XK", "GB", "SS"] {
             assert_eq!(read_country(code).map(|country| country.to_string()).as_deref(), Some(code));
         }

@@ -136,6 +136,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         | Event::Chapter(_)
         | Event::Access(_)
         | Event::Account(_)
+        | Event::Mail(_)
         | Event::Feed(_)
         | Event::Erased(_) => None,
     }

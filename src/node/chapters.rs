@@ -181,6 +181,7 @@ impl ChapterTracker {
             | Event::Membership(_)
             | Event::Access(_)
             | Event::Account(_)
+            | Event::Mail(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

@@ -17,6 +17,8 @@ named! {
         SipLists = "sip.lists",
         /// Change firewall settings, feeds, countries and names of telephone systems.
         SettingsEdit = "settings.edit",
+        /// Choose the mail server, which gets to see the links that set passwords.
+        MailEdit = "mail.edit",
         /// See hosts and their health.
         HostRead = "host.read",
         /// Run self-tests, rebuild projections and move the leadership.

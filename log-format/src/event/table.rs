@@ -10,7 +10,7 @@ use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes a
 /// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(2);
+pub const LEVEL: Level = Level::new(3);
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -302,5 +302,26 @@ events! {
         0x0912 RequestNoted(RequestNoted), schema 1, Audit, level 2;
         /// Audit records are kept for another time.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
+    }
+    /// Mail settings, and the outbox of mails and webhook messages.
+    Mail(MailEvent) in Box {
+        /// The cluster has another mail server, or none.
+        0x0a01 ServerSet(MailServerSet), schema 1, Audit, level 3;
+        /// An administrator changed the notifications.
+        0x0a02 NotificationsSet(NotificationsSet), schema 1, Audit, level 3;
+        /// A user chose notifications.
+        0x0a03 Chosen(MailChosen), schema 1, Audit, level 3;
+        /// An administrator has log-in details mailed to a user.
+        0x0a04 LoginOrdered(LoginMailOrdered), schema 1, Audit, level 3;
+        /// Messages wait in the outbox.
+        0x0a05 Queued(MessagesQueued), schema 1, Control, level 3;
+        /// A host sends a message now.
+        0x0a06 Claimed(MessageClaimed), schema 1, Control, level 3;
+        /// The server accepted a message.
+        0x0a07 Sent(MessageSent), schema 1, Control, level 3;
+        /// An attempt to send a message failed.
+        0x0a08 Failed(MessageFailed), schema 1, Control, level 3;
+        /// An administrator has all waiting and failed messages tried now.
+        0x0a09 Retried(MessagesRetried), schema 1, Audit, level 3;
     }
 }

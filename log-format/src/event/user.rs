@@ -70,6 +70,12 @@ impl Profile {
         Person { id, email: self.email.clone(), name, partitions: self.partitions.clone() }
     }
 
+    /// Whether another profile signs in or may act differently; names and phones do not count.
+    pub fn differs_in_access(&self, other: &Self) -> bool {
+        (&self.email, self.status, &self.role, &self.partitions)
+            != (&other.email, other.status, &other.role, &other.partitions)
+    }
+
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { email, status, role, partitions, first_name, last_name, phone, fax } = self;
         out.string("email", email);

@@ -3,7 +3,8 @@
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, DenylistEvent, Event, Kind, SessionEnd, UserStatus, Value,
+    AccessEvent, AccountEvent, AddressList, DenylistEvent, Event, Kind, MailEvent, SessionEnd, UserStatus,
+    Value,
 };
 
 use crate::address::shown;
@@ -83,10 +84,16 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ApiTokenCreated => ("token.create", TOKENS),
         Kind::ApiTokensRevoked => ("token.revoke", TOKENS),
         Kind::AuditRetentionSet => ("audit.set-retention", &[]),
+        Kind::MailServerSet => ("mail.set-server", &[]),
+        Kind::NotificationsSet => ("notifications.change", &[]),
+        Kind::MailChosen => ("notifications.choose", USER),
+        Kind::LoginMailOrdered => ("mail.send-login", USER),
+        Kind::MessagesRetried => ("outbox.retry", &[]),
         Kind::RequestNoted => ("request.run", &[]),
         Kind::ChangeRequested => ("request.no-change", &[]),
         Kind::AttackObserved | Kind::StrikesCounted | Kind::NoteObserved => return None,
         Kind::ChapterCut | Kind::ChapterSealed | Kind::SealWitnessed | Kind::AttackRolledUp => return None,
+        Kind::MessagesQueued | Kind::MessageClaimed | Kind::MessageSent | Kind::MessageFailed => return None,
         Kind::LogRanAhead | Kind::ApiTokensUsed | Kind::CallerIdentified => return None,
     };
     Some(Audited { action, targets })
@@ -115,6 +122,11 @@ pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
 /// The event, if it is about users and their rights.
 pub(super) fn account(event: &Event) -> Option<&AccountEvent> {
     if let Event::Account(event) = event { Some(event) } else { None }
+}
+
+/// The event, if it is about mail.
+pub(super) fn mail(event: &Event) -> Option<&MailEvent> {
+    if let Event::Mail(event) = event { Some(event) } else { None }
 }
 
 /// The name of an audited event's action.
@@ -164,7 +176,12 @@ pub(super) fn targets(event: &Event) -> Vec<Target> {
     if let Some(network) = network(event) {
         return vec![Target { kind: "address", name: shown(&network) }];
     }
-    for (kind, name) in [(Kind::SettingsChanged, "firewall"), (Kind::AuditRetentionSet, "audit")] {
+    for (kind, name) in [
+        (Kind::SettingsChanged, "firewall"),
+        (Kind::AuditRetentionSet, "audit"),
+        (Kind::MailServerSet, "mail"),
+        (Kind::NotificationsSet, "notifications"),
+    ] {
         if event.kind() == kind {
             return vec![Target { kind: "settings", name: name.to_owned() }];
         }

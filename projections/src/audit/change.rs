@@ -1,8 +1,10 @@
 //! What an event changed, field by field. [`Event::fields`] has no secrets, so no change has one.
 
-use log_format::event::{AccountEvent, Event, FeedEvent, Field, Kind, SettingChange, SettingsEvent, Text};
+use log_format::event::{
+    AccountEvent, Event, FeedEvent, Field, Kind, MailEvent, SettingChange, SettingsEvent, Text,
+};
 
-use super::action::{account, audited, texts};
+use super::action::{account, audited, mail, texts};
 
 /// Stands for a secret.
 const HIDDEN: &str = "***";
@@ -61,6 +63,14 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         Some(AccountEvent::AuditRetentionSet(_)) => differences(all.get(1..), all.get(..1)),
         Some(AccountEvent::RequestNoted(_)) => Vec::new(),
         Some(_) => beside_user.collect(),
+        None if matches!(kind, Kind::MailServerSet | Kind::NotificationsSet) => {
+            let has_password =
+                matches!(mail(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
+            let mut changes = differences(states.next_back(), states.next());
+            changes.extend(has_password.then(|| hidden("password")));
+            changes
+        }
+        None if mail(event).is_some() => beside_user.collect(),
         None if kind == Kind::SettingsChanged => own.map(by_rule).collect(),
         None if kind == Kind::AddressReleased => {
             let state =

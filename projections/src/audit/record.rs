@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::envelope::Envelope;
-use log_format::event::{AccountEvent, Event, HttpRequest, Kind, RequestNoted};
+use log_format::event::{
+    AccountEvent, Event, HttpRequest, Kind, LoginMailOrdered, MailChosen, MailEvent, RequestNoted,
+};
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
-use super::action::{Target, account, action, audited, events, main_event, targets};
+use super::action::{Target, account, action, audited, events, mail, main_event, targets};
 use super::change::{Change, without_keys};
 use super::values::Values;
 use super::who::{Author, Who};
@@ -210,6 +212,12 @@ fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
         true => Vec::new(),
         false => one.iter().chain(other).cloned().collect::<BTreeSet<_>>().into_iter().collect(),
     };
+    if let Some(
+        MailEvent::Chosen(MailChosen { user, .. }) | MailEvent::LoginOrdered(LoginMailOrdered { user, .. }),
+    ) = mail(main)
+    {
+        return user.partitions.clone();
+    }
     let Some(event) = account(main) else {
         let is_personal = matches!(main.kind(), Kind::ChangeRequested | Kind::SessionsEnded);
         return if is_personal { of_author() } else { vec![SYSTEM.to_owned()] };

@@ -8,7 +8,7 @@ use log_format::event::{
     AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
     ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
-    JoinTokenRevoked, LevelRaised, LogRanAhead, ProtectionTested, SealWitnessed, SessionsEnded,
+    JoinTokenRevoked, LevelRaised, LogRanAhead, MailEvent, ProtectionTested, SealWitnessed, SessionsEnded,
     SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
@@ -20,7 +20,7 @@ use super::cluster::{authorities, chapters, hosts, join_tokens};
 use super::protection::{denylist, endpoints, feeds, lists, release, settings};
 use super::{Caller, Model, Rejection, Times};
 
-/// The id of commands that the leader issues by itself. They are repeated while they are due and
+/// The id of commands that the cluster issues by itself. They are repeated while they are due and
 /// decided against the current state, so their ids are not remembered: under an attack they would
 /// displace those of clients. All other ids are random or a hash.
 pub const HOUSEKEEPING: CommandId = CommandId::new([0; 16]);
@@ -267,6 +267,8 @@ pub enum CommandBody {
     EndSessions(SessionsEnded),
     /// Change users, roles, partitions or tokens, or record their use.
     Account(Box<AccountEvent>),
+    /// Change the settings of mail, or move a message through the outbox.
+    Mail(Box<MailEvent>),
     /// Allow newer kinds of events. Only the leader does so, once all members read them.
     RaiseLevel(LevelRaised),
     /// Record that the log is ahead of the clock. Only for the leader.
@@ -292,6 +294,11 @@ impl CommandBody {
         Self::Account(Box::new(wanted.into()))
     }
 
+    /// The command that asks for an event about mail or the outbox.
+    pub fn mail(wanted: impl Into<MailEvent>) -> Self {
+        Self::Mail(Box::new(wanted.into()))
+    }
+
     /// The event that the command asks for, if it names one in full. Such a command travels between
     /// hosts as the log writes the event, so it needs no message of its own there. `None`: it has
     /// one (`src/node/wire.rs`), or only the leader issues it.
@@ -310,6 +317,7 @@ impl CommandBody {
             Self::DropSpool(dropped) => Event::Host(HostEvent::SpoolDropped(dropped.clone())),
             Self::WitnessSeal(witnessed) => Event::Chapter(ChapterEvent::Witnessed(witnessed.clone())),
             Self::Account(event) => Event::Account(event.clone()),
+            Self::Mail(event) => Event::Mail(event.clone()),
             Self::Feed(event) => Event::Feed(event.clone()),
             Self::RecordSignIn(began) => began.clone().into(),
             Self::RecordFailedSignIns(failed) => failed.clone().into(),
@@ -356,6 +364,7 @@ impl CommandBody {
             Event::Host(HostEvent::SpoolDropped(dropped)) => Self::DropSpool(dropped),
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => Self::WitnessSeal(witnessed),
             Event::Account(event) => Self::Account(event),
+            Event::Mail(event) => Self::Mail(event),
             Event::Feed(event) => Self::Feed(event),
             Event::Access(AccessEvent::SignedIn(began)) => Self::RecordSignIn(began),
             Event::Access(AccessEvent::SignInsFailed(failed)) => Self::RecordFailedSignIns(failed),
@@ -380,7 +389,14 @@ impl CommandBody {
             {
                 CommandPriority::Ordinary
             }
-            Self::BlockAddress { .. }
+            // Without its result in the log, a message would be sent again.
+            Self::Mail(event)
+                if matches!(**event, MailEvent::Claimed(_) | MailEvent::Sent(_) | MailEvent::Failed(_)) =>
+            {
+                CommandPriority::Necessary
+            }
+            Self::Mail(_)
+            | Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }
             | Self::ListNetworks { .. }
             | Self::ChangeSettings { .. }
@@ -514,6 +530,7 @@ impl Command {
             CommandBody::Account(wanted) => {
                 model.accounts.decide(&model.sessions, &self.by, *wanted, now.clock)
             }
+            CommandBody::Mail(wanted) => super::mail::decide(model, self, *wanted, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
         }

@@ -26,6 +26,7 @@ mod access;
 mod cluster;
 mod command;
 mod dedupe;
+mod mail;
 mod model;
 mod protection;
 mod rejection;
@@ -56,6 +57,7 @@ pub use command::{
     MAX_UNBLOCKED, block_id,
 };
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
+pub use mail::{Calendar, Channel, Claim, Day, MAX_WAITING, Mail, Message, Outbox, Queue, check_address};
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;
 pub use rejection::{Refusal, Rejection};
@@ -95,6 +97,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     let now = Times { log: model.next_accepted_at(now.log), ..now };
     let mut events = command.decide(model, now)?;
     model.log_time.fit(&mut events, &command.body, now);
+    mail::queue_messages(model, &command.body, &mut events, now.log);
     if let Some(rights) = rights {
         access::rights::name_caller(model, command, &rights, &mut events);
     }

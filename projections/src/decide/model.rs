@@ -24,7 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{Accounts, LogTime, Sessions, Times};
+use super::{Accounts, LogTime, Mail, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -44,6 +44,7 @@ pub struct Model {
     pub(crate) endpoints: Endpoints,
     pub(crate) sessions: Sessions,
     pub(crate) accounts: Accounts,
+    pub(crate) mail: Mail,
     pub(crate) log_time: LogTime,
     level: Level,
     applied: LogIndex,
@@ -105,14 +106,16 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 11;
+    pub(crate) const STATE_VERSION: u32 = 12;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let at = envelope.accepted_at;
         self.chapters.note_entry(at);
         for Recorded { observed_at, salt: _, event } in &envelope.events {
+            self.mail.evolve(event, index, at);
             match event {
+                Event::Mail(_) => {}
                 // A note has no effect, and the block for an attack is an event of its own.
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
@@ -386,6 +389,7 @@ impl Model {
             endpoints,
             sessions,
             accounts,
+            mail,
             log_time,
             level,
             applied,
@@ -403,6 +407,7 @@ impl Model {
         endpoints.put(out);
         sessions.put(out);
         accounts.put(out);
+        mail.put(out);
         log_time.put(out);
         level.put(out);
         applied.put(out);

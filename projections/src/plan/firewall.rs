@@ -290,6 +290,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             | Event::Chapter(_)
             | Event::Access(_)
             | Event::Account(_)
+            | Event::Mail(_)
             | Event::Feed(_)
             | Event::Erased(_) => {}
         }

@@ -104,6 +104,6 @@ fn request(caller: &CallerIdentified) -> String {
     line.map_or("The request".to_owned(), |line| format!("The request {}", quoted(&Text::new(&line))))
 }
 
-fn named(text: &str) -> String {
+pub(super) fn named(text: &str) -> String {
     quoted(&Text::new(text.as_bytes()))
 }

@@ -32,6 +32,7 @@ impl HostsView {
             Event::Chapter(event) => self.chapter(event),
             Event::Access(event) => self.access(event),
             Event::Account(event) => super::account_text::describe(event),
+            Event::Mail(event) => super::mail_text::describe(event, |attempt| self.name(attempt.host)),
             Event::Feed(event) => feed(event),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
@@ -463,7 +464,7 @@ fn capital(text: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_ascii_uppercase().to_string() + letters.as_str())
 }
 
-pub(super) fn counted(count: u64, what: &str) -> String {
+pub(crate) fn counted(count: u64, what: &str) -> String {
     if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }
 

@@ -6,6 +6,7 @@ mod cluster;
 mod entries;
 mod event_text;
 mod filter;
+mod mail_text;
 mod protection;
 
 use std::collections::BTreeMap;
@@ -46,11 +47,14 @@ pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summa
 
 pub use crate::block_table::network_of;
 
+pub(crate) use event_text::counted;
+pub(crate) use protection::sentence::describe_attack;
+
 use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Accounts, Endpoints, Feeds, LogTime, Model, Sessions, Times};
+use crate::decide::{Accounts, Endpoints, Feeds, LogTime, Mail, Model, Sessions, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -79,6 +83,8 @@ pub struct ReadModels {
     pub sessions: Sessions,
     /// Users, roles, partitions and API tokens.
     pub accounts: Accounts,
+    /// The settings of mail, and the outbox.
+    pub mail: Mail,
     log_time: LogTime,
     level: Level,
     summary: SummaryView,
@@ -88,7 +94,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 10;
+    pub(crate) const STATE_VERSION: u32 = 11;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -117,6 +123,7 @@ impl ReadModels {
     fn evolve_event(&mut self, position: Position, envelope: &Envelope, recorded: &Recorded) {
         let (index, at) = (position.index, envelope.accepted_at);
         let Recorded { observed_at, salt: _, event } = recorded;
+        self.mail.evolve(event, index, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
                 let times = (at, *observed_at);
@@ -168,7 +175,7 @@ impl ReadModels {
                 self.accounts.evolve(event, at);
                 self.sessions.evolve_account(event, index);
             }
-            Event::Erased(_) => {}
+            Event::Mail(_) | Event::Erased(_) => {}
         }
     }
 
@@ -253,6 +260,7 @@ impl ReadModels {
             endpoints,
             sessions,
             accounts,
+            mail,
             log_time,
             level,
             summary,
@@ -270,6 +278,7 @@ impl ReadModels {
         endpoints.put(out);
         sessions.put(out);
         accounts.put(out);
+        mail.put(out);
         log_time.put(out);
         level.put(out);
         summary.put(out);
@@ -290,6 +299,7 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
         | Event::Chapter(_)
         | Event::Access(_)
         | Event::Account(_)
+        | Event::Mail(_)
         | Event::Feed(_)
         | Event::Erased(_) => None,
     });

@@ -326,6 +326,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         | Event::Chapter(_)
         | Event::Access(_)
         | Event::Account(_)
+        | Event::Mail(_)
         | Event::Feed(_)
         | Event::Erased(_) => log_format::render::event_text(fact),
     }

@@ -34,6 +34,7 @@ impl Batches {
             | Event::Chapter(_)
             | Event::Access(_)
             | Event::Account(_)
+            | Event::Mail(_)
             | Event::Feed(_)
             | Event::Erased(_) => None,
         });

@@ -233,6 +233,7 @@ fn wish_of(event: &Event) -> Option<WishNumber> {
         | Event::Chapter(_)
         | Event::Access(_)
         | Event::Account(_)
+        | Event::Mail(_)
         | Event::Feed(_)
         | Event::Erased(_) => {
             return None;
@@ -255,6 +256,7 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
         | Event::Chapter(_)
         | Event::Access(_)
         | Event::Account(_)
+        | Event::Mail(_)
         | Event::Feed(_)
         | Event::Erased(_) => None,
     }

@@ -41,6 +41,7 @@ impl Protection {
                 | Event::Chapter(_)
                 | Event::Access(_)
                 | Event::Account(_)
+                | Event::Mail(_)
                 | Event::Feed(_)
                 | Event::Erased(_) => {}
             }

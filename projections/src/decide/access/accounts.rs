@@ -252,10 +252,7 @@ impl Accounts {
     fn set_profile(&mut self, id: UserId, profile: Profile) {
         let Some(user) = self.users.get_mut(&id) else { return };
         // The link may have gone to the wrong address, and its maker must not gain the new rights.
-        let old = &user.profile;
-        if (&profile.email, profile.status, &profile.role, &profile.partitions)
-            != (&old.email, old.status, &old.role, &old.partitions)
-        {
+        if profile.differs_in_access(&user.profile) {
             user.link = None;
         }
         self.by_email.remove(&user.profile.email);

@@ -196,6 +196,6 @@ impl Rights {
     }
 }
 
-pub(super) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {
+pub(in crate::decide) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {
     if is_allowed { Ok(()) } else { Err(Refused::Forbidden(otherwise.to_owned())) }
 }

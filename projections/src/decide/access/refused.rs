@@ -65,6 +65,9 @@ pub enum Refused {
     /// The link sets no password.
     #[error("this link is unknown, used or expired; ask an administrator for a new one")]
     LinkVoid,
+    /// A mail cannot be sent.
+    #[error("the cluster has no mail server; set one with `palisade mail set`")]
+    NoMailServer,
 }
 
 impl Refused {
@@ -86,6 +89,7 @@ impl Refused {
             Self::WrongPassword => "wrong_password",
             Self::WrongCode => "wrong_code",
             Self::LinkVoid => "link_void",
+            Self::NoMailServer => "no_mail_server",
         }
     }
 
@@ -93,7 +97,7 @@ impl Refused {
         if let Self::Invalid { field, .. } = self { Some(*field) } else { None }
     }
 
-    pub(super) fn invalid(field: &'static str, value: &str, advice: impl Into<String>) -> Self {
+    pub(in crate::decide) fn invalid(field: &'static str, value: &str, advice: impl Into<String>) -> Self {
         Self::Invalid { field, value: value.to_owned(), advice: advice.into() }
     }
 }

@@ -3,8 +3,8 @@
 use std::sync::LazyLock;
 
 use log_format::event::Privilege::{
-    AuditEdit, AuditExport, AuditRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead, PartitionEdit,
-    RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, TokenAdmin, UserEdit, UserRead,
+    AuditEdit, AuditExport, AuditRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead, MailEdit,
+    PartitionEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, TokenAdmin, UserEdit, UserRead,
 };
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 
@@ -59,7 +59,7 @@ pub(super) const fn only_reads(privilege: Privilege) -> bool {
 pub(super) const fn is_of_system(privilege: Privilege) -> bool {
     match privilege {
         SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit | HostMembers
-        | LogRead | PartitionEdit | AuditEdit => true,
+        | LogRead | MailEdit | PartitionEdit | AuditEdit => true,
         UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport => false,
     }
 }

@@ -32,7 +32,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Refused> {
     Err(Refused::invalid("name", name, advice))
 }
 
-pub(super) fn check_email(email: &str) -> Result<(), Refused> {
+pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
     let is_special = |letter: char| letter.is_whitespace() || "@<>()[],;:\\\"".contains(letter);
     let is_part = |part: &str| !part.contains(is_special) && part.split('.').all(|label| !label.is_empty());
     let has_form = email.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain));
@@ -42,7 +42,7 @@ pub(super) fn check_email(email: &str) -> Result<(), Refused> {
     Err(Refused::invalid("email", email, "is not an e-mail address such as ana@example.net"))
 }
 
-pub(super) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
+pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
     if text.len() <= LONGEST_TEXT && is_visible(text) {
         return Ok(());
     }

@@ -224,7 +224,7 @@ impl Explanation<'_> {
 }
 
 /// What a source did to trigger a rule this often.
-pub(in crate::read) fn describe_attack(rule: Rule, count: u32) -> String {
+pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
     match rule {
         Rule::BadRegistrations => format!("tried {count} wrong passwords within a minute"),
         Rule::BlockedUserAgent => "sent the User-Agent of an attack tool".to_owned(),

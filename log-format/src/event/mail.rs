@@ -1,0 +1,213 @@
+//! The settings of mail and notifications.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, Person, Sealed};
+
+named! {
+    /// How the connection to a mail server is encrypted.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Encryption {
+        /// TLS from the first byte, usually on port 465.
+        Tls = "tls",
+        /// TLS after the greeting, usually on port 587. A server that offers none gets no mail.
+        Starttls = "starttls",
+        /// Not at all.
+        None = "none",
+    }
+}
+
+/// The SMTP server that takes the cluster's mail.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailServer {
+    /// Its name or address.
+    pub host: String,
+    /// Its port.
+    pub port: u16,
+    /// The encryption.
+    pub encryption: Encryption,
+    /// The account; empty: the server asks for none.
+    pub user: String,
+    /// The account's password.
+    pub password: Option<Sealed>,
+    /// The sender's e-mail address.
+    pub from: String,
+    /// Whether it may have a private address: it was chosen at the shell of a host.
+    pub may_be_inside: bool,
+}
+
+impl MailServer {
+    fn list_fields(server: Option<&Self>, out: &mut Fields) {
+        let text = |field: fn(&Self) -> String| server.map(field).unwrap_or_default();
+        out.string("server", &text(|server| server.host.clone()));
+        out.word("port", text(|server| server.port.to_string()));
+        out.word("encryption", text(|server| server.encryption.name().to_owned()));
+        out.string("account", &text(|server| server.user.clone()));
+        out.string("sender", &text(|server| server.from.clone()));
+        out.word("may_be_inside", text(|server| server.may_be_inside.to_string()));
+    }
+}
+
+/// The cluster has another mail server, or none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailServerSet {
+    /// From now on.
+    pub after: Option<MailServer>,
+    /// Until now.
+    pub before: Option<MailServer>,
+}
+
+impl MailServerSet {
+    /// Whether the password was set, changed or removed.
+    pub fn changes_password(&self) -> bool {
+        let key = |server: &Option<MailServer>| Some(server.as_ref()?.password.as_ref()?.key);
+        key(&self.after) != key(&self.before)
+    }
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { after, before } = self;
+        MailServer::list_fields(after.as_ref(), out);
+        out.word("state", "before");
+        MailServer::list_fields(before.as_ref(), out);
+    }
+}
+
+named! {
+    /// The body that the webhook gets.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum WebhookForm {
+        /// All fields of the incident.
+        Json = "json",
+        /// A sentence in `text`, for Slack and chats that follow it.
+        Slack = "slack",
+        /// A sentence in `content`.
+        Discord = "discord",
+    }
+}
+
+/// Which notifications are sent, and where.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Notifications {
+    /// Off: only mails about a user's own account are sent.
+    pub is_enabled: bool,
+    /// E-mail addresses that get every kind that is on.
+    pub recipients: Vec<String>,
+    /// Whether attacks are mailed as they happen.
+    pub each_attack: bool,
+    /// Whether each day gets a summary.
+    pub daily_summary: bool,
+    /// The minute of the day at which the summary of the day before is sent.
+    pub daily_minute: u16,
+    /// The IANA name of the zone for days and times.
+    pub time_zone: String,
+    /// Where links lead; empty: to the console of the host that sends.
+    pub console_url: String,
+    /// The body that the webhook gets.
+    pub webhook_form: WebhookForm,
+}
+
+impl Default for Notifications {
+    fn default() -> Self {
+        Self {
+            is_enabled: true,
+            recipients: Vec::new(),
+            each_attack: true,
+            daily_summary: true,
+            daily_minute: 7 * 60,
+            time_zone: "UTC".to_owned(),
+            console_url: String::new(),
+            webhook_form: WebhookForm::Json,
+        }
+    }
+}
+
+impl Notifications {
+    /// The time of the summary, such as `07:00`.
+    pub fn daily_at(&self) -> String {
+        format!("{:02}:{:02}", self.daily_minute / 60, self.daily_minute % 60)
+    }
+
+    fn list_fields(&self, out: &mut Fields) {
+        let Self {
+            is_enabled,
+            recipients,
+            each_attack,
+            daily_summary,
+            daily_minute: _,
+            time_zone,
+            console_url,
+            webhook_form,
+        } = self;
+        out.word("enabled", is_enabled);
+        out.strings("recipients", recipients);
+        out.word("each_attack", each_attack);
+        out.word("daily_summary", daily_summary);
+        out.word("daily_at", self.daily_at());
+        out.string("time_zone", time_zone);
+        out.string("console_url", console_url);
+        out.word("webhook_form", webhook_form.name());
+    }
+}
+
+/// An administrator changed the notifications.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotificationsSet {
+    /// From now on.
+    pub after: Notifications,
+    /// Until now.
+    pub before: Notifications,
+}
+
+impl NotificationsSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { after, before } = self;
+        after.list_fields(out);
+        out.word("state", "before");
+        before.list_fields(out);
+    }
+}
+
+/// The notifications that one user wants, of those that are on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct MailChoice {
+    /// Attacks as they happen.
+    pub each_attack: bool,
+    /// The daily summary.
+    pub daily_summary: bool,
+}
+
+/// A user chose notifications.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailChosen {
+    /// The user.
+    pub user: Person,
+    /// The choice.
+    pub choice: MailChoice,
+}
+
+impl MailChosen {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, choice: MailChoice { each_attack, daily_summary } } = self;
+        user.list_fields(out);
+        out.word("each_attack", each_attack);
+        out.word("daily_summary", daily_summary);
+    }
+}
+
+/// An administrator has log-in details mailed to a user.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LoginMailOrdered {
+    /// The user.
+    pub user: Person,
+    /// The secret of the link that sets a password. Its key is deleted once the mail is sent.
+    pub link: Option<Sealed>,
+}
+
+impl LoginMailOrdered {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { user, link } = self;
+        user.list_fields(out);
+        out.word("with_link", link.is_some());
+    }
+}

@@ -1,0 +1,227 @@
+//! The way of mails and webhook messages through the outbox.
+//!
+//! A message names its cause and does not repeat it, so attack data stays erasable.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{ApiTokenId, Fields, Text};
+use crate::ids::{HostId, LogIndex, MessageNumber, SecretId};
+use crate::time::Timestamp;
+
+/// What a message is about. An `ordinal` is the place of an event in the entry that queued it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Topic {
+    /// An attack, or the block that it caused.
+    Attack {
+        /// The event.
+        ordinal: u16,
+        /// The blocked address, or else the victim. Each gets one mail an hour.
+        group: IpAddr,
+        /// Whether it uses up the ration, so that the next attacks get no mail.
+        is_last: bool,
+    },
+    /// The attacks of one day.
+    Summary {
+        /// Days since 1970-01-01, in the zone of the settings.
+        day: u32,
+    },
+    /// A new API token.
+    TokenCreated {
+        /// The event.
+        ordinal: u16,
+    },
+    /// An API token that ends soon.
+    TokenEnds {
+        /// The token.
+        token: ApiTokenId,
+        /// Its name.
+        name: String,
+        /// Its end.
+        until: Timestamp,
+        /// Which of the warnings this is: the days that are left at most.
+        days: u8,
+    },
+    /// Log-in details.
+    Login {
+        /// The event.
+        ordinal: u16,
+        /// The key of its link.
+        key: Option<SecretId>,
+    },
+    /// A change of a user's password, second factor, tokens or rights.
+    Security {
+        /// The event.
+        ordinal: u16,
+    },
+    /// The copy of a virtual server failed.
+    ReplicationFailed {
+        /// The virtual server.
+        server: Text,
+        /// Where it is copied to.
+        target: Text,
+        /// Why.
+        reason: Text,
+    },
+    /// It is copied again after a failure.
+    ReplicationRecovered {
+        /// The virtual server.
+        server: Text,
+        /// Where it is copied to.
+        target: Text,
+    },
+    /// An incident of the log.
+    Incident {
+        /// The event.
+        ordinal: u16,
+    },
+    /// A host reports that its firewall fails.
+    FirewallFailing {
+        /// The host.
+        host: HostId,
+        /// The last entry that its kernel holds. It tells one failure from the next.
+        enforced: LogIndex,
+        /// Why.
+        reason: Text,
+    },
+}
+
+impl Topic {
+    /// The name in API, console and command line.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Attack { .. } => "attack",
+            Self::Summary { .. } => "daily-summary",
+            Self::TokenCreated { .. } => "token-created",
+            Self::TokenEnds { .. } => "token-ends",
+            Self::Login { .. } => "login-details",
+            Self::Security { .. } => "security-change",
+            Self::ReplicationFailed { .. } => "replication-failed",
+            Self::ReplicationRecovered { .. } => "replication-recovered",
+            Self::Incident { .. } | Self::FirewallFailing { .. } => "incident",
+        }
+    }
+}
+
+/// Where messages go.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Addressees {
+    /// To each of these e-mail addresses, in a mail of its own.
+    Mail(Vec<String>),
+    /// To the webhook.
+    Webhook,
+}
+
+/// Messages wait: one for each topic and addressee, numbered in this order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessagesQueued {
+    /// What they are about.
+    pub topics: Vec<Topic>,
+    /// Where they go.
+    pub to: Addressees,
+}
+
+impl MessagesQueued {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { topics, to } = self;
+        out.list("topics", topics.iter().map(Topic::name));
+        match to {
+            Addressees::Mail(addresses) => out.strings("to", addresses),
+            Addressees::Webhook => out.word("to", "webhook"),
+        }
+    }
+}
+
+/// One attempt to deliver a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// The message.
+    pub message: MessageNumber,
+    /// Counted from 1 for each message.
+    pub number: u32,
+    /// The host that makes it.
+    pub host: HostId,
+}
+
+impl Attempt {
+    fn list_fields(self, out: &mut Fields) {
+        let Self { message, number, host } = self;
+        out.word("message", message);
+        out.word("attempt", number);
+        out.word("host", host);
+    }
+}
+
+/// A host sends a message now, and no other one does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageClaimed {
+    /// The attempt.
+    pub attempt: Attempt,
+}
+
+impl MessageClaimed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.attempt.list_fields(out);
+    }
+}
+
+/// The server accepted a message.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageSent {
+    /// The attempt.
+    pub attempt: Attempt,
+}
+
+impl MessageSent {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.attempt.list_fields(out);
+    }
+}
+
+named! {
+    /// What a failed attempt means for the next ones.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Setback {
+        /// The server takes nothing now, so all its messages wait.
+        Server = "server",
+        /// This message waits; others go on.
+        Message = "message",
+        /// This message will never be accepted.
+        Final = "final",
+    }
+}
+
+/// An attempt failed, or its result is unknown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageFailed {
+    /// The attempt.
+    pub attempt: Attempt,
+    /// What follows from it.
+    pub setback: Setback,
+    /// Why, often in the server's words.
+    pub reason: Text,
+}
+
+impl MessageFailed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { attempt, setback, reason } = self;
+        attempt.list_fields(out);
+        out.word("setback", setback.name());
+        out.text("reason", reason);
+    }
+}
+
+/// An administrator has all waiting and failed messages tried now.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessagesRetried {
+    /// How many.
+    pub count: u64,
+}
+
+impl MessagesRetried {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("messages", self.count);
+    }
+}

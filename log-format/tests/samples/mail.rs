@@ -1,0 +1,79 @@
+//! One event of every kind about mail and the outbox, and of every variant inside.
+
+use log_format::event::*;
+use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId};
+use log_format::time::Timestamp;
+
+const KEY: SecretId = SecretId::new([0xb2; 16]);
+
+pub(super) fn events() -> Vec<(String, Event)> {
+    [settings(), outbox()].concat().into_iter().map(|(case, event)| (case.to_owned(), event)).collect()
+}
+
+fn settings() -> Vec<(&'static str, Event)> {
+    let sealed = || Some(Sealed { key: KEY, bytes: vec![0xc3; 40] });
+    let [host, user, from] = ["mail.example.net", "pbx", "palisade@example.net"].map(str::to_owned);
+    let (encryption, password) = (Encryption::Tls, sealed());
+    let server = MailServer { host, port: 465, encryption, user, password, from, may_be_inside: true };
+    let with = |encryption| Some(MailServer { encryption, password: None, ..server.clone() });
+    let notifications = |webhook_form| Notifications {
+        is_enabled: true,
+        recipients: vec!["noc@example.net".to_owned()],
+        each_attack: false,
+        daily_summary: true,
+        daily_minute: 390,
+        time_zone: "Europe/Sarajevo".to_owned(),
+        console_url: "https://pbx.example.net:8443".to_owned(),
+        webhook_form,
+    };
+    let set = |after, before| NotificationsSet { after: notifications(after), before: notifications(before) };
+    let user = Person {
+        id: UserId::new([0xa1; 16]),
+        email: "ana@example.net".to_owned(),
+        name: "Ana".to_owned(),
+        partitions: Vec::new(),
+    };
+    let choice = MailChoice { each_attack: false, daily_summary: true };
+    vec![
+        ("", MailServerSet { after: Some(server.clone()), before: with(Encryption::Starttls) }.into()),
+        ("-removed", MailServerSet { after: None, before: with(Encryption::None) }.into()),
+        ("", set(WebhookForm::Slack, WebhookForm::Json).into()),
+        ("-discord", set(WebhookForm::Discord, WebhookForm::Slack).into()),
+        ("", MailChosen { user: user.clone(), choice }.into()),
+        ("", LoginMailOrdered { user, link: sealed() }.into()),
+    ]
+}
+
+fn outbox() -> Vec<(&'static str, Event)> {
+    let (host, until) = (HostId::new(2), Timestamp::from_seconds(1_767_323_045));
+    let [server, target, reason] =
+        ["pbx1", "offsite", "451 try again"].map(|text| Text::new(text.as_bytes()));
+    let token = ApiTokenId::of(log_format::ids::CredentialId::new(*b"Ab3dEf7h\0\0\0\0\0\0\0\0"));
+    let mails = vec![
+        Topic::Attack { ordinal: 1, group: [203, 0, 113, 9].into(), is_last: true },
+        Topic::Summary { day: 20_454 },
+        Topic::TokenCreated { ordinal: 0 },
+        Topic::TokenEnds { token, name: "monitoring".to_owned(), until, days: 3 },
+        Topic::Login { ordinal: 0, key: Some(KEY) },
+        Topic::Security { ordinal: 0 },
+        Topic::ReplicationFailed { server: server.clone(), target: target.clone(), reason: reason.clone() },
+        Topic::ReplicationRecovered { server, target },
+    ];
+    let incidents = vec![
+        Topic::Incident { ordinal: 0 },
+        Topic::FirewallFailing { host, enforced: LogIndex::new(70), reason: reason.clone() },
+    ];
+    let attempt = Attempt { message: MessageNumber::new(300), number: 2, host };
+    let failed = |setback| MessageFailed { attempt, setback, reason: reason.clone() }.into();
+    let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
+    vec![
+        ("", MessagesQueued { topics: mails, to }.into()),
+        ("-webhook", MessagesQueued { topics: incidents, to: Addressees::Webhook }.into()),
+        ("", MessageClaimed { attempt }.into()),
+        ("", MessageSent { attempt }.into()),
+        ("", failed(Setback::Server)),
+        ("-message", failed(Setback::Message)),
+        ("-final", failed(Setback::Final)),
+        ("", MessagesRetried { count: 12 }.into()),
+    ]
+}

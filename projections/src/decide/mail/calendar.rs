@@ -1,0 +1,135 @@
+//! Days and times in the zone of the settings. A day has 23 or 25 hours when clocks change.
+
+use std::fmt;
+use std::time::Duration;
+
+use chrono::{DateTime, NaiveDate, SecondsFormat, Timelike};
+use chrono_tz::{TZ_VARIANTS, Tz};
+use log_format::event::Notifications;
+use log_format::time::Timestamp;
+
+const SECONDS_A_DAY: u64 = 86_400;
+/// Every zone's offset is a multiple of it.
+const QUARTER: Duration = Duration::from_secs(900);
+
+/// A date, as days since 1970-01-01.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Day(pub u32);
+
+impl Day {
+    /// Reads a date such as `2026-03-29`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let date = NaiveDate::parse_from_str(text, "%Y-%m-%d").ok().filter(|_| text.len() == 10)?;
+        u16::try_from(date.to_epoch_days()).ok().map(|days| Self(days.into()))
+    }
+
+    /// The day after.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+
+    /// So many days earlier.
+    #[must_use]
+    pub const fn before(self, days: u32) -> Self {
+        Self(self.0.saturating_sub(days))
+    }
+
+    /// Such as `Sunday, 29 March 2026`.
+    pub fn in_words(self) -> String {
+        self.date().format("%A, %-d %B %Y").to_string()
+    }
+
+    fn date(self) -> NaiveDate {
+        i32::try_from(self.0).ok().and_then(NaiveDate::from_epoch_days).unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Day {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.date().fmt(f)
+    }
+}
+
+/// A time zone.
+#[derive(Debug, Clone, Copy)]
+pub struct Calendar(Tz);
+
+impl Calendar {
+    /// Finds a zone by its IANA name, in any case.
+    pub fn named(name: &str) -> Option<Self> {
+        let in_other_case = || TZ_VARIANTS.into_iter().find(|zone| zone.name().eq_ignore_ascii_case(name));
+        name.parse().ok().or_else(in_other_case).map(Self)
+    }
+
+    /// The zone of the settings; UTC if only a newer version knows it.
+    pub fn of(notifications: &Notifications) -> Self {
+        Self::named(&notifications.time_zone).unwrap_or(Self(Tz::UTC))
+    }
+
+    /// Its IANA name.
+    pub fn name(self) -> &'static str {
+        self.0.name()
+    }
+
+    /// The date at a moment.
+    pub fn day_of(self, at: Timestamp) -> Day {
+        Day(u32::try_from(self.local(at).date_naive().to_epoch_days()).unwrap_or_default())
+    }
+
+    /// The first moment of a day. It is searched, since some zones skip or repeat midnight.
+    pub fn start_of(self, day: Day) -> Timestamp {
+        let early = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
+        let mut moments = (0..2 * 96).map(|quarters| early.after(QUARTER * quarters));
+        moments.find(|at| day <= self.day_of(*at)).unwrap_or(early)
+    }
+
+    /// The last day whose summary is due, if summaries go out at this minute of the next day.
+    pub fn last_due(self, minute: u16, now: Timestamp) -> Day {
+        let is_time = u32::from(minute) * 60 <= self.local(now).num_seconds_from_midnight();
+        self.day_of(now).before(if is_time { 1 } else { 2 })
+    }
+
+    /// Such as `Tue, 19 Sep 2023 11:09:24 CEST`.
+    pub fn in_words(self, at: Timestamp) -> String {
+        self.local(at).format("%a, %-d %b %Y %H:%M:%S %Z").to_string()
+    }
+
+    /// RFC 3339 with the zone's offset, so that it shows the local date.
+    pub fn rfc3339(self, at: Timestamp) -> String {
+        self.local(at).to_rfc3339_opts(SecondsFormat::Secs, true)
+    }
+
+    fn local(self, at: Timestamp) -> DateTime<Tz> {
+        DateTime::from_timestamp_nanos(i64::try_from(at.nanos()).unwrap_or(i64::MAX)).with_timezone(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn days_on_which_clocks_change_have_their_real_length() {
+        for (zone, day, start, minutes) in [
+            ("europe/sarajevo", "2026-03-29", "2026-03-29T00:00:00+01:00", 23 * 60),
+            ("Europe/Sarajevo", "2026-10-25", "2026-10-25T00:00:00+02:00", 25 * 60),
+            ("America/Santiago", "2026-09-06", "2026-09-06T01:00:00-03:00", 23 * 60),
+            ("Australia/Lord_Howe", "2026-10-04", "2026-10-04T00:00:00+10:30", 23 * 60 + 30),
+            ("Pacific/Kiritimati", "2026-01-01", "2026-01-01T00:00:00+14:00", 24 * 60),
+        ] {
+            let (calendar, day) = (Calendar::named(zone).unwrap(), Day::parse(day).unwrap());
+            assert_eq!(calendar.rfc3339(calendar.start_of(day)), start);
+            let length = calendar.start_of(day.next()).since(calendar.start_of(day));
+            assert_eq!(length.as_secs(), minutes * 60, "{zone}");
+        }
+    }
+
+    #[test]
+    fn only_whole_dates_are_read() {
+        assert_eq!(Day::parse("2026-03-29").unwrap().in_words(), "Sunday, 29 March 2026");
+        for wrong in ["2026-02-30", "2026-3-9", "1969-12-31", "9999-01-01", "yesterday", ""] {
+            assert_eq!(Day::parse(wrong), None, "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Which events cause a message. The leader queues it in the entry of its cause, so a crash cannot
+//! keep the one and lose the other.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use log_format::event::{
+    AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor, MailChoice,
+    MailEvent, MessagesQueued, Person, Privilege, Topic,
+};
+use log_format::time::Timestamp;
+
+use super::rules::MAX_SUBSCRIBERS;
+use crate::decide::{CommandBody, Model, User, Verdict};
+use crate::incidents::incident;
+
+/// Appends the messages that a decision causes.
+pub(in crate::decide) fn queue_messages(
+    model: &Model,
+    asked: &CommandBody,
+    events: &mut Vec<Event>,
+    at: Timestamp,
+) {
+    let (mail, mut queued) = (&model.mail, Vec::new());
+    if mail.outbox_since().is_some() && !model.settings.webhook.is_empty() {
+        let incidents =
+            (0..).zip(&*events).filter(|(_, event)| incident(event, &|_| String::new()).is_some());
+        let topics = incidents.map(|(ordinal, _)| Topic::Incident { ordinal }).collect();
+        queued.push(MessagesQueued { topics, to: Addressees::Webhook });
+    }
+    if mail.is_notifying() && mail.notifications.each_attack && matches!(asked, CommandBody::Observe(_)) {
+        queued.extend(of_attacks(model, events, at));
+    }
+    if mail.server.is_some()
+        && let Some((topic, addresses)) = events.first().and_then(|first| of_account(model, asked, first))
+    {
+        queued.push(MessagesQueued { topics: vec![topic], to: Addressees::Mail(addresses) });
+    }
+    events.extend(queued.into_iter().filter(|queued| !queued.topics.is_empty()).map(Event::from));
+}
+
+/// The recipients and the users who want a kind of notification. A user's own choice comes first.
+pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec<String> {
+    let (mail, accounts) = (&model.mail, &model.accounts);
+    let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
+    addresses.retain(|listed| accounts.user_by_email(listed).is_none_or(|user| wants(mail.choice_of(user))));
+    let may_know = |user: &&User| user.is_active() && accounts.rights_of(user, None).has(Privilege::SipRead);
+    let chosen = mail.choices.iter().filter(|(_, choice)| wants(**choice));
+    let subscribers = chosen.filter_map(|(id, _)| accounts.user(*id)).filter(may_know);
+    addresses.extend(subscribers.take(MAX_SUBSCRIBERS).map(|user| &user.profile.email));
+    addresses.into_iter().cloned().collect()
+}
+
+/// One mail for each new block, or else for the attack, within the rations.
+fn of_attacks(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
+    let left = Some(model.mail.attacks_left(at)).filter(|left| 0 < *left)?;
+    // A mail told of these when their block began.
+    let is_known =
+        |source| matches!(model.verdict(source, at), Verdict::Blocked { .. } | Verdict::Denied { .. });
+    let mut causes: Vec<(u16, IpAddr)> =
+        (0..).zip(events).filter_map(|(ordinal, event)| Some((ordinal, blocked_attacker(event)?))).collect();
+    if let (Some(Event::Attack(AttackEvent::Observed(attack))), []) = (events.first(), causes.as_slice()) {
+        // The source is attack data and must not be in the event, so these count by their victim.
+        let is_news = !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
+        causes.extend(is_news.then_some((0, attack.victim)));
+    }
+    causes.retain(|(_, group)| !is_known(*group) && !model.mail.was_mailed(*group, at));
+    let topics: Vec<Topic> = (1..=left)
+        .zip(causes)
+        .map(|(count, (ordinal, group))| Topic::Attack { ordinal, group, is_last: count == left })
+        .collect();
+    let addresses = (!topics.is_empty()).then(|| addresses_for(model, |choice| choice.each_attack))?;
+    (!addresses.is_empty()).then_some(MessagesQueued { topics, to: Addressees::Mail(addresses) })
+}
+
+fn blocked_attacker(event: &Event) -> Option<IpAddr> {
+    let Event::Denylist(event) = event else { return None };
+    match event {
+        DenylistEvent::AddressBlocked(blocked) => {
+            matches!(blocked.reason, BlockReason::Attack { .. }).then_some(blocked.source)
+        }
+        DenylistEvent::AddressDenied(denied) => {
+            matches!(denied.reason, DenyReason::Threshold { .. }).then(|| denied.network.addr())
+        }
+        DenylistEvent::AddressReleased(_)
+        | DenylistEvent::AddressAllowed(_)
+        | DenylistEvent::AddressDelisted(_) => None,
+    }
+}
+
+/// The mail about a user's own account. No setting turns these off: a thief would do that first.
+fn of_account(model: &Model, asked: &CommandBody, first: &Event) -> Option<(Topic, Vec<String>)> {
+    let to = |user: &Person| vec![user.email.clone()];
+    if let Event::Mail(event) = first
+        && let MailEvent::LoginOrdered(ordered) = &**event
+    {
+        let key = ordered.link.as_ref().map(|link| link.key);
+        return Some((Topic::Login { ordinal: 0, key }, to(&ordered.user)));
+    }
+    let (Event::Account(event), CommandBody::Account(asked)) = (first, asked) else { return None };
+    let had_password =
+        |user: &Person| model.accounts.user(user.id).is_some_and(|user| user.password.is_some());
+    let addresses = match (&**event, &**asked) {
+        (AccountEvent::ApiTokenCreated(created), _) => {
+            return Some((Topic::TokenCreated { ordinal: 0 }, to(&created.user)));
+        }
+        (AccountEvent::PasswordSet(set), _) if had_password(&set.user) => to(&set.user),
+        (AccountEvent::PasswordLinkIssued(issued), _) if had_password(&issued.user) => to(&issued.user),
+        (AccountEvent::TotpEnrolled(enrolled), _) => to(&enrolled.user),
+        (AccountEvent::TotpRemoved(removed), _) => to(&removed.user),
+        (AccountEvent::UserSignedIn(signed), _) if matches!(signed.factor, Factor::RecoveryCode(_)) => {
+            to(&signed.user)
+        }
+        (AccountEvent::ApiTokensRevoked(revoked), AccountEvent::ApiTokensRevoked(all))
+            if all.tokens.is_empty() =>
+        {
+            to(&revoked.user)
+        }
+        (AccountEvent::UserChanged(changed), _) if changed.before.differs_in_access(&changed.after) => {
+            BTreeSet::from([changed.before.email.clone(), changed.after.email.clone()]).into_iter().collect()
+        }
+        _ => return None,
+    };
+    Some((Topic::Security { ordinal: 0 }, addresses))
+}

@@ -1,0 +1,18 @@
+//! Mail and webhook messages: their settings, what causes one, and the outbox in which it waits.
+//! See docs/internals/outbox.md.
+
+mod calendar;
+mod causes;
+mod outbox;
+mod rules;
+mod settings;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub use calendar::{Calendar, Day};
+pub(in crate::decide) use causes::queue_messages;
+pub use outbox::{Channel, Claim, MAX_WAITING, Message, Outbox, Queue};
+pub(in crate::decide) use rules::decide;
+pub use settings::check_address;
+pub use state::Mail;

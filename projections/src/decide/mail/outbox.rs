@@ -1,0 +1,326 @@
+//! The outbox: the messages that wait, folded from the log.
+//!
+//! ```text
+//!  queued ──> waiting ──claimed──> sending ──accepted──> sent
+//!              ^   ^                │   │
+//!              │   └─── a setback ──┘   └── refused for good, or too old ──> failed
+//!              └───────────────────── retried by an administrator ─────────────┘
+//! ```
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use log_format::event::{Addressees, Attempt, MessageFailed, MessagesQueued, Setback, Text, Topic};
+use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// Messages that wait in one queue. With one more, the oldest counts as failed.
+pub const MAX_WAITING: usize = 10_000;
+/// Failed messages that are kept for a retry.
+const MAX_FAILED: usize = 1_000;
+/// Sent messages that are still shown.
+const MAX_SENT: usize = 100;
+/// The pause after a first setback. It doubles with each further one.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// The longest pause of a queue, so that a server that is back gets its messages soon.
+const LONGEST_PAUSE: Duration = Duration::from_secs(300);
+/// The longest pause of a single message, such as one for a full mailbox.
+const LONGEST_DEFERRAL: Duration = Duration::from_secs(3_600);
+/// How long the claim of an active host holds: longer than any attempt may take.
+const CLAIM_HOLDS: Duration = Duration::from_secs(300);
+
+/// The two ways out. Each has a queue of its own, so that neither holds up the other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Channel {
+    /// To the mail server.
+    Mail,
+    /// To the webhook, in the order of the log.
+    Webhook,
+}
+
+impl Channel {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::Mail, Self::Webhook];
+
+    /// The name in API, console and command line.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Mail => "mail",
+            Self::Webhook => "webhook",
+        }
+    }
+
+    /// How long a message is tried. Five days are usual for mail (RFC 5321, 4.5.4.1).
+    const fn patience(self) -> Duration {
+        match self {
+            Self::Mail => Duration::from_secs(5 * 86_400),
+            Self::Webhook => Duration::from_secs(86_400),
+        }
+    }
+}
+
+/// A mail to one address, or a message to the webhook.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Message {
+    /// Its identity.
+    pub number: MessageNumber,
+    /// What it is about.
+    pub topic: Topic,
+    /// The e-mail address; `None`: the webhook.
+    pub to: Option<String>,
+    /// The entry that queued it, which also has its cause.
+    pub index: LogIndex,
+    /// The time of that entry.
+    pub queued_at: Timestamp,
+    /// How often it was claimed.
+    pub attempts: u32,
+    /// The attempt that is under way.
+    pub claim: Option<Claim>,
+    /// When it may be tried; for a sent or failed message, when that happened.
+    pub due: Timestamp,
+    /// Why the last attempt failed.
+    pub error: Option<Text>,
+    /// Since when it is tried.
+    tried_since: Timestamp,
+}
+
+/// A host's right to send a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    /// The host.
+    pub host: HostId,
+    /// Since when.
+    pub at: Timestamp,
+}
+
+impl Message {
+    /// Whether a host may claim it: no host does, or one that is gone or hangs.
+    pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
+        self.claim.is_none_or(|claim| !is_active(claim.host) || CLAIM_HOLDS <= now.since(claim.at))
+    }
+
+    /// The attempt that is under way.
+    pub fn attempt(&self) -> Option<Attempt> {
+        self.claim.map(|claim| Attempt { message: self.number, number: self.attempts, host: claim.host })
+    }
+}
+
+/// The messages of one channel.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Queue {
+    waiting: BTreeMap<MessageNumber, Message>,
+    failed: VecDeque<Message>,
+    sent: VecDeque<Message>,
+    /// Setbacks of the server in a row.
+    setbacks: u32,
+    paused_until: Timestamp,
+    /// The last setback of the server, until it accepts a message again.
+    error: Option<Text>,
+}
+
+impl Queue {
+    /// The messages that wait or are being sent, oldest first.
+    pub fn waiting(&self) -> impl DoubleEndedIterator<Item = &Message> + ExactSizeIterator {
+        self.waiting.values()
+    }
+
+    /// The messages that were given up, oldest first.
+    pub fn failed(&self) -> impl DoubleEndedIterator<Item = &Message> + ExactSizeIterator {
+        self.failed.iter()
+    }
+
+    /// The last messages that were accepted, oldest first.
+    pub fn sent(&self) -> impl DoubleEndedIterator<Item = &Message> + ExactSizeIterator {
+        self.sent.iter()
+    }
+
+    /// No message is tried before this time.
+    pub const fn paused_until(&self) -> Timestamp {
+        self.paused_until
+    }
+
+    /// Why the server takes no messages.
+    pub const fn error(&self) -> Option<&Text> {
+        self.error.as_ref()
+    }
+
+    fn give_up(&mut self, number: MessageNumber, reason: &Text, at: Timestamp) {
+        if let Some(message) = self.waiting.remove(&number) {
+            let failed = Message { claim: None, due: at, error: Some(reason.clone()), ..message };
+            keep(&mut self.failed, failed, MAX_FAILED);
+        }
+    }
+
+    fn add(&mut self, message: Message, at: Timestamp) {
+        self.waiting.insert(message.number, message);
+        if let Some(oldest) = self.waiting.keys().next().copied().filter(|_| MAX_WAITING < self.waiting.len())
+        {
+            self.give_up(oldest, &Text::new(b"the outbox was full"), at);
+        }
+    }
+
+    fn set_back(&mut self, failed: &MessageFailed, patience: Duration, at: Timestamp) {
+        let MessageFailed { attempt, setback, reason } = failed;
+        let Some(message) = self.waiting.get_mut(&attempt.message) else { return };
+        (message.claim, message.error) = (None, Some(reason.clone()));
+        let is_old = |message: &Message| patience <= at.since(message.tried_since);
+        match setback {
+            Setback::Server => {
+                self.setbacks = self.setbacks.saturating_add(1);
+                self.paused_until = at.after(pause(self.setbacks).min(LONGEST_PAUSE));
+                self.error = Some(reason.clone());
+                // The next attempt takes another message, in case this one upsets the server.
+                message.due = self.paused_until;
+                let old: Vec<_> = self.waiting().filter(|old| is_old(old)).map(|old| old.number).collect();
+                old.into_iter().for_each(|number| self.give_up(number, reason, at));
+            }
+            Setback::Message if !is_old(message) => {
+                message.due = at.after(pause(message.attempts).min(LONGEST_DEFERRAL));
+            }
+            Setback::Message | Setback::Final => self.give_up(attempt.message, reason, at),
+        }
+    }
+
+    /// Ends all pauses.
+    fn wake(&mut self, at: Timestamp) {
+        (self.setbacks, self.paused_until, self.error) = (0, Timestamp::ZERO, None);
+        self.waiting.values_mut().for_each(|message| message.due = message.due.min(at));
+    }
+}
+
+/// Both queues.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Outbox {
+    mail: Queue,
+    webhook: Queue,
+    last: MessageNumber,
+}
+
+impl Outbox {
+    /// The queue of a channel.
+    pub const fn queue(&self, channel: Channel) -> &Queue {
+        match channel {
+            Channel::Mail => &self.mail,
+            Channel::Webhook => &self.webhook,
+        }
+    }
+
+    /// A message that waits or is being sent.
+    pub fn waiting(&self, number: MessageNumber) -> Option<&Message> {
+        self.mail.waiting.get(&number).or_else(|| self.webhook.waiting.get(&number))
+    }
+
+    /// The message to try now: the mail that is due longest, or the webhook's oldest message.
+    pub fn next(
+        &self,
+        channel: Channel,
+        is_active: impl Fn(HostId) -> bool,
+        now: Timestamp,
+    ) -> Option<&Message> {
+        let queue = Some(self.queue(channel)).filter(|queue| queue.paused_until <= now)?;
+        let is_ready = |message: &&Message| message.due <= now && message.is_free(&is_active, now);
+        match channel {
+            Channel::Mail => queue.waiting().filter(is_ready).min_by_key(|message| message.due),
+            Channel::Webhook => queue.waiting().next().filter(is_ready),
+        }
+    }
+
+    /// The keys of links in mails that may still be sent.
+    pub(super) fn secret_keys(&self) -> impl Iterator<Item = SecretId> {
+        let unsent = self.mail.waiting().chain(self.mail.failed());
+        unsent.filter_map(|message| if let Topic::Login { key, .. } = message.topic { key } else { None })
+    }
+
+    pub(super) fn add(
+        &mut self,
+        MessagesQueued { topics, to }: &MessagesQueued,
+        index: LogIndex,
+        at: Timestamp,
+    ) {
+        let (queue, addresses) = match to {
+            Addressees::Mail(addresses) => (&mut self.mail, addresses.iter().map(Some).collect()),
+            Addressees::Webhook => (&mut self.webhook, vec![None]),
+        };
+        for topic in topics {
+            for to in &addresses {
+                self.last = MessageNumber::new(self.last.get().saturating_add(1));
+                let message = Message {
+                    number: self.last,
+                    topic: topic.clone(),
+                    to: to.cloned(),
+                    index,
+                    queued_at: at,
+                    attempts: 0,
+                    claim: None,
+                    due: at,
+                    error: None,
+                    tried_since: at,
+                };
+                queue.add(message, at);
+            }
+        }
+    }
+
+    pub(super) fn claim(&mut self, Attempt { message, number, host }: Attempt, at: Timestamp) {
+        let channel = self.channel_of(message);
+        if let Some(message) = self.queue_mut(channel).waiting.get_mut(&message) {
+            (message.attempts, message.claim) = (number, Some(Claim { host, at }));
+        }
+    }
+
+    pub(super) fn finish(&mut self, number: MessageNumber, at: Timestamp) {
+        let queue = self.queue_mut(self.channel_of(number));
+        if let Some(message) = queue.waiting.remove(&number) {
+            keep(&mut queue.sent, Message { claim: None, due: at, error: None, ..message }, MAX_SENT);
+            (queue.setbacks, queue.paused_until, queue.error) = (0, Timestamp::ZERO, None);
+        }
+    }
+
+    pub(super) fn set_back(&mut self, failed: &MessageFailed, at: Timestamp) {
+        let channel = self.channel_of(failed.attempt.message);
+        self.queue_mut(channel).set_back(failed, channel.patience(), at);
+    }
+
+    pub(super) fn wake(&mut self, channel: Channel, at: Timestamp) {
+        self.queue_mut(channel).wake(at);
+    }
+
+    /// Queues failed messages again, as far as there is room, and ends all pauses.
+    pub(super) fn retry(&mut self, at: Timestamp) {
+        for queue in [&mut self.mail, &mut self.webhook] {
+            let count = queue.failed.len().min(MAX_WAITING.saturating_sub(queue.waiting.len()));
+            let again =
+                queue.failed.drain(..count).map(|old| (old.number, Message { tried_since: at, ..old }));
+            queue.waiting.extend(again);
+            queue.wake(at);
+        }
+    }
+
+    pub(super) fn drop_webhook(&mut self) {
+        self.webhook = Queue::default();
+    }
+
+    fn channel_of(&self, number: MessageNumber) -> Channel {
+        if self.webhook.waiting.contains_key(&number) { Channel::Webhook } else { Channel::Mail }
+    }
+
+    const fn queue_mut(&mut self, channel: Channel) -> &mut Queue {
+        match channel {
+            Channel::Mail => &mut self.mail,
+            Channel::Webhook => &mut self.webhook,
+        }
+    }
+}
+
+fn keep(latest: &mut VecDeque<Message>, message: Message, most: usize) {
+    if most <= latest.len() {
+        latest.pop_front();
+    }
+    latest.push_back(message);
+}
+
+/// The pause after so many setbacks, without a limit.
+fn pause(setbacks: u32) -> Duration {
+    FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(setbacks.saturating_sub(1)))
+}

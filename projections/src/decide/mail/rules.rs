@@ -1,0 +1,141 @@
+//! Decides on commands about mail and the outbox. A command names the event that it wants.
+
+use log_format::event::{
+    Addressees, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen, MailEvent, MailServerSet,
+    MessagesQueued, MessagesRetried, NotificationsSet, Privilege, Topic,
+};
+use log_format::time::Timestamp;
+
+use super::calendar::Day;
+use super::causes::addresses_for;
+use super::outbox::Channel;
+use super::settings::{checked_notifications, checked_server};
+use crate::decide::access::reach::allow;
+use crate::decide::{Command, Model, Refused, Rejection, Rights, Times, User};
+
+/// Users who get notifications beside the recipients: all addresses fit into one event.
+pub(super) const MAX_SUBSCRIBERS: usize = 200;
+
+/// The events that follow from a wanted one, or why it is refused.
+pub(in crate::decide) fn decide(
+    model: &Model,
+    command: &Command,
+    wanted: MailEvent,
+    now: Times,
+) -> Result<Vec<Event>, Rejection> {
+    let credential = command.by.credential.as_ref();
+    let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
+    let (rights, mail) = (rights.transpose()?.unwrap_or_else(Rights::all), &model.mail);
+    let need_a_host = || allow(credential.is_none(), "only a host reports that");
+    let own = |attempt: Attempt| {
+        need_a_host()
+            .and(allow(attempt.host == command.origin.host, "a host reports only its own attempts"))?;
+        Ok::<_, Refused>(mail.outbox.waiting(attempt.message))
+    };
+    let decided: Option<Event> = match wanted {
+        MailEvent::ServerSet(MailServerSet { after, before: _ }) => {
+            rights.need(Privilege::MailEdit)?;
+            let before = mail.server.clone();
+            let after =
+                after.map(|server| checked_server(server, before.as_ref(), &command.by)).transpose()?;
+            (after != before).then(|| MailServerSet { after, before }.into())
+        }
+        MailEvent::NotificationsSet(NotificationsSet { after, before: _ }) => {
+            rights.need(Privilege::SettingsEdit)?;
+            let (after, before) = (checked_notifications(after)?, mail.notifications.clone());
+            // Links that set passwords lead there.
+            if after.console_url != before.console_url {
+                rights.need(Privilege::MailEdit)?;
+            }
+            (after != before).then(|| NotificationsSet { after, before }.into())
+        }
+        MailEvent::Chosen(chosen) => choose(model, &rights, &chosen)?,
+        MailEvent::LoginOrdered(ordered) => Some(order_login(model, &rights, ordered)?),
+        MailEvent::Queued(queued) => {
+            need_a_host()?;
+            queued.topics.into_iter().next().and_then(|topic| queue(model, topic, now.clock))
+        }
+        // These three are repeated until they are confirmed, so one that comes late is no error.
+        MailEvent::Claimed(claimed) => own(claimed.attempt)?
+            .filter(|message| message.attempts.checked_add(1) == Some(claimed.attempt.number))
+            .filter(|message| message.is_free(|host| model.host_is_active(host) == Some(true), now.log))
+            .map(|_| claimed.into()),
+        MailEvent::Sent(sent) => own(sent.attempt)?.map(|_| sent.into()),
+        MailEvent::Failed(failed) => own(failed.attempt)?
+            .filter(|message| message.attempt() == Some(failed.attempt))
+            .map(|_| failed.into()),
+        MailEvent::Retried(_) => {
+            rights.need(Privilege::SettingsEdit)?;
+            let queues = Channel::ALL.map(|channel| mail.outbox.queue(channel));
+            let count: usize = queues.iter().map(|queue| queue.waiting().len() + queue.failed().len()).sum();
+            (0 < count).then(|| MessagesRetried { count: count as u64 }.into())
+        }
+    };
+    Ok(decided.into_iter().collect())
+}
+
+fn seen<'a>(model: &'a Model, rights: &Rights, id: log_format::ids::UserId) -> Result<&'a User, Refused> {
+    let user = model.accounts.user(id).filter(|user| rights.sees(user));
+    user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
+}
+
+fn choose(
+    model: &Model,
+    rights: &Rights,
+    MailChosen { user, choice }: &MailChosen,
+) -> Result<Option<Event>, Refused> {
+    let user = seen(model, rights, user.id)?;
+    if !rights.is_wholly(user) {
+        rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
+    }
+    let wants_any = |choice: &MailChoice| *choice != MailChoice::default();
+    if wants_any(choice) {
+        let may_know = model.accounts.rights_of(user, None).has(Privilege::SipRead);
+        allow(may_know, "mails about attacks need the privilege sip.read in the partition system")?;
+        let others = model.mail.choices.iter().filter(|(id, choice)| **id != user.id && wants_any(choice));
+        if MAX_SUBSCRIBERS <= others.count() {
+            return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
+        }
+    }
+    let is_new = model.mail.choices.get(&user.id) != Some(choice);
+    Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
+}
+
+fn order_login(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Result<Event, Refused> {
+    let user = seen(model, rights, ordered.user.id)?;
+    rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
+    if model.mail.server.is_none() {
+        return Err(Refused::NoMailServer);
+    }
+    if !user.is_active() {
+        return Err(Refused::Suspended(user.profile.email.clone()));
+    }
+    Ok(LoginMailOrdered { user: user.person(), ..ordered }.into())
+}
+
+/// A message without a cause in the log. The leader checks that it is due, and addresses it.
+fn queue(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
+    let mail = &model.mail;
+    let to = match &topic {
+        Topic::Summary { day } => (mail.summary_due(now) == Some(Day(*day)))
+            .then(|| Addressees::Mail(addresses_for(model, |choice| choice.daily_summary))),
+        Topic::TokenEnds { token, .. } => {
+            let token = model.accounts.token(*token)?;
+            let owner = model.accounts.user(token.user)?.profile.email.clone();
+            (mail.warning_due(token, now).as_ref() == Some(&topic)).then(|| Addressees::Mail(vec![owner]))
+        }
+        Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } => {
+            mail.is_notifying().then(|| Addressees::Mail(mail.notifications.recipients.clone()))
+        }
+        Topic::FirewallFailing { host, enforced, .. } => {
+            let is_wanted = !model.settings.webhook.is_empty() && model.knows_host(*host);
+            (is_wanted && mail.is_new_failure(*host, *enforced)).then_some(Addressees::Webhook)
+        }
+        Topic::Attack { .. }
+        | Topic::TokenCreated { .. }
+        | Topic::Login { .. }
+        | Topic::Security { .. }
+        | Topic::Incident { .. } => None,
+    };
+    Some(MessagesQueued { topics: vec![topic], to: to? }.into())
+}

@@ -1,0 +1,93 @@
+//! The rules for the mail server and the notifications.
+
+use std::net::IpAddr;
+
+use log_format::event::{CredentialKind, Encryption, MailServer, Notifications, Text};
+
+use super::calendar::Calendar;
+use crate::decide::access::values::{check_email, check_text};
+use crate::decide::{Caller, Refused};
+use crate::url::WebUrl;
+
+/// Maximum recipients; for more, name a mailing list.
+const MAX_RECIPIENTS: usize = 32;
+/// Bytes of a name in the DNS.
+const LONGEST_HOST: usize = 253;
+const MINUTES_A_DAY: u16 = 24 * 60;
+
+/// Refuses a text that is no e-mail address.
+pub fn check_address(field: &'static str, address: &str) -> Result<(), Refused> {
+    let advice = "is not an e-mail address such as ana@example.net";
+    check_email(&address.to_lowercase()).map_err(|_| Refused::invalid(field, address, advice))
+}
+
+/// The server as the log gets it.
+pub(super) fn checked_server(
+    mut server: MailServer,
+    before: Option<&MailServer>,
+    by: &Caller,
+) -> Result<MailServer, Refused> {
+    let MailServer { host, port, encryption, user, password, from, may_be_inside: _ } = &server;
+    if !is_host(host) {
+        return Err(Refused::invalid("host", host, "is not a name or address such as mail.example.net"));
+    }
+    if *port == 0 {
+        return Err(Refused::invalid("port", "0", "is not a port; use 465 for tls or 587 for starttls"));
+    }
+    check_text("user", user)?;
+    check_address("from", from)?;
+    if user.is_empty() != password.is_none() {
+        return Err(Refused::invalid(
+            "password",
+            user,
+            "is half a sign-in; give user and password, or neither",
+        ));
+    }
+    let same = before.filter(|before| (&before.host, before.port) == (host, *port));
+    let is_plain = |encryption| encryption == Encryption::None;
+    let is_as_safe =
+        |old: &MailServer| old.user == *user && is_plain(*encryption) <= is_plain(old.encryption);
+    // Else a caller could have the password sent to a server of their own, and read it there.
+    if password.is_some()
+        && before.is_some_and(|old| old.password == *password)
+        && !same.is_some_and(is_as_safe)
+    {
+        let advice = "would get the stored password in another way than before; give the password again";
+        return Err(Refused::invalid("password", host, advice));
+    }
+    let is_at_shell = by.credential.is_none_or(|credential| credential.kind == CredentialKind::LocalToken);
+    server.may_be_inside = is_at_shell || same.is_some_and(|same| same.may_be_inside);
+    Ok(server)
+}
+
+/// The notifications as the log gets them.
+pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notifications, Refused> {
+    wanted.recipients.sort();
+    wanted.recipients.dedup();
+    wanted.recipients.iter().try_for_each(|address| check_address("recipients", address))?;
+    if let Some(extra) = wanted.recipients.get(MAX_RECIPIENTS) {
+        let advice = format!("is too many; name {MAX_RECIPIENTS} at most, or a mailing list");
+        return Err(Refused::invalid("recipients", extra, advice));
+    }
+    if MINUTES_A_DAY <= wanted.daily_minute {
+        return Err(Refused::invalid("daily_at", &wanted.daily_at(), "is not a time of day such as 07:00"));
+    }
+    let advice = "is not a time zone; use a name such as Europe/Sarajevo or UTC";
+    let zone = Calendar::named(&wanted.time_zone);
+    zone.ok_or_else(|| Refused::invalid("time_zone", &wanted.time_zone, advice))?
+        .name()
+        .clone_into(&mut wanted.time_zone);
+    let url = wanted.console_url.trim_end_matches('/').to_owned();
+    let is_plain = url.len() <= Text::MAX_LENGTH && url.is_ascii() && !url.contains(['?', '#']);
+    if !(url.is_empty() || is_plain && WebUrl::parse(url.as_bytes()).is_ok()) {
+        let advice = "is not the address of a console, such as https://pbx.example.net:8443";
+        return Err(Refused::invalid("console_url", &url, advice));
+    }
+    Ok(Notifications { console_url: url, ..wanted })
+}
+
+fn is_host(host: &str) -> bool {
+    let is_letter = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
+    let is_label = |label: &str| !label.is_empty() && label.chars().all(is_letter);
+    host.parse::<IpAddr>().is_ok() || (host.len() <= LONGEST_HOST && host.split('.').all(is_label))
+}

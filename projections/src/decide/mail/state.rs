@@ -1,0 +1,196 @@
+//! The settings of mail, the outbox, and what was mailed already, folded from the log.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::codec;
+use log_format::event::{
+    AccountEvent, ApiTokenId, Event, Kind, MailChoice, MailEvent, MailServer, MembershipEvent, Notifications,
+    SettingChange, SettingsEvent, Topic,
+};
+use log_format::ids::{HostId, LogIndex, SecretId, UserId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::calendar::{Calendar, Day};
+use super::outbox::{Channel, Outbox};
+use crate::decide::{Accounts, ApiToken, User};
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// Attacks that are mailed within a time, at most: some at once, and many in a day.
+const RATIONS: [(usize, Duration); 2] =
+    [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, Duration::from_secs(86_400))];
+const ATTACKS_A_DAY: usize = 100;
+/// How long an address gets no second mail.
+const INCIDENT_LASTS: Duration = Duration::from_secs(3_600);
+/// Summaries that follow after the cluster was down; older days get none.
+const SUMMARIES_MADE_UP: u32 = 7;
+/// Days before a token's end on which its owner is warned.
+const WARNINGS: [u8; 3] = [1, 3, 14];
+
+/// Everything about mail and the webhook's messages.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Mail {
+    /// The mail server; without one, no mail is queued.
+    pub server: Option<MailServer>,
+    /// Which notifications are sent, and where.
+    pub notifications: Notifications,
+    /// The messages.
+    pub outbox: Outbox,
+    pub(super) choices: BTreeMap<UserId, MailChoice>,
+    /// The last [`ATTACKS_A_DAY`] attacks that were mailed.
+    attacks: VecDeque<(Timestamp, IpAddr)>,
+    /// Since when summaries are on.
+    summaries_since: Option<Timestamp>,
+    last_summary: u32,
+    /// The last warning of each token, with the token's end.
+    warned: BTreeMap<ApiTokenId, (u8, Timestamp)>,
+    /// The last failure of each host's firewall that the webhook was sent.
+    pub(super) failing: BTreeMap<HostId, LogIndex>,
+    outbox_since: Option<LogIndex>,
+}
+
+impl Mail {
+    /// The entry from which on incidents go through the outbox; `None` while a host is too old.
+    pub const fn outbox_since(&self) -> Option<LogIndex> {
+        self.outbox_since
+    }
+
+    /// What a user gets of the kinds that are on: without a choice, all if listed as a recipient.
+    pub fn choice_of(&self, user: &User) -> MailChoice {
+        let is_listed = self.notifications.recipients.contains(&user.profile.email);
+        let usual = MailChoice { each_attack: is_listed, daily_summary: is_listed };
+        self.choices.get(&user.id).copied().unwrap_or(usual)
+    }
+
+    /// The keys of the secrets that are in use.
+    pub fn secret_keys(&self) -> BTreeSet<SecretId> {
+        let password = self.server.as_ref().and_then(|server| server.password.as_ref());
+        self.outbox.secret_keys().chain(password.map(|sealed| sealed.key)).collect()
+    }
+
+    /// The mails that only the clock causes, and that are due.
+    pub fn due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
+        let tokens = accounts.users().flat_map(|user| accounts.tokens_of(user, now));
+        let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
+        summary.into_iter().chain(tokens.filter_map(|token| self.warning_due(token, now))).collect()
+    }
+
+    /// Whether the webhook was not sent this failure of a firewall yet.
+    pub fn is_new_failure(&self, host: HostId, enforced: LogIndex) -> bool {
+        self.failing.get(&host) != Some(&enforced)
+    }
+
+    pub(super) fn summary_due(&self, now: Timestamp) -> Option<Day> {
+        let since = self.summaries_since?;
+        let last_due = |at| Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, at);
+        let done = Day(self.last_summary).max(last_due(since)).max(last_due(now).before(SUMMARIES_MADE_UP));
+        Some(done.next()).filter(|next| *next <= last_due(now))
+    }
+
+    pub(super) fn warning_due(&self, token: &ApiToken, now: Timestamp) -> Option<Topic> {
+        let until = token.narrowing.until.filter(|until| now < *until && self.server.is_some())?;
+        let length = |days: u8| Duration::from_secs(u64::from(days) * 86_400);
+        let days = WARNINGS.into_iter().find(|days| until.since(now) <= length(*days))?;
+        // A token for a week gets no warning on its first day.
+        let is_news = length(days) + length(1) <= until.since(token.created_at)
+            && self.warned.get(&token.id).is_none_or(|(last, _)| days < *last);
+        is_news.then(|| Topic::TokenEnds { token: token.id, name: token.name.clone(), until, days })
+    }
+
+    pub(super) fn is_notifying(&self) -> bool {
+        self.server.is_some() && self.notifications.is_enabled
+    }
+
+    /// How many more attacks may be mailed now.
+    pub(super) fn attacks_left(&self, now: Timestamp) -> usize {
+        let left = RATIONS.map(|(most, within)| {
+            most.saturating_sub(
+                self.attacks.iter().rev().take_while(|(at, _)| now.since(*at) < within).count(),
+            )
+        });
+        left.into_iter().min().unwrap_or_default()
+    }
+
+    pub(super) fn was_mailed(&self, group: IpAddr, now: Timestamp) -> bool {
+        self.attacks.iter().any(|(at, mailed)| *mailed == group && now.since(*at) < INCIDENT_LASTS)
+    }
+
+    /// Folds any event: other families end the webhook, remove users and raise the level.
+    pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
+        if let Event::Mail(event) = event {
+            self.evolve_own(event, index, at);
+        } else if let Event::Settings(SettingsEvent::Changed(changed)) = event {
+            for change in &changed.changes {
+                let SettingChange::Webhook(url) = change else { continue };
+                if url.is_empty() {
+                    self.outbox.drop_webhook()
+                } else {
+                    self.outbox.wake(Channel::Webhook, at)
+                }
+            }
+        } else if let Event::Account(event) = event
+            && let AccountEvent::UserRemoved(removed) = &**event
+        {
+            self.choices.remove(&removed.user.id);
+        } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event
+            && Kind::MessagesQueued.level() <= raised.level
+        {
+            self.outbox_since.get_or_insert(index);
+        }
+    }
+
+    fn evolve_own(&mut self, event: &MailEvent, index: LogIndex, at: Timestamp) {
+        match event {
+            MailEvent::ServerSet(set) => {
+                self.server.clone_from(&set.after);
+                self.outbox.wake(Channel::Mail, at);
+            }
+            MailEvent::NotificationsSet(set) => self.notifications.clone_from(&set.after),
+            MailEvent::Chosen(chosen) => _ = self.choices.insert(chosen.user.id, chosen.choice),
+            MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
+            MailEvent::Queued(queued) => {
+                queued.topics.iter().for_each(|topic| self.remember(topic, at));
+                self.outbox.add(queued, index, at);
+            }
+            MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
+            MailEvent::Sent(sent) => self.outbox.finish(sent.attempt.message, at),
+            MailEvent::Failed(failed) => self.outbox.set_back(failed, at),
+            MailEvent::Retried(_) => self.outbox.retry(at),
+        }
+        let has_summaries = self.is_notifying() && self.notifications.daily_summary;
+        self.summaries_since = has_summaries.then(|| self.summaries_since.unwrap_or(at));
+    }
+
+    /// Notes what must not be queued again.
+    fn remember(&mut self, topic: &Topic, at: Timestamp) {
+        match *topic {
+            Topic::Attack { group, .. } => {
+                if ATTACKS_A_DAY <= self.attacks.len() {
+                    self.attacks.pop_front();
+                }
+                self.attacks.push_back((at, group));
+            }
+            Topic::Summary { day } => self.last_summary = day,
+            Topic::TokenEnds { token, until, days, .. } => {
+                self.warned.retain(|_, (_, until)| at < *until);
+                self.warned.insert(token, (days, until));
+            }
+            Topic::FirewallFailing { host, enforced, .. } => _ = self.failing.insert(host, enforced),
+            Topic::TokenCreated { .. }
+            | Topic::Login { .. }
+            | Topic::Security { .. }
+            | Topic::ReplicationFailed { .. }
+            | Topic::ReplicationRecovered { .. }
+            | Topic::Incident { .. } => {}
+        }
+    }
+}
+
+/// Every collection here is ordered, so the saved bytes are canonical.
+impl Canonical for Mail {
+    fn put(&self, out: &mut CanonicalHasher) {
+        codec::encode_state(self).ok().put(out);
+    }
+}

@@ -1,0 +1,290 @@
+//! What is queued when, and who may send it.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+
+use log_format::event::*;
+use log_format::ids::*;
+use log_format::time::Timestamp;
+
+use super::*;
+use crate::decide::{Caller, Command, CommandBody, Decision, HOUSEKEEPING, Model, decide};
+
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_secs(3_600);
+
+#[test]
+fn ten_thousand_attackers_make_ten_mails_at_once_and_a_hundred_a_day() {
+    let mut world = World::new();
+    (0..10_000).for_each(|number| world.attack(number, Sanction::Block));
+    let is_last = |message: &Message| matches!(message.topic, Topic::Attack { is_last: true, .. });
+    assert_eq!(world.mails().map(is_last).collect::<Vec<_>>(), [[false; 9].as_slice(), &[true]].concat());
+    for number in 10_000..20_000 {
+        world.now = world.now.after(8 * SECOND);
+        world.attack(number, Sanction::Block);
+    }
+    assert_eq!(world.mails().count(), 100);
+}
+
+#[test]
+fn an_incident_has_one_mail_and_no_event_keeps_an_unblocked_source() {
+    let mut world = World::new();
+    for sanction in
+        [Sanction::SoftBlock, Sanction::SoftBlock, Sanction::Block, Sanction::Block, Sanction::Shape]
+    {
+        world.now = world.now.after(60 * SECOND);
+        world.attack(1, sanction);
+    }
+    (2..9).for_each(|number| world.attack(number, Sanction::Shape));
+    let group =
+        |message: &Message| if let Topic::Attack { group, .. } = message.topic { Some(group) } else { None };
+    assert_eq!(world.mails().filter_map(group).collect::<Vec<_>>(), [source(1), VICTIM]);
+}
+
+#[test]
+fn each_switch_stops_its_mails() {
+    let off: [fn(&mut Notifications); 3] =
+        [|set| set.is_enabled = false, |set| set.each_attack = false, |set| set.recipients.clear()];
+    for change in off {
+        let mut world = World::new();
+        world.notify(change);
+        world.attack(1, Sanction::Block);
+        assert_eq!(world.mails().count(), 0);
+    }
+    let mut world = World::new();
+    world.notify(|set| set.daily_summary = false);
+    assert_eq!(world.model.mail.summary_due(world.now.after(72 * HOUR)), None);
+}
+
+#[test]
+fn a_year_has_one_summary_for_each_day_sent_on_the_next() {
+    // These times do not exist on one day of the year, or exist twice.
+    for (zone, minute) in
+        [("Europe/Sarajevo", 150), ("America/Santiago", 0), ("America/Santiago", 1_410), ("UTC", 420)]
+    {
+        let (mut world, calendar) = (World::new(), Calendar::named(zone).unwrap());
+        world.notify(|set| (set.time_zone, set.daily_minute) = (zone.to_owned(), minute));
+        for _ in 0..366 * 48 {
+            world.now = world.now.after(HOUR / 2);
+            for topic in world.model.mail.due(&world.model.accounts, world.now) {
+                world.queue(&topic);
+                world.queue(&topic);
+            }
+        }
+        let first = calendar.day_of(world.mails().next().unwrap().queued_at).before(1);
+        assert_eq!(world.mails().count(), 366, "{zone}");
+        for (day, message) in (first.0..).zip(world.mails()) {
+            assert_eq!(message.topic, Topic::Summary { day }, "{zone}");
+            assert_eq!(calendar.day_of(message.queued_at), Day(day).next(), "{zone}");
+        }
+    }
+}
+
+#[test]
+fn after_a_long_stop_a_week_of_summaries_is_made_up() {
+    let mut world = World::new();
+    world.now = world.now.after(30 * 24 * HOUR);
+    while let Some(Day(day)) = world.model.mail.summary_due(world.now) {
+        world.queue(&Topic::Summary { day });
+    }
+    assert_eq!(world.mails().count(), 7);
+}
+
+#[test]
+fn one_host_holds_a_claim_until_it_is_gone_or_hangs() {
+    let mut world = World::new();
+    world.attack(1, Sanction::Block);
+    assert!(world.claim(1, 1) && !world.claim(2, 1) && !world.claim(2, 2));
+    world.run(2, CommandBody::MarkHostInactive { host: HostId::new(1), last_heard: world.now });
+    assert!(world.claim(2, 2) && !world.claim(1, 3));
+    assert!(!world.fail(attempt(1, 1), Setback::Final), "a late failure ends no newer claim");
+    world.now = world.now.after(301 * SECOND);
+    assert!(world.claim(1, 3));
+    assert!(world.run(2, CommandBody::mail(MessageSent { attempt: attempt(2, 2) })), "a late success counts");
+    assert_eq!(world.mails().count(), 0);
+}
+
+#[test]
+fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
+    let mut world = World::new();
+    world.attack(1, Sanction::Block);
+    let (start, mut pauses) = (world.now, Vec::new());
+    for number in 1.. {
+        assert!(world.claim(1, number) && world.fail(attempt(1, number), Setback::Server));
+        let outbox = &world.model.mail.outbox;
+        assert_eq!(outbox.next(Channel::Mail, |_| true, world.now), None);
+        let Some(due) = world.mails().next().map(|message| message.due) else { break };
+        pauses.push(due.since(world.now).as_secs());
+        world.now = due;
+    }
+    assert_eq!(pauses[..11], [1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
+    assert_eq!(world.now.since(start).as_secs() / 3_600, 5 * 24);
+    assert!(world.run(1, CommandBody::mail(MessagesRetried { count: 0 })));
+    assert!(world.model.mail.outbox.next(Channel::Mail, |_| true, world.now.after(SECOND)).is_some());
+}
+
+#[test]
+fn a_full_outbox_shows_its_oldest_as_failed() {
+    let mut world = World::new();
+    let topic = Topic::ReplicationRecovered { server: Text::default(), target: Text::default() };
+    (0..MAX_WAITING + 2).for_each(|_| world.queue(&topic));
+    let queue = world.model.mail.outbox.queue(Channel::Mail);
+    assert_eq!(queue.waiting().len(), MAX_WAITING);
+    assert_eq!(queue.failed().map(|message| message.number.get()).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
+fn the_webhook_gets_incidents_in_order_and_each_failing_firewall_once() {
+    let (mut world, host) = (World::new(), HostId::new(2));
+    let set = |expected_version, url: &[u8]| CommandBody::ChangeSettings {
+        expected_version,
+        changes: vec![SettingChange::Webhook(Text::new(url))],
+    };
+    world.run(1, set(0, b"https://example.net/hook"));
+    world.run(1, CommandBody::MarkHostInactive { host, last_heard: world.now });
+    for enforced in [7, 7, 9].map(LogIndex::new) {
+        world.queue(&Topic::FirewallFailing { host, enforced, reason: Text::default() });
+    }
+    let waiting = |world: &World| world.model.mail.outbox.queue(Channel::Webhook).waiting().len();
+    assert_eq!(waiting(&world), 3);
+    assert!(world.claim(1, 1));
+    assert_eq!(world.model.mail.outbox.next(Channel::Webhook, |_| true, world.now.after(SECOND)), None);
+    world.run(1, set(1, b""));
+    assert_eq!(waiting(&world), 0);
+}
+
+#[test]
+fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
+    for (days, expected) in [(30, vec![14, 3, 1]), (7, vec![3, 1]), (1, vec![])] {
+        let mut world = World::new();
+        world.notify(|set| set.is_enabled = false);
+        let [email, role] = ["ana@example.net", "viewer"].map(str::to_owned);
+        let (id, profile) = (UserId::new([1; 16]), Profile { email, role, ..Profile::default() });
+        let (user, token) = (profile.person(id), ApiTokenId::parse("abcdefgh").unwrap());
+        world.run(1, CommandBody::account(UserCreated { user: id, profile, password: None, link: None }));
+        let narrowing = Narrowing { until: Some(world.now.after(days * 24 * HOUR)), ..Narrowing::default() };
+        world.run(
+            1,
+            CommandBody::account(ApiTokenCreated {
+                user,
+                token,
+                name: "a".to_owned(),
+                hash: [0; 32],
+                narrowing,
+            }),
+        );
+        for _ in 0..40 * 24 {
+            world.now = world.now.after(HOUR);
+            world
+                .model
+                .mail
+                .due(&world.model.accounts, world.now)
+                .iter()
+                .for_each(|topic| world.queue(topic));
+        }
+        let step = |message: &Message| {
+            if let Topic::TokenEnds { days, .. } = message.topic { Some(days) } else { None }
+        };
+        assert_eq!(world.mails().filter_map(step).collect::<Vec<_>>(), expected);
+    }
+}
+
+const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 10));
+
+fn source(number: u32) -> IpAddr {
+    Ipv4Addr::from_bits(0xc612_0000 + number).into()
+}
+
+/// An attempt at the first message.
+fn attempt(host: u64, number: u32) -> Attempt {
+    Attempt { message: MessageNumber::new(1), number, host: HostId::new(host) }
+}
+
+/// Two hosts with a mail server and one recipient.
+struct World {
+    model: Model,
+    now: Timestamp,
+}
+
+impl World {
+    fn new() -> Self {
+        let mut world =
+            Self { model: Model::default(), now: Timestamp::parse("2026-01-01T12:10:00Z").unwrap() };
+        for host in [1, 2] {
+            let (name, addresses) = (Text::new(&[b'a' + host]), vec![IpAddr::from([10, 0, 0, host])]);
+            world.run(
+                1,
+                CommandBody::EnrolHost { host: HostId::new(host.into()), name, addresses, peer: None },
+            );
+        }
+        world.run(1, CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
+        let encryption = Encryption::Tls;
+        let after = Some(MailServer {
+            host,
+            port: 465,
+            encryption,
+            user,
+            password: None,
+            from,
+            may_be_inside: false,
+        });
+        world.run(1, CommandBody::mail(MailServerSet { after, before: None }));
+        world.notify(|set| set.recipients.push("noc@example.net".to_owned()));
+        world
+    }
+
+    /// Decides and folds a command of a host. Returns whether it had events.
+    fn run(&mut self, host: u64, body: CommandBody) -> bool {
+        let origin = Origin {
+            host: HostId::new(host),
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        };
+        let command = Command { id: HOUSEKEEPING, origin, observed_at: self.now, by: Caller::SYSTEM, body };
+        let Decision::Events(events) = decide(&self.model, &command, self.now).unwrap() else {
+            panic!("it is new")
+        };
+        let envelope = command.envelope(events, self.model.next_accepted_at(self.now), &mut Salt::default);
+        self.model.evolve(self.model.applied().next(), &envelope);
+        !envelope.events.is_empty()
+    }
+
+    fn notify(&mut self, change: impl FnOnce(&mut Notifications)) {
+        let mut after = self.model.mail.notifications.clone();
+        change(&mut after);
+        self.run(1, CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
+    }
+
+    fn attack(&mut self, number: u32, sanction: Sanction) {
+        let attack = crate::letters::attack_from(
+            source(number),
+            AttackKind::Register,
+            Rule::BadRegistrations,
+            sanction,
+        );
+        self.run(1, CommandBody::Observe(attack.into()));
+    }
+
+    fn queue(&mut self, topic: &Topic) {
+        self.run(
+            1,
+            CommandBody::mail(MessagesQueued { topics: vec![topic.clone()], to: Addressees::Webhook }),
+        );
+    }
+
+    fn claim(&mut self, host: u64, number: u32) -> bool {
+        self.run(host, CommandBody::mail(MessageClaimed { attempt: attempt(host, number) }))
+    }
+
+    fn fail(&mut self, attempt: Attempt, setback: Setback) -> bool {
+        self.run(
+            attempt.host.get(),
+            CommandBody::mail(MessageFailed { attempt, setback, reason: Text::default() }),
+        )
+    }
+
+    fn mails(&self) -> impl Iterator<Item = &Message> {
+        self.model.mail.outbox.queue(Channel::Mail).waiting()
+    }
+}

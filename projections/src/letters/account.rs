@@ -1,0 +1,124 @@
+//! Mails about a user's own account.
+
+use log_format::envelope::Envelope;
+use log_format::event::{
+    AccessEvent, AccountEvent, Actor, ApiTokenCreated, ApiTokenId, Event, MailEvent, Person, Profile,
+    UserChanged,
+};
+use log_format::time::Timestamp;
+
+use super::{Letter, Writer, visible};
+
+const IF_NOT_YOU: &str =
+    "If this was not you or your administrator, change your password at once and tell an administrator.";
+
+impl Writer<'_> {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most events about accounts are not mailed")]
+    pub(super) fn account(&self, entry: &Envelope, cause: &Event) -> Option<Letter> {
+        let Event::Account(event) = cause else { return None };
+        let (what, email) = match &**event {
+            AccountEvent::ApiTokenCreated(created) => return Some(self.token_created(entry, created)),
+            AccountEvent::PasswordSet(set) => ("your password was changed", &set.user.email),
+            AccountEvent::PasswordLinkIssued(new) => {
+                ("a link to set a new password was made", &new.user.email)
+            }
+            AccountEvent::TotpEnrolled(new) => ("a second factor was set up", &new.user.email),
+            AccountEvent::TotpRemoved(old) => ("your second factor was removed", &old.user.email),
+            AccountEvent::UserSignedIn(signed) => ("a recovery code was used to sign in", &signed.user.email),
+            AccountEvent::ApiTokensRevoked(old) => ("all your API tokens were revoked", &old.user.email),
+            AccountEvent::UserChanged(changed) => ("your access was changed", &changed.before.email),
+            _ => return None,
+        };
+        let lead = format!("In your Palisade account {}, {what}.", visible(email));
+        let mut letter = self.begin("Security Notification", entry.accepted_at, lead).about(what);
+        match &**event {
+            AccountEvent::UserChanged(changed) => letter = with_changes(letter, changed),
+            AccountEvent::UserSignedIn(signed) => {
+                letter = letter.fact("IP Address", signed.began.address.to_string())
+            }
+            _ => {}
+        }
+        Some(self.with_caller(letter, entry).note(IF_NOT_YOU).link("Open your account", self.url("/account")))
+    }
+
+    fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> Letter {
+        let lead =
+            format!("An API token was created for your Palisade account {}.", visible(&created.user.email));
+        let letter = self.token("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
+        let until =
+            created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.in_words(at));
+        let rights = if created.narrowing.is_read_only { "read only" } else { "read and write" };
+        self.with_caller(letter.fact("Rights", rights).fact("Ends", until), entry).note(
+            "If this was not you, revoke the token now, change your password, and tell an administrator.",
+        )
+    }
+
+    pub(super) fn token_ends(&self, token: (ApiTokenId, &str), until: Timestamp, at: Timestamp) -> Letter {
+        let lead = format!("One of your API tokens stops working on {}.", self.calendar.in_words(until));
+        self.token("API Token Ends Soon", token, lead, at)
+            .note("If a script still uses it, create a new token and replace this one.")
+    }
+
+    fn token(&self, title: &str, (id, name): (ApiTokenId, &str), lead: String, at: Timestamp) -> Letter {
+        let id = id.to_string();
+        self.begin(title, at, lead)
+            .fact("Name", visible(name))
+            .fact("Token ID", format!("ends in {}", id.get(4..).unwrap_or_default()))
+            .link("Open your API tokens", self.url("/account/tokens"))
+    }
+
+    pub(super) fn login_of(&self, event: &MailEvent, link: Option<&str>, at: Timestamp) -> Option<Letter> {
+        let MailEvent::LoginOrdered(ordered) = event else { return None };
+        Some(self.login(&ordered.user, link, at))
+    }
+
+    pub(super) fn login(&self, person: &Person, link: Option<&str>, at: Timestamp) -> Letter {
+        let user = self.views.accounts.user(person.id);
+        let greeting =
+            if person.name.is_empty() { String::new() } else { format!(" {}", visible(&person.name)) };
+        let letter = self
+            .begin("Your Log-in Details", at, format!("Hello{greeting}, you have an account at Palisade."))
+            .fact("Console", self.console)
+            .fact("E-mail", visible(&person.email))
+            .fact("Role", user.map(|user| user.profile.role.clone()).unwrap_or_default())
+            .fact("Partitions", partitions(&person.partitions));
+        let Some(secret) = link else {
+            let note = "Your administrator gives you the password. It is never sent by mail.";
+            return letter.note(note).link("Sign in", self.url("/"));
+        };
+        let until = user.and_then(|user| user.link.as_ref()).map(|link| self.calendar.in_words(link.until));
+        let until = until.map(|until| format!(", until {until}")).unwrap_or_default();
+        letter
+            .note(format!("The link works once{until}. Do not pass it on."))
+            .link("Set your password", self.url(&format!("/set-password#{secret}")))
+    }
+
+    /// Adds who asked for an entry's change, from where, and at which host.
+    fn with_caller(&self, mut letter: Letter, entry: &Envelope) -> Letter {
+        for recorded in &entry.events {
+            if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {
+                if let Actor::Administrator(name) = &asked.by {
+                    letter = letter.fact("By", name.visible());
+                }
+                letter = letter.fact("IP Address", asked.credential.address.to_string());
+            }
+        }
+        letter.fact("Host", self.host_of(entry))
+    }
+}
+
+fn with_changes(letter: Letter, UserChanged { before, after, .. }: &UserChanged) -> Letter {
+    let changed = |field: fn(&Profile) -> String| match (field(before), field(after)) {
+        (old, new) if old == new => String::new(),
+        (old, new) => format!("{new} instead of {old}"),
+    };
+    letter
+        .fact("E-mail", changed(|profile| visible(&profile.email)))
+        .fact("Status", changed(|profile| profile.status.name().to_owned()))
+        .fact("Role", changed(|profile| profile.role.clone()))
+        .fact("Partitions", changed(|profile| partitions(&profile.partitions)))
+}
+
+fn partitions(names: &[String]) -> String {
+    if names.is_empty() { "all".to_owned() } else { names.join(", ") }
+}

@@ -1,0 +1,143 @@
+//! The mail about one attack.
+
+use std::net::IpAddr;
+
+use log_format::envelope::Envelope;
+use log_format::event::{
+    AddressBlocked, AttackEvent, AttackKind, AttackObserved, BlockReason, DenyReason, DenylistEvent,
+    EnforcementMode, Event, Rule, Sanction, Scope,
+};
+
+use super::{Letter, Writer};
+use crate::address::shown;
+use crate::block_table::network_of;
+use crate::countries::country_name;
+use crate::read::describe_attack;
+
+pub(super) const LAST: &str = "Many attacks arrive at once, so the next ones get no mail of their own for a \
+    while. They are blocked all the same, and are in the attack log and the daily summary.";
+
+/// What an attack and its block have in common.
+#[derive(Clone, Copy)]
+struct Facts {
+    source: IpAddr,
+    victim: IpAddr,
+    attack: AttackKind,
+    rule: Rule,
+    count: u32,
+}
+
+impl Facts {
+    fn of_block(source: IpAddr, reason: &BlockReason) -> Option<Self> {
+        let BlockReason::Attack { rule, attack, count, victim, .. } = *reason else { return None };
+        Some(Self { source, victim, attack, rule, count })
+    }
+
+    const fn of_attack(observed: &AttackObserved) -> Self {
+        let AttackObserved { source, victim, attack, rule, count, .. } = *observed;
+        Self { source, victim, attack, rule, count }
+    }
+}
+
+impl Writer<'_> {
+    pub(super) fn attack(&self, entry: &Envelope, cause: &Event) -> Option<Letter> {
+        let observed = entry.events.first().and_then(|first| {
+            if let Event::Attack(AttackEvent::Observed(observed)) = &first.event {
+                Some(observed)
+            } else {
+                None
+            }
+        });
+        let (facts, [action, note]) = if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = cause {
+            (Facts::of_block(blocked.source, &blocked.reason)?, self.block(blocked, entry))
+        } else if let Event::Denylist(DenylistEvent::AddressDenied(denied)) = cause
+            && let DenyReason::Threshold { blocks, last } = &denied.reason
+        {
+            let action = format!("IP address {} is blocked permanently", shown(&denied.network));
+            let note = format!("It had been blocked {blocks} times, and is on the denylist now");
+            (Facts::of_block(denied.network.addr(), last)?, [action, note])
+        } else {
+            (Facts::of_attack(observed?), unblocked(observed?))
+        };
+        let Facts { source, victim, attack, rule, count } = observed.map_or(facts, Facts::of_attack);
+        let own = self.views.hosts.get(entry.origin.host).and_then(|host| host.addresses.first());
+        let own = own.map(|address| format!(" ({address})")).unwrap_or_default();
+        // A block for failures at several hosts has no single victim.
+        let target = if victim.is_unspecified() { "several systems".to_owned() } else { victim.to_string() };
+        let host = self.host_of(entry);
+        let lead =
+            format!("Palisade{own} running on host {host} has detected an attack from {source} to {target}!");
+        let is_sip = !matches!(attack, AttackKind::Tftp | AttackKind::Dns);
+        let title = if is_sip { "SIP Attack Notification" } else { "Attack Notification" };
+        let letter = self
+            .begin(title, entry.accepted_at, lead)
+            .about(&format!("{source} to {target}"))
+            .fact("Method", method(attack))
+            .fact("Action", action)
+            .fact("Action Note", note)
+            .fact("Reason", format!("It {}", describe_attack(rule, count)))
+            .fact(
+                "Victim",
+                self.views.endpoints.of(victim).map(|named| named.name.visible()).unwrap_or_default(),
+            )
+            .fact("Country", observed.and_then(|seen| seen.country).map(country_name).unwrap_or_default())
+            .fact("User Agent", observed.map(|seen| seen.user_agent.visible()).unwrap_or_default())
+            .link(
+                "Open the attack log of this day",
+                self.url_of_day(self.calendar.day_of(entry.accepted_at)),
+            );
+        let is_watching = !self.is_dropping || self.views.settings.current().mode == EnforcementMode::Watch;
+        let warning = "The cluster only watches: the action is recorded, and no host drops packets.";
+        Some(if is_watching { letter.note(warning) } else { letter })
+    }
+
+    /// Action and note for a block.
+    fn block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
+        let AddressBlocked { source, scope, sanction, until, strikes, .. } = *blocked;
+        let subject = match scope {
+            Scope::Address => format!("IP address {source}"),
+            Scope::AddressPort(port) => format!("Port {port} of IP address {source}"),
+            Scope::Prefix(_) => format!("Network {}", network_of(source, scope)),
+        };
+        let seconds = until.since(entry.accepted_at).as_secs();
+        let note = match self.views.settings.current().block_threshold {
+            _ if sanction == Sanction::SoftBlock => {
+                "The source address may be forged, so only SIP ports are closed".to_owned()
+            }
+            threshold if threshold == 0 || scope != Scope::Address => String::new(),
+            threshold => format!(
+                "IP address will be blocked permanently after {} and more successive attacks; this is number {strikes}",
+                threshold.saturating_add(1)
+            ),
+        };
+        [format!("{subject} is dynamically blocked for {seconds} seconds"), note]
+    }
+}
+
+/// Action and note for an attack that caused no block. The limits are those of docs/blocking.md.
+fn unblocked(observed: &AttackObserved) -> [String; 2] {
+    let source = observed.source;
+    let action = match (observed.sanction, observed.attack) {
+        (Sanction::Shape, AttackKind::Tftp) => {
+            format!("TFTP requests from IP address {source} limited at 10/minute")
+        }
+        (Sanction::Shape, AttackKind::Dns) => {
+            format!("DNS requests from IP address {source} limited at 20/second")
+        }
+        (Sanction::Shape, _) => format!("SIP requests from IP address {source} limited"),
+        _ => {
+            let note = "It is allowed or exempt, or its rule only observes";
+            return [format!("IP address {source} is not blocked"), note.to_owned()];
+        }
+    };
+    [action, "The source address may be forged, so it is not blocked".to_owned()]
+}
+
+/// The method of an attack, such as `SIP INVITE`.
+pub(super) fn method(attack: AttackKind) -> String {
+    match attack {
+        AttackKind::Register | AttackKind::Options | AttackKind::Invite => format!("SIP {}", attack.name()),
+        AttackKind::Tftp | AttackKind::Dns => attack.name().to_owned(),
+        AttackKind::Other => "SIP".to_owned(),
+    }
+}

@@ -1,0 +1,148 @@
+//! One mail of each kind with invented facts, to look at and to test a mail server with.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::envelope::{Envelope, Recorded};
+use log_format::event::{
+    AddressBlocked, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country, Event,
+    Evidence, Narrowing, Person, Rule, Sanction, Scope, Text, TotpRemoved,
+};
+use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId};
+use log_format::time::Timestamp;
+
+use super::{DayOfAttacks, Letter, Writer};
+
+/// The names of the examples.
+pub const EXAMPLES: [&str; 11] = [
+    "test",
+    "sip-attack",
+    "tftp-attack",
+    "daily-summary",
+    "no-attacks",
+    "token-created",
+    "token-ends",
+    "login-details",
+    "security-change",
+    "replication-failed",
+    "replication-recovered",
+];
+
+const ATTACKER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 66));
+const VICTIM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 10));
+const HOUR: Duration = Duration::from_secs(3_600);
+
+impl Writer<'_> {
+    /// The example with one of the names in [`EXAMPLES`].
+    pub fn example(&self, name: &str, now: Timestamp) -> Option<Letter> {
+        let [email, person] = ["ana@example.net", "Ana Example"].map(str::to_owned);
+        let user = Person { id: UserId::default(), email, name: person, partitions: Vec::new() };
+        let (token, token_name) = (ApiTokenId::parse("Ex4mple7")?, "monitoring");
+        let [server, target, reason] =
+            ["pbx1", "offsite", "the target has no space left"].map(|text| Text::new(text.as_bytes()));
+        let yesterday = self.calendar.day_of(now).before(1);
+        let of_account = |event: Event| self.account(&self.entry(&[], now), &event);
+        let of_attack = |events: &[Event]| self.attack(&self.entry(events, now), events.last()?);
+        let mut letter = match name {
+            "test" => {
+                let letter = self.begin("Test Mail", now, "Mail from Palisade reaches you.".to_owned());
+                return Some(letter.link("Open the console", self.url("/")));
+            }
+            "sip-attack" => of_attack(&[
+                attack(AttackKind::Register, Rule::BadRegistrations, Sanction::Block),
+                block(now),
+            ])?,
+            "tftp-attack" => of_attack(&[attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
+            "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
+            "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
+            "token-created" => {
+                let (name, narrowing) = (token_name.to_owned(), Narrowing::default());
+                of_account(ApiTokenCreated { user, token, name, hash: [0; 32], narrowing }.into())?
+            }
+            "token-ends" => self.token_ends((token, token_name), now.after(72 * HOUR), now),
+            "login-details" => self.login(&user, Some("example"), now),
+            "security-change" => of_account(TotpRemoved { user }.into())?,
+            "replication-failed" => self.replication([&server, &target], Some(&reason), now),
+            "replication-recovered" => self.replication([&server, &target], None, now),
+            _ => return None,
+        };
+        letter.subject.insert_str(0, "[Example] ");
+        Some(letter.note("This is an example. Its facts are invented."))
+    }
+
+    /// An entry of the cluster's first host.
+    pub(super) fn entry(&self, events: &[Event], at: Timestamp) -> Envelope {
+        let host = self.views.hosts.rows().next().map(|row| row.host).unwrap_or_default();
+        let origin =
+            Origin { host, incarnation: Incarnation::default(), sequence: OriginSequence::default() };
+        let recorded =
+            |event: &Event| Recorded { observed_at: at, salt: Salt::default(), event: event.clone() };
+        Envelope {
+            command: CommandId::default(),
+            origin,
+            accepted_at: at,
+            events: events.iter().map(recorded).collect(),
+        }
+    }
+}
+
+fn attack(attack: AttackKind, rule: Rule, sanction: Sanction) -> Event {
+    attack_from(ATTACKER, attack, rule, sanction).into()
+}
+
+pub(crate) fn attack_from(
+    source: IpAddr,
+    attack: AttackKind,
+    rule: Rule,
+    sanction: Sanction,
+) -> AttackObserved {
+    AttackObserved {
+        source,
+        source_port: 5060,
+        victim: VICTIM,
+        victim_port: 5060,
+        attack,
+        rule,
+        evidence: Evidence::Proven,
+        sanction,
+        user_agent: Text::new(if attack == AttackKind::Tftp { b"" } else { b"friendly-scanner" }),
+        known_user_agent: true,
+        count: 10,
+        scope: Scope::Address,
+        account: Text::default(),
+        line: Text::default(),
+        country: Country::read("AU"),
+    }
+}
+
+fn block(now: Timestamp) -> Event {
+    let (rule, attack, evidence) = (Rule::BadRegistrations, AttackKind::Register, Evidence::Proven);
+    Event::from(AddressBlocked {
+        block: BlockId::default(),
+        source: ATTACKER,
+        scope: Scope::Address,
+        sanction: Sanction::Block,
+        reason: BlockReason::Attack {
+            rule,
+            attack,
+            evidence,
+            count: 10,
+            victim: VICTIM,
+            known_user_agent: true,
+        },
+        until: now.after(HOUR),
+        strikes: 1,
+    })
+}
+
+fn day_of_attacks() -> DayOfAttacks {
+    let rows = vec![
+        ((ATTACKER, AttackKind::Register, VICTIM), (Country::read("US"), 5)),
+        (([198, 51, 100, 207].into(), AttackKind::Options, VICTIM), (Country::read("NL"), 3)),
+        (
+            ([0x2001, 0xdb8, 0x40, 0, 0, 0, 0, 0x66].into(), AttackKind::Invite, VICTIM),
+            (Country::read("BR"), 1),
+        ),
+    ];
+    DayOfAttacks { attacks: 9, rows, rows_left_out: 0 }
+}

@@ -1,0 +1,110 @@
+//! The words and looks of mails. A [`Letter`] is made from a message's cause when it is sent.
+//!
+//! Text of attackers and users appears only in the body, never in the subject, and is made visible
+//! and escaped there.
+
+mod account;
+mod attack;
+mod examples;
+mod layout;
+mod replication;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+use log_format::envelope::Envelope;
+use log_format::event::{Event, Text, Topic};
+use log_format::time::Timestamp;
+
+pub use examples::EXAMPLES;
+#[cfg(test)]
+pub(crate) use examples::attack_from;
+pub use layout::Letter;
+pub use summary::DayOfAttacks;
+
+use crate::decide::{Calendar, Day, Message};
+use crate::read::ReadModels;
+
+/// Writes letters with the names and settings of a cluster.
+#[derive(Debug)]
+pub struct Writer<'a> {
+    views: &'a ReadModels,
+    calendar: Calendar,
+    console: &'a str,
+    /// Whether the kernel of any host drops packets.
+    is_dropping: bool,
+}
+
+/// What a message needs beside the read models.
+#[derive(Debug, Default)]
+pub struct Enclosures {
+    /// The entry that queued it.
+    pub entry: Option<Envelope>,
+    /// The secret of a link that sets a password.
+    pub link: Option<String>,
+    /// The attacks of a summary's day.
+    pub attacks: Option<DayOfAttacks>,
+}
+
+impl<'a> Writer<'a> {
+    /// `own_console` is where links lead unless the settings name a place.
+    pub fn new(views: &'a ReadModels, own_console: &'a str) -> Self {
+        let notifications = &views.mail.notifications;
+        let console =
+            if notifications.console_url.is_empty() { own_console } else { &notifications.console_url };
+        Self { views, calendar: Calendar::of(notifications), console, is_dropping: true }
+    }
+
+    /// The same for a cluster in which no kernel drops packets.
+    #[must_use]
+    pub const fn only_watching(self) -> Self {
+        Self { is_dropping: false, ..self }
+    }
+
+    /// The letter of a message; `None` if its cause was erased, or it is for the webhook.
+    pub fn letter(&self, message: &Message, enclosures: &Enclosures) -> Option<Letter> {
+        let (entry, at) = (enclosures.entry.as_ref(), message.queued_at);
+        let cause = |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
+        match &message.topic {
+            Topic::Attack { ordinal, is_last, .. } => {
+                let letter = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
+                Some(if *is_last { letter.note(attack::LAST) } else { letter })
+            }
+            Topic::Summary { day } => Some(self.summary(Day(*day), enclosures.attacks.as_ref()?, at)),
+            Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends((*token, name), *until, at)),
+            Topic::Login { ordinal, .. } => {
+                let Event::Mail(event) = cause(ordinal)?.1 else { return None };
+                self.login_of(event, enclosures.link.as_deref(), at)
+            }
+            Topic::TokenCreated { ordinal } | Topic::Security { ordinal } => {
+                cause(ordinal).and_then(|(entry, event)| self.account(entry, event))
+            }
+            Topic::ReplicationFailed { server, target, reason } => {
+                Some(self.replication([server, target], Some(reason), at))
+            }
+            Topic::ReplicationRecovered { server, target } => {
+                Some(self.replication([server, target], None, at))
+            }
+            Topic::Incident { .. } | Topic::FirewallFailing { .. } => None,
+        }
+    }
+
+    fn begin(&self, title: &str, at: Timestamp, lead: String) -> Letter {
+        Letter::new(title, self.calendar.in_words(at), lead)
+    }
+
+    fn url(&self, path: &str) -> String {
+        format!("{}{path}", self.console)
+    }
+
+    /// The name of the host at which an entry's command came in.
+    fn host_of(&self, entry: &Envelope) -> String {
+        let host = entry.origin.host;
+        self.views.hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
+    }
+}
+
+/// A user's text on one line.
+fn visible(text: &str) -> String {
+    Text::new(text.as_bytes()).visible()
+}

@@ -1,0 +1,86 @@
+//! The daily summary, and the message of a day without attacks.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use log_format::event::{AttackKind, Country, Sanction};
+use log_format::time::Timestamp;
+
+use super::attack::method;
+use super::{Letter, Writer};
+use crate::countries::country_name;
+use crate::decide::{Calendar, Day};
+use crate::read::{AttackFilter, AttackLog, AttackOrder, counted};
+
+/// Rows of the table. Gmail cuts a mail off at 102 kB.
+const ROWS_SHOWN: usize = 100;
+/// Rows that are counted; attacks of later ones count only in the total.
+const MAX_ROWS: usize = 500_000;
+
+/// Attacker, method and victim.
+pub(super) type Row = (IpAddr, AttackKind, IpAddr);
+
+/// The attacks of one day.
+#[derive(Debug, Clone, Default)]
+pub struct DayOfAttacks {
+    pub(super) attacks: u64,
+    /// The rows with the most blocks, with the attacker's country and the blocks.
+    pub(super) rows: Vec<(Row, (Option<Country>, u64))>,
+    pub(super) rows_left_out: usize,
+}
+
+impl DayOfAttacks {
+    /// Counts a day. It reads every attack of the day, so give it a copy and a thread of its own.
+    pub fn count(log: AttackLog, calendar: Calendar, day: Day) -> Self {
+        let (since, until) = (calendar.start_of(day), calendar.start_of(day.next()));
+        let (mut attacks, mut rows) = (0, BTreeMap::new());
+        for row in
+            log.into_rows(AttackFilter::default().within(Some(since), Some(until)), AttackOrder::Oldest)
+        {
+            attacks += 1;
+            let key = (row.source, row.attack, row.victim);
+            if rows.len() < MAX_ROWS || rows.contains_key(&key) {
+                rows.entry(key).or_insert((row.country, 0)).1 += u64::from(row.sanction != Sanction::Observe);
+            }
+        }
+        let mut rows = Vec::from_iter(rows);
+        rows.sort_by_key(|(_, (_, blocks))| Reverse(*blocks));
+        let rows_left_out = rows.len().saturating_sub(ROWS_SHOWN);
+        rows.truncate(ROWS_SHOWN);
+        Self { attacks, rows, rows_left_out }
+    }
+}
+
+impl Writer<'_> {
+    /// The summary of a day, written at a time.
+    pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> Letter {
+        let (title, when) =
+            ("Daily Attack Summary", format!("{} ({})", day.in_words(), self.calendar.name()));
+        let letter = if found.attacks == 0 {
+            self.begin(title, at, format!("No attacks occurred on {when}."))
+                .about(&format!("no attacks on {day}"))
+        } else {
+            let attacks = counted(found.attacks, "attack");
+            let headings = ["Attacker IP", "Country", "Method", "Victim IP", "Blocks"].map(str::to_owned);
+            let rows = found.rows.iter().map(|((source, attack, victim), (country, blocks))| {
+                let country = country.map_or_else(|| "unknown".to_owned(), country_name);
+                [source.to_string(), country, method(*attack), victim.to_string(), blocks.to_string()]
+            });
+            self.begin(title, at, format!("Palisade detected {attacks} on {when}."))
+                .about(&format!("{attacks} on {day}"))
+                .table([headings].into_iter().chain(rows).collect())
+        };
+        let letter = match found.rows_left_out {
+            0 => letter,
+            more => letter.note(format!("The attack log has {} more.", counted(more as u64, "row"))),
+        };
+        letter.link("Open the attack log of this day", self.url_of_day(day))
+    }
+
+    /// The attack log of a day. The times have the zone's offset, so the address shows the date.
+    pub(super) fn url_of_day(&self, day: Day) -> String {
+        let start = |day| self.calendar.rfc3339(self.calendar.start_of(day)).replace('+', "%2B");
+        self.url(&format!("/attacks?since={}&until={}", start(day), start(day.next())))
+    }
+}

@@ -1,0 +1,89 @@
+//! What letters say, and what an attacker cannot make them say.
+
+use log_format::event::{AttackKind, AttackObserved, Rule, Sanction};
+
+use super::*;
+
+const NOW: Timestamp = Timestamp::from_seconds(1_695_114_564);
+
+fn views() -> ReadModels {
+    let mut views = ReadModels::default();
+    "Europe/Sarajevo".clone_into(&mut views.mail.notifications.time_zone);
+    views
+}
+
+#[test]
+fn an_attack_is_told_in_the_words_that_users_know() {
+    let text = Writer::new(&views(), "https://pbx.example.net").example("sip-attack", NOW).unwrap().text();
+    for line in [
+        "SIP Attack Notification\nTue, 19 Sep 2023 11:09:24 CEST\n",
+        "has detected an attack from 203.0.113.66 to 192.0.2.10!\n",
+        "- Method: SIP REGISTER\n- Action: IP address 203.0.113.66 is dynamically blocked for 3600 seconds\n",
+        "- Action Note: IP address will be blocked permanently after 4 and more successive attacks",
+        "- Country: Australia\n",
+        "/attacks?since=2023-09-19T00:00:00%2B02:00&until=2023-09-20T00:00:00%2B02:00\n",
+    ] {
+        assert!(text.contains(line), "no {line:?} in {text}");
+    }
+    assert!(!text.contains("only watches"));
+    let watching = Writer::new(&views(), "").only_watching().example("sip-attack", NOW).unwrap();
+    assert!(watching.text().contains("no host drops packets"));
+}
+
+#[test]
+fn a_hostile_user_agent_adds_no_tag_and_no_line() {
+    let views = views();
+    let writer = Writer::new(&views, "https://pbx.example.net");
+    let letter = |agent: &[u8]| {
+        let attack =
+            attack_from([203, 0, 113, 1].into(), AttackKind::Options, Rule::Sweep, Sanction::Observe);
+        let events = [Event::from(AttackObserved { user_agent: Text::new(agent), ..attack })];
+        writer.attack(&writer.entry(&events, NOW), &events[0]).unwrap()
+    };
+    let shape = |letter: &Letter| {
+        let marks: String = letter.html().chars().filter(|mark| "<>\"\n".contains(*mark)).collect();
+        (letter.subject.clone(), marks, letter.text().lines().count())
+    };
+    for agent in [
+        &b"</li><script>alert(1)</script>"[..],
+        b"\" onclick=\"x",
+        b"a\r\nBcc: b@c\r\n\r\n.\r\n",
+        b"\0\x1b[2J\xff\xe2\x80\xae",
+    ] {
+        let hostile = letter(agent);
+        assert_eq!(shape(&hostile), shape(&letter(b"plain")));
+        assert!(
+            !hostile
+                .text()
+                .contains(|letter: char| letter == '\u{202e}' || letter.is_control() && letter != '\n')
+        );
+    }
+}
+
+#[test]
+fn a_summary_counts_its_own_day_and_stays_small() {
+    let mut views = views();
+    let calendar = Calendar::of(&views.mail.notifications);
+    let day = Day::parse("2026-10-25").unwrap();
+    let (start, end) = (calendar.start_of(day), calendar.start_of(day.next()));
+    let moment = std::time::Duration::from_nanos(1);
+    let during = (0..3_000).map(|number| (start.after(moment * number), number.max(4)));
+    for (at, number) in
+        [(start.before(moment), 1)].into_iter().chain(during).chain([(end.before(moment), 4), (end, 2)])
+    {
+        let source = std::net::Ipv6Addr::from_bits((0x2001_0db8 << 96) + (u128::from(number) << 64)).into();
+        let attack = attack_from(source, AttackKind::Register, Rule::BadRegistrations, Sanction::Block);
+        let entry = Writer::new(&views, "").entry(&[attack.into()], at);
+        views.evolve(views.applied().next(), &entry);
+    }
+    let found = DayOfAttacks::count(views.attacks.clone(), calendar, day);
+    let letter = Writer::new(&views, "https://pbx.example.net").summary(day, &found, end);
+    assert_eq!(letter.subject, "Daily Attack Summary: 3001 attacks on 2026-10-25");
+    let text = letter.text();
+    let first_row = text.lines().skip_while(|line| !line.starts_with("Attacker IP")).nth(1).unwrap();
+    assert_eq!(
+        Vec::from_iter(first_row.split_whitespace()).join(" "),
+        "2001:db8:0:4:: Australia SIP REGISTER 192.0.2.10 6"
+    );
+    assert!(text.contains("The attack log has 2896 rows more.") && letter.html().len() < 100_000, "{text}");
+}

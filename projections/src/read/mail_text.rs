@@ -1,0 +1,40 @@
+//! Describes an event about mail or the outbox in one plain sentence.
+
+use log_format::event::{Addressees, Attempt, MailEvent, MessagesQueued};
+
+use super::account_text::named;
+use super::event_text::counted;
+use super::protection::sentence::quoted;
+
+/// `host` names the host of an attempt.
+pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> String {
+    match event {
+        MailEvent::ServerSet(set) => match &set.after {
+            Some(server) => format!("Mail goes through {}, port {}.", named(&server.host), server.port),
+            None => "The cluster has no mail server any more.".to_owned(),
+        },
+        MailEvent::NotificationsSet(_) => "The notifications were changed.".to_owned(),
+        MailEvent::Chosen(chosen) => format!("The user {} chose notifications.", named(&chosen.user.email)),
+        MailEvent::LoginOrdered(ordered) => {
+            format!("The user {} gets log-in details by mail.", named(&ordered.user.email))
+        }
+        MailEvent::Queued(MessagesQueued { topics, to: Addressees::Mail(addresses) }) => {
+            format!("Queued {}.", counted((topics.len() * addresses.len()) as u64, "mail"))
+        }
+        MailEvent::Queued(MessagesQueued { topics, to: Addressees::Webhook }) => {
+            format!("Queued {} for the webhook.", counted(topics.len() as u64, "message"))
+        }
+        MailEvent::Claimed(claimed) => {
+            format!("Message {} is being sent by {}.", claimed.attempt.message, host(claimed.attempt))
+        }
+        MailEvent::Sent(sent) => {
+            format!("Message {} was sent by {}.", sent.attempt.message, host(sent.attempt))
+        }
+        MailEvent::Failed(failed) => {
+            format!("Message {} was not sent: {}.", failed.attempt.message, quoted(&failed.reason))
+        }
+        MailEvent::Retried(retried) => {
+            format!("The outbox tries {} again.", counted(retried.count, "message"))
+        }
+    }
+}
