@@ -25,6 +25,8 @@ mod geo;
 mod host;
 mod lists;
 mod log;
+mod mail;
+mod notifications;
 mod panic_open;
 mod partition;
 mod policy;
@@ -106,6 +108,12 @@ enum Command {
     /// Show or change the cluster's settings
     #[command(subcommand)]
     Settings(settings::Command),
+    /// Set up and test the mail server, and show what waits in the outbox
+    #[command(subcommand)]
+    Mail(mail::Command),
+    /// Choose which mails are sent, and where
+    #[command(subcommand)]
+    Notifications(notifications::Command),
     /// Show or update the country database
     #[command(subcommand)]
     Geo(geo::Command),
@@ -250,6 +258,8 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Feeds(command) => feeds::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Settings(command) => settings::run(&command),
+        Command::Mail(command) => mail::run(&command),
+        Command::Notifications(command) => notifications::run(&command),
         Command::Geo(command) => geo::run(&command),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),

@@ -66,6 +66,23 @@ pub struct Config {
     pub syslog: Option<SyslogConfig>,
 }
 
+impl Config {
+    /// The address under which other machines reach this host's console.
+    pub fn console_url(&self) -> String {
+        let listen = self.console.listen;
+        let own = self.cluster.hosts.get(&self.host).filter(|_| listen.ip().is_unspecified());
+        let address = own.map_or(listen, |host| SocketAddr::new(host.address.ip(), listen.port()));
+        match (&self.console.security, self.console.names.first()) {
+            (ConsoleSecurity::PlainOnLoopback, _) => format!("http://{address}"),
+            (ConsoleSecurity::Files { .. }, Some(name)) => format!("https://{name}:{}", listen.port()),
+            // The host's own certificate does not have the configured names.
+            (ConsoleSecurity::Files { .. } | ConsoleSecurity::HostCertificate, _) => {
+                format!("https://{address}")
+            }
+        }
+    }
+}
+
 /// A syslog server that takes TLS.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyslogConfig {

@@ -31,6 +31,7 @@ mod listeners;
 mod machine;
 mod metrics;
 mod peers;
+pub mod post;
 mod recent_registrations;
 mod restore;
 mod runner;
@@ -41,7 +42,7 @@ mod start;
 mod state;
 pub mod storage;
 pub(crate) mod system;
-pub mod tasks;
+mod tasks;
 mod twin;
 
 use std::time::Duration;

@@ -3,9 +3,10 @@
 //! Webhooks get them as JSON, so members and kinds keep their meaning.
 
 use log_format::envelope::Envelope;
+use log_format::event::Topic;
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
-use projections::host_status::FirewallMode;
+use projections::decide::Message;
 use projections::incidents::{self, IncidentKind, incident};
 use serde::Serialize;
 
@@ -34,40 +35,63 @@ pub struct Incident {
 
 /// The incidents of one entry of the log, in its order.
 pub fn of_entry(index: LogIndex, envelope: &Envelope, cluster: &ClusterView) -> Vec<Incident> {
-    let name_of = |host: HostId| {
-        let known = cluster.hosts.iter().find(|known| known.id == host);
-        known.map_or_else(|| format!("host {host}"), |known| known.name.clone())
-    };
-    let found = (0_u32..).zip(&envelope.events).filter_map(|(ordinal, recorded)| {
-        let incidents::Incident { kind, host, address, text } = incident(&recorded.event, &name_of)?;
-        Some(Incident {
-            id: format!("{}-{index}-{ordinal}", cluster.cluster),
-            kind: kind.name(),
-            at: envelope.accepted_at.to_string(),
-            cluster: cluster.cluster.to_string(),
-            host,
-            address: address.map(address_text),
-            text,
-        })
-    });
-    found.collect()
+    (0..envelope.events.len()).filter_map(|ordinal| of_event((index, ordinal), envelope, cluster)).collect()
 }
 
-/// Hosts that report a failing firewall.
-pub fn of_hosts(cluster: &ClusterView, now: Timestamp) -> Vec<Incident> {
-    let failing = cluster.hosts.iter().filter_map(|host| {
-        let status = host.status.as_ref()?;
-        (status.firewall.mode == FirewallMode::Failing).then_some((host, status))
-    });
-    let incident = failing.map(|(host, status)| Incident {
+/// The incident of a message in the outbox; `entry` queued it. `None`: its cause was erased.
+pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &ClusterView) -> Option<Incident> {
+    if let Topic::Incident { ordinal } = message.topic {
+        return of_event((message.index, ordinal.into()), entry?, cluster);
+    }
+    of_failure(&message.topic, message.queued_at, cluster)
+}
+
+/// The incident of a failing firewall, if the topic is one.
+pub fn of_failure(topic: &Topic, at: Timestamp, cluster: &ClusterView) -> Option<Incident> {
+    let Topic::FirewallFailing { host, enforced, reason } = topic else { return None };
+    let name = name_of(*host, cluster);
+    Some(Incident {
         // The index stands still until the firewall works again, so a failure has one id.
-        id: format!("{}-firewall-{}-{}", cluster.cluster, host.id, status.enforced),
+        id: format!("{}-firewall-{host}-{enforced}", cluster.cluster),
         kind: IncidentKind::FirewallFailing.name(),
+        at: at.to_string(),
+        cluster: cluster.cluster.to_string(),
+        address: None,
+        text: format!("the firewall of {name} fails: {}", reason.visible()),
+        host: Some(name),
+    })
+}
+
+/// The message that tests the webhook.
+pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
+    let name = name_of(cluster.this, cluster);
+    Incident {
+        id: format!("{}-test-{}", cluster.cluster, now.nanos()),
+        kind: "test",
         at: now.to_string(),
         cluster: cluster.cluster.to_string(),
-        host: Some(host.name.clone()),
         address: None,
-        text: format!("the firewall of {} fails: {}", host.name, status.firewall.reason),
-    });
-    incident.collect()
+        text: format!("{name} tests this webhook"),
+        host: Some(name),
+    }
+}
+
+fn of_event(place: (LogIndex, usize), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
+    let (index, ordinal) = place;
+    let found = incident(&envelope.events.get(ordinal)?.event, &|host| name_of(host, cluster));
+    let incidents::Incident { kind, host, address, text } = found?;
+    Some(Incident {
+        id: format!("{}-{index}-{ordinal}", cluster.cluster),
+        kind: kind.name(),
+        at: envelope.accepted_at.to_string(),
+        cluster: cluster.cluster.to_string(),
+        host,
+        address: address.map(address_text),
+        text,
+    })
+}
+
+fn name_of(host: HostId, cluster: &ClusterView) -> String {
+    let known = cluster.hosts.iter().find(|known| known.id == host);
+    known.map_or_else(|| format!("host {host}"), |known| known.name.clone())
 }

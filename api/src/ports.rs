@@ -11,6 +11,7 @@ mod commands;
 mod machine;
 mod metrics;
 mod past;
+mod post;
 mod secrets;
 mod tasks;
 
@@ -38,6 +39,7 @@ pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError,
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
+pub use self::post::{MAIL_PASSWORD, MAILED_LINK, Post, Trial};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
 
@@ -167,6 +169,8 @@ pub struct Ports {
     pub audit: Arc<dyn AuditLog>,
     /// Hashes of passwords and seeds of second factors.
     pub secrets: Arc<dyn Secrets>,
+    /// Mails to look at, and tests of mail server and webhook.
+    pub post: Arc<dyn Post>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,
 }

@@ -7,6 +7,7 @@
 //! redirect only below the same name.
 
 mod address;
+mod smtp;
 #[cfg(test)]
 mod tests;
 
@@ -36,6 +37,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 pub use self::address::is_own;
+pub use self::smtp::{Parcel, Undelivered};
 
 /// Where systems keep the authorities that they trust: Debian and Alpine, Red Hat, SUSE.
 const SYSTEM_AUTHORITIES: [&str; 3] =

@@ -81,7 +81,14 @@ pub(super) struct ToMode {
 #[derive(Args)]
 pub(super) struct ToWebhook {
     /// URL that gets a POST request for each incident, or off
-    url: String,
+    #[arg(required_unless_present_any = ["form", "test"])]
+    url: Option<String>,
+    /// Body of the requests: all fields as json, or a sentence for slack or discord
+    #[arg(long, value_parser = ["json", "slack", "discord"])]
+    form: Option<String>,
+    /// Send a test message from this host
+    #[arg(long)]
+    test: bool,
     #[command(flatten)]
     host: Host,
 }
@@ -139,19 +146,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             change(host, ("rules", json!({ rule: mode })), &format!("{rule}: {mode}"))
         }
         Command::Mode(ToMode { mode, host }) => change(host, ("mode", json!(mode)), &format!("mode: {mode}")),
-        Command::Webhook(ToWebhook { url, host }) => {
-            let wanted = if url == "off" { "" } else { url };
-            change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
-            // Only its configuration says where a host may connect; the host raises an alert, too.
-            if host.is_remote() {
-                return Ok(());
-            }
-            let objection = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted);
-            if let Some(reason) = objection.filter(|_| !wanted.is_empty()) {
-                eprintln!("warning: the webhook will get no incidents: {reason}");
-            }
-            Ok(())
-        }
+        Command::Webhook(arguments) => webhook(arguments),
         Command::FeedQuorum(ToQuorum { count, host }) => {
             change(host, ("feed_quorum", json!(count)), &format!("feed_quorum: {count}"))
         }
@@ -171,6 +166,25 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
     }
+}
+
+fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failure> {
+    if let Some(form) = form {
+        ask(host, "PUT", "/notifications", Some(&json!({ "webhook_form": form })))?;
+        println!("webhook form: {form}");
+    }
+    if let Some(url) = url {
+        let wanted = if url == "off" { "" } else { url };
+        change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
+        // Only its configuration says where a host may connect; the host raises an alert, too.
+        if !host.is_remote()
+            && !wanted.is_empty()
+            && let Some(reason) = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
+        {
+            eprintln!("warning: the webhook will get no incidents: {reason}");
+        }
+    }
+    if *test { super::mail::report(&ask(host, "POST", "/webhook/test", None)?) } else { Ok(()) }
 }
 
 /// Changes one setting, leaves the others, and prints the result.

@@ -28,6 +28,7 @@ use super::handle::HostHandle;
 use super::machine::Machine;
 use super::peers::bulk;
 use super::peers::enrolment::EnrolmentService;
+use super::post::office::PostOffice;
 use super::secrets::vault::Vault;
 use super::selftest::SelfTest;
 use super::state::{CheckpointStatus, EndedRebuild, naming};
@@ -53,6 +54,7 @@ pub(crate) struct ApiBackend {
     pub(crate) selftest: Arc<SelfTest>,
     pub(crate) machine: Machine,
     pub(crate) vault: Vault,
+    pub(crate) post: Arc<PostOffice>,
 }
 
 impl Submit for ApiBackend {

@@ -43,7 +43,14 @@ pub(crate) fn start(
     };
     let secrets = Arc::new(backend.vault.clone());
     let audit = Arc::new(AuditReader::new(Arc::clone(&backend.host)));
-    let ports = Ports { submit: backend.clone(), secrets, audit, reads: backend, random: draw };
+    let ports = Ports {
+        submit: backend.clone(),
+        post: backend.post.clone(),
+        secrets,
+        audit,
+        reads: backend,
+        random: draw,
+    };
     Ok(Server::start(listener, server, ports, stop)?)
 }
 

@@ -43,6 +43,8 @@ use super::peers::ca_key::CaKeyTask;
 use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
+use super::post::office::PostOffice;
+use super::post::tasks::{MailTask, WebhookTask};
 use super::restore::RestoredHost;
 use super::runner::{self, Task};
 use super::secrets::upkeep::SecretKeyTask;
@@ -68,7 +70,6 @@ use super::tasks::members::MemberList;
 use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
 use super::tasks::syslog::Syslog;
-use super::tasks::webhook::Webhook;
 use super::{api_server, twin};
 use crate::config::{Config, HostConfig};
 use crate::exemptions::networks;
@@ -175,6 +176,7 @@ struct HostServices {
     geo: Geo,
     selftest: Arc<SelfTest>,
     vault: Vault,
+    post: Arc<PostOffice>,
 }
 
 impl Startup<'_> {
@@ -214,6 +216,7 @@ impl Startup<'_> {
             files,
             geo,
             selftest: SelfTest::new(self.config, host(), orders.clone()),
+            post: Arc::new(PostOffice::new(self.config, host(), self.fetcher(), vault.clone())),
             vault,
         }
     }
@@ -279,6 +282,7 @@ impl Startup<'_> {
             selftest: Arc::clone(&services.selftest),
             machine: Machine::new(self.config),
             vault: services.vault.clone(),
+            post: Arc::clone(&services.post),
         }))
     }
 
@@ -298,7 +302,8 @@ impl Startup<'_> {
             tried: BTreeMap::new(),
             term: None,
         });
-        self.start_task(Webhook::new(host(), self.fetcher(), self.config.webhook_key.clone()));
+        self.start_task(MailTask::new(Arc::clone(&services.post)));
+        self.start_task(WebhookTask::new(Arc::clone(&services.post)));
         if let Some(syslog) = &self.config.syslog {
             self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
         }

@@ -9,4 +9,3 @@ pub(crate) mod members;
 pub(crate) mod sensor_policy;
 pub(crate) mod sign_ins;
 pub(crate) mod syslog;
-pub mod webhook;

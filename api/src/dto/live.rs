@@ -96,6 +96,7 @@ pub(crate) fn messages<'a>(
             | Event::Chapter(_)
             | Event::Access(_)
             | Event::Account(_)
+            | Event::Mail(_)
             | Event::Feed(_)
             | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),

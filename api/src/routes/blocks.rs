@@ -126,6 +126,7 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         | Event::Chapter(_)
         | Event::Access(_)
         | Event::Account(_)
+        | Event::Mail(_)
         | Event::Feed(_)
         | Event::Erased(_) => None,
     });

@@ -23,9 +23,12 @@ mod import;
 mod lists;
 mod log;
 mod lookup;
+mod mail;
 mod me;
 mod membership;
+mod notifications;
 mod openapi;
+mod outbox;
 mod partitions;
 mod past;
 mod preview;
@@ -63,7 +66,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 30] = [
+const RESOURCES: [&[Route]; 33] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -87,6 +90,9 @@ const RESOURCES: [&[Route]; 30] = [
     projections::ROUTES,
     tasks::ROUTES,
     settings::ROUTES,
+    mail::ROUTES,
+    notifications::ROUTES,
+    outbox::ROUTES,
     setup::ROUTES,
     preview::ROUTES,
     geo::ROUTES,

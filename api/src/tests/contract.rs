@@ -98,7 +98,12 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 35] = [
+const READS: [(&str, &str); 40] = [
+    ("/mail/server", "MailSettings"),
+    ("/mail/examples/test", "Letter"),
+    ("/notifications", "Notifications"),
+    ("/users/ana@a.net/notifications", "MailChoiceShown"),
+    ("/outbox", "Outbox"),
     ("/me", "Me"),
     ("/users", "UserList"),
     ("/tokens", "ApiTokenList"),
@@ -139,6 +144,7 @@ const READS: [(&str, &str); 35] = [
 #[tokio::test]
 async fn answers_have_exactly_the_documented_members() {
     let host = Host::with_partitions().await;
+    super::mail::set_up(&host.local()).await;
     host.token(&host.user("ana@a.net", "viewer", &[]).await, json!({ "seconds": 60 })).await;
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let client = host.signed_in().await;

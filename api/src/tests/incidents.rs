@@ -3,10 +3,9 @@
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     Actor, AddressDenied, AttackEvent, AttackKind, BlockReason, DenyReason, DenylistEvent, Event, Evidence,
-    HostEvent, HostInactive, NoteKind, NoteObserved, ProtectionTested, Rule, TestOutcome, Text,
+    HostEvent, HostInactive, NoteKind, NoteObserved, ProtectionTested, Rule, TestOutcome, Text, Topic,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
-use projections::host_status::FirewallMode;
 
 use super::world::{START, World};
 use crate::incidents;
@@ -106,18 +105,18 @@ fn incidents_are_events_that_need_attention() {
 
 #[test]
 fn a_failing_firewall_is_one_incident_until_it_recovers() {
-    let mut cluster = World::new().cluster();
-    assert_eq!(incidents::of_hosts(&cluster, START), []);
-    let firewall = &mut cluster.hosts[1].status.as_mut().unwrap().firewall;
-    firewall.mode = FirewallMode::Failing;
-    firewall.reason = "no nft".to_owned();
-    let found = incidents::of_hosts(&cluster, START);
+    let cluster = World::new().cluster();
+    let (host, reason) = (cluster.hosts[1].id, Text::new(b"no nft"));
+    let found = |enforced, at| {
+        let topic =
+            Topic::FirewallFailing { host, enforced: LogIndex::new(enforced), reason: reason.clone() };
+        incidents::of_failure(&topic, at, &cluster).unwrap()
+    };
+    let first = found(7, START);
     assert_eq!(
-        (found[0].kind, found[0].text.as_str()),
+        (first.kind, first.text.as_str()),
         ("firewall-failing", "the firewall of pbx-b fails: no nft")
     );
-    assert_eq!(
-        incidents::of_hosts(&cluster, START.after(std::time::Duration::from_secs(9)))[0].id,
-        found[0].id
-    );
+    assert_eq!(found(7, START.after(std::time::Duration::from_secs(9))).id, first.id);
+    assert_ne!(found(8, START).id, first.id);
 }

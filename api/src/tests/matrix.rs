@@ -36,7 +36,9 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "cluster" | "projections" | "selftest" => (by_method(VIEW, OPERATE), true),
         "summary" | "attacks" | "stats" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks"
-        | "settings" | "geo" | "log" | "events" => (by_method(VIEW, "A"), true),
+        | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox" | "webhook" => {
+            (by_method(VIEW, "A"), true)
+        }
         other => panic!("say who may call /{other}"),
     }
 }
@@ -83,7 +85,9 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         Some(403)
     } else {
         // These paths name nothing of the caller.
-        (is_foreign_token || ["/sessions/{session}", "/feeds/{feed}/refresh"].contains(&path)).then_some(404)
+        (is_foreign_token
+            || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path))
+        .then_some(404)
     }
 }
 

@@ -17,6 +17,7 @@ mod incidents;
 mod lists;
 mod live;
 mod log;
+mod mail;
 mod matrix;
 mod membership;
 mod metrics;

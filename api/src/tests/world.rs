@@ -657,6 +657,7 @@ impl Host {
             reads: Arc::clone(&world) as Arc<dyn Reads>,
             audit: world.clone(),
             secrets: Arc::new(super::people::Drawer::default()),
+            post: Arc::new(super::mail::Offline),
             random,
         };
         let (stop, stopped) = watch::channel(false);

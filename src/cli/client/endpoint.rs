@@ -49,7 +49,7 @@ impl Endpoint {
         };
         let address = reachable(config.console.listen);
         let tls = certificate.map(|path| trust::pinned(path)).transpose()?;
-        let url = format!("{}://{}", if tls.is_some() { "https" } else { "http" }, public(config));
+        let url = config.console_url();
         let tls = tls.map(|tls| (Arc::new(tls), address.ip().into()));
         Ok(Self {
             address,
@@ -176,19 +176,6 @@ fn reachable(listen: SocketAddr) -> SocketAddr {
         IpAddr::V6(address) if address.is_unspecified() => (Ipv6Addr::LOCALHOST, listen.port()).into(),
         IpAddr::V4(_) | IpAddr::V6(_) => listen,
     }
-}
-
-/// Name and port under which other machines reach a host's console.
-fn public(config: &Config) -> String {
-    let listen = config.console.listen;
-    // The host's own certificate does not have the configured names.
-    if let (ConsoleSecurity::Files { .. }, Some(name)) =
-        (&config.console.security, config.console.names.first())
-    {
-        return format!("{name}:{}", listen.port());
-    }
-    let own = config.cluster.hosts.get(&config.host).filter(|_| listen.ip().is_unspecified());
-    own.map_or(listen, |host| SocketAddr::new(host.address.ip(), listen.port())).to_string()
 }
 
 #[cfg(test)]

@@ -35,7 +35,13 @@ pub(in crate::cli) enum Command {
     /// Remove a user with all sessions, tokens and secrets. The audit log keeps the name
     Remove(User),
     /// Print a link with which a user sets a new password, once
-    Link(User),
+    Link {
+        /// Also mail the link to the user
+        #[arg(long)]
+        mail: bool,
+        #[command(flatten)]
+        user: User,
+    },
     /// Remove the second factor of a user who has lost it
     ResetSecondFactor(User),
 }
@@ -67,9 +73,13 @@ pub(in crate::cli) struct Add {
     /// Read the password from standard input: 12 to 256 characters
     #[arg(long)]
     password_stdin: bool,
-    /// Print a link for you to send, with which the user sets a password. This is the default
+    /// Print a link with which the user sets a password, and mail it if the cluster has a mail
+    /// server. This is the default
     #[arg(long, conflicts_with = "password_stdin")]
     send_link: bool,
+    /// Do not mail the log-in details to the user
+    #[arg(long, conflicts_with = "send_link")]
+    no_mail: bool,
     #[command(flatten)]
     user: User,
 }
@@ -123,7 +133,10 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Remove(user) => {
             user.report("is removed, with all sessions and tokens", &user.ask("DELETE", "", None)?)
         }
-        Command::Link(user) => user.print_link(&user.ask("POST", "/password-link", None)?["link"])?,
+        Command::Link { mail, user } => {
+            let link = &user.ask("POST", "/password-link", None)?["link"];
+            user.print_link(link, mail.then(|| user.mail_login(link)))?;
+        }
         Command::ResetSecondFactor(user) => {
             user.report("has no second factor any more", &user.ask("DELETE", "/totp", None)?)
         }
@@ -132,18 +145,22 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn add(arguments: &Add) -> Result<(), Failure> {
-    let Add { role, partitions, contact, suspended, password_stdin, send_link: _, user } = arguments;
+    let Add { role, partitions, contact, suspended, password_stdin, send_link: _, no_mail, user } = arguments;
     let body = contact.with(json!({
         "email": user.email, "role": role, "partitions": partitions, "status": suspended.then_some("suspended"),
         "password": password_stdin.then(secret::password).transpose()?,
     }));
     let answer = ask(&user.host, "POST", "/users", Some(&body))?;
+    let mailed = (!no_mail).then(|| user.mail_login(&answer["link"]));
     if answer["link"].is_null() {
         println!("added {}", summary(&answer));
+        if let Some(Ok(())) = mailed {
+            eprintln!("The log-in details are being mailed to {}, without the password.", user.email);
+        }
         return Ok(());
     }
     eprintln!("added {}", summary(&answer));
-    user.print_link(&answer["link"])
+    user.print_link(&answer["link"], mailed)
 }
 
 fn edit(Edit { role, partitions, all_partitions, new_email, contact, user }: &Edit) -> Result<(), Failure> {
@@ -167,10 +184,22 @@ impl User {
         println!("{} {state} (log index {})", self.email, answer["log_index"]);
     }
 
-    /// Standard output has only the link, for scripts.
-    fn print_link(&self, link: &Value) -> Result<(), Failure> {
+    fn mail_login(&self, link: &Value) -> Result<(), Failure> {
+        self.ask("POST", "/login-mail", Some(&json!({ "link": link["path"] }))).map(drop)
+    }
+
+    /// Standard output has only the link, for scripts. The user exists even if no mail goes out.
+    fn print_link(&self, link: &Value, mailed: Option<Result<(), Failure>>) -> Result<(), Failure> {
         let (email, until) = (&self.email, time(&link["expires_at"]));
-        eprintln!("Send this link to {email}; no mail was sent. It sets the password, once, until {until}:");
+        let news = match mailed {
+            Some(Ok(())) => format!("This link is being mailed to {email}"),
+            Some(Err(Failure::Refused(why))) => {
+                format!("Send this link to {email}; no mail was sent ({why})")
+            }
+            Some(Err(why)) => format!("Send this link to {email}; no mail may have been sent ({why})"),
+            None => format!("Send this link to {email}; no mail was sent"),
+        };
+        eprintln!("{news}. It sets the password, once, until {until}:");
         println!("{}{}", self.host.client()?.console_url(), text(&link["path"]));
         Ok(())
     }

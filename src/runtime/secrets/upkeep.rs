@@ -106,7 +106,8 @@ impl SecretKeyTask {
     }
 
     fn in_use(&self) -> BTreeSet<SecretId> {
-        self.vault.host.views().accounts.secret_keys()
+        let views = self.vault.host.views();
+        &views.accounts.secret_keys() | &views.mail.secret_keys()
     }
 
     fn now(&self) -> Duration {

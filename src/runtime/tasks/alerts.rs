@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use actuators::fetch::Fetcher;
 use api::ports::HostView;
-use log_format::event::{Kind, LEVEL};
+use log_format::event::Kind;
 use log_format::ids::HostId;
 use projections::decide::Times;
 use projections::host_status::Alert;
@@ -28,6 +28,9 @@ const BEFORE_SESSIONS: &str = "it runs an older version. Until it is upgraded, u
 /// What a host of level 1 holds up.
 const BEFORE_USERS: &str = "it runs an older version. Until it is upgraded, users, roles, partitions and API tokens \
     cannot be added, and the audit log lacks refused requests and details of callers";
+/// What a host of level 2 holds up.
+const BEFORE_MAIL: &str =
+    "it runs an older version. Until it is upgraded, mail cannot be set up, and no licence can be applied";
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -103,7 +106,12 @@ impl AlertTask {
 /// What the cluster cannot do because of this host's version.
 fn held_up_by(host: &HostView) -> Option<&'static str> {
     let level = host.status.as_ref()?.level;
-    (level < LEVEL).then_some(if level < Kind::SignedIn.level() { BEFORE_SESSIONS } else { BEFORE_USERS })
+    let steps = [
+        (Kind::SignedIn, BEFORE_SESSIONS),
+        (Kind::UserCreated, BEFORE_USERS),
+        (Kind::MailServerSet, BEFORE_MAIL),
+    ];
+    steps.into_iter().find(|(kind, _)| level < kind.level()).map(|(_, held_up)| held_up)
 }
 
 fn alert(host: HostId, kind: &str, detail: String) -> Alert {

@@ -1,0 +1,35 @@
+//! Mail and webhook: what the API asks beside the outbox.
+
+use futures_util::future::BoxFuture;
+use log_format::event::MailServer;
+use projections::decide::Message;
+use projections::letters::Letter;
+
+/// The purpose for which the mail server's password is sealed.
+pub const MAIL_PASSWORD: &str = "password of the mail server";
+/// The purpose for which the link in a mail is sealed.
+pub const MAILED_LINK: &str = "link in a mail";
+
+/// Writes mails, and tries the servers.
+pub trait Post: Send + Sync + 'static {
+    /// The address of this host's console.
+    fn own_console(&self) -> String;
+
+    /// The letter of a mail in the outbox, without the secret of its link. Errors are for people.
+    fn letter(&self, message: Message) -> BoxFuture<'_, Result<Letter, String>>;
+
+    /// Sends a mail from this host at once.
+    fn try_mail(&self, server: MailServer, to: String, letter: Letter) -> BoxFuture<'_, Trial>;
+
+    /// Posts a test message from this host at once.
+    fn try_webhook(&self) -> BoxFuture<'_, Trial>;
+}
+
+/// How a test went.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Trial {
+    /// What both sides said, safe to show.
+    pub dialogue: Vec<String>,
+    /// Why it failed; `None`: the server accepted the message.
+    pub error: Option<String>,
+}

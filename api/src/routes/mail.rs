@@ -1,0 +1,193 @@
+//! The mail server, tests of it and of the webhook, and mails to look at.
+
+use http::StatusCode;
+use log_format::event::{Encryption, LoginMailOrdered, MailServer, MailServerSet, Privilege};
+use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
+use projections::letters::{DayOfAttacks, EXAMPLES, Letter, Writer};
+use serde::Deserialize;
+use serde_json::json;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::respond;
+use super::route::{Audit, Route};
+use super::users::present;
+use crate::error::{ApiError, Code};
+use crate::ports::{MAIL_PASSWORD, MAILED_LINK, Trial};
+use crate::proofs;
+
+/// Bytes of a password: providers hand out keys of some hundred.
+const LONGEST_PASSWORD: usize = 1_024;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/mail/server", |call| Box::pin(show(call))).may(Privilege::SipRead),
+    Route::put("/mail/server", |call| Box::pin(set(call))).may(Privilege::MailEdit),
+    Route::delete("/mail/server", |call| Box::pin(remove(call))).may(Privilege::MailEdit),
+    Route::post("/mail/test", |call| Box::pin(test(call)))
+        .may(Privilege::SettingsEdit)
+        .audited(Audit::HostLog),
+    Route::get("/mail/examples/{example}", |call| Box::pin(example(call))).may(Privilege::SipRead),
+    Route::get("/mail/summaries/{day}", |call| Box::pin(summary(call))).may(Privilege::SipRead),
+    Route::post("/users/{user}/login-mail", |call| Box::pin(send_login(call))).may(Privilege::UserEdit),
+    Route::post("/webhook/test", |call| Box::pin(test_webhook(call)))
+        .may(Privilege::SettingsEdit)
+        .audited(Audit::HostLog),
+];
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let server = context.view(|views| views.mail.server.clone()).map(|server| {
+        let MailServer { host, port, encryption, user, password, from, may_be_inside: _ } = server;
+        let (encryption, has_password) = (encryption.name(), password.is_some());
+        json!({ "host": host, "port": port, "encryption": encryption, "user": user, "has_password": has_password, "from": from })
+    });
+    context.json(&json!({ "server": server }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutServer {
+    host: String,
+    port: u16,
+    encryption: String,
+    #[serde(default)]
+    user: String,
+    password: Option<String>,
+    from: String,
+}
+
+async fn set(mut call: Call) -> Result<Response, ApiError> {
+    let PutServer { host, port, encryption, user, password, from } = call.secret_json().await?;
+    let encryption = Encryption::from_name(&encryption).ok_or_else(|| {
+        ApiError::invalid_field(
+            "encryption",
+            format!("'{}' is not tls, starttls or none", encryption.escape_debug()),
+        )
+    })?;
+    let password = match password {
+        Some(typed) if !(1..=LONGEST_PASSWORD).contains(&typed.len()) || typed.contains('\0') => {
+            let advice =
+                format!("give 1 to {LONGEST_PASSWORD} bytes, or leave it out to keep the stored one");
+            return Err(ApiError::invalid_field("password", advice));
+        }
+        Some(typed) => Some(call.app.ports.secrets.seal(typed.into_bytes(), MAIL_PASSWORD.to_owned()).await?),
+        None => stored_server(&call).await.ok().and_then(|old| old.password).filter(|_| !user.is_empty()),
+    };
+    let host = host.trim().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
+    let [user, from] = [user, from].map(|text| text.trim().to_owned());
+    let after = Some(MailServer { host, port, encryption, user, password, from, may_be_inside: false });
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::mail(MailServerSet { after, before: None })).await?,
+    )
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let removed = MailServerSet { after: None, before: None };
+    respond::written(StatusCode::OK, call.submit(CommandBody::mail(removed)).await?)
+}
+
+/// The server, even if another host has just set it.
+fn stored_server(call: &Call) -> impl Future<Output = Result<MailServer, Refused>> + Send + use<> {
+    let reads = call.app.ports.reads.clone();
+    async move {
+        reads.confirm().await;
+        reads.views().mail.server.clone().ok_or(Refused::NoMailServer)
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostTest {
+    to: Option<String>,
+    example: Option<String>,
+}
+
+async fn test(mut call: Call) -> Result<Response, ApiError> {
+    let PostTest { to, example } = call.json().await?;
+    call.confirm_caller().await?;
+    let server = stored_server(&call).await?;
+    let letter = letter_of(&call, example.as_deref().unwrap_or("test"))
+        .map_err(|advice| ApiError::invalid_field("example", advice))?;
+    let listed = call.app.ports.reads.views().mail.notifications.recipients.first().cloned();
+    let own = call.own_user().ok().map(|user| user.profile.email);
+    let to = to.or(own).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
+    check_address("to", &to)?;
+    let trial = call.app.ports.post.try_mail(server, to.clone(), letter).await;
+    tried(&to, &call.app.host_name, trial)
+}
+
+async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
+    call.confirm_caller().await?;
+    let trial = call.app.ports.post.try_webhook().await;
+    tried("the webhook", &call.app.host_name, trial)
+}
+
+fn tried(to: &str, host: &str, Trial { dialogue, error }: Trial) -> Result<Response, ApiError> {
+    let answer =
+        json!({ "accepted": error.is_none(), "to": to, "host": host, "error": error, "dialogue": dialogue });
+    respond::json(StatusCode::OK, &answer)
+}
+
+fn letter_of(call: &Call, example: &str) -> Result<Letter, String> {
+    let (now, console) = (call.app.ports.reads.now(), call.app.ports.post.own_console());
+    let letter = Writer::new(&call.app.ports.reads.views(), &console).example(example, now);
+    letter.ok_or_else(|| {
+        format!("'{}' is no example; use one of {}", example.escape_debug(), EXAMPLES.join(", "))
+    })
+}
+
+async fn example(call: Call) -> Result<Response, ApiError> {
+    let letter = letter_of(&call, call.path_value("example"));
+    shown(&letter.map_err(|advice| ApiError::invalid_parameter("example", advice))?)
+}
+
+async fn summary(call: Call) -> Result<Response, ApiError> {
+    let (ports, typed) = (call.app.ports.clone(), call.path_value("day").to_owned());
+    let now = ports.reads.now();
+    let calendar = Calendar::of(&ports.reads.views().mail.notifications);
+    let day = match typed.as_str() {
+        "today" => calendar.day_of(now),
+        "yesterday" => calendar.day_of(now).before(1),
+        date => Day::parse(date).ok_or_else(|| {
+            let advice =
+                format!("'{}' is not today, yesterday or a date such as 2026-03-29", date.escape_debug());
+            ApiError::invalid_parameter("day", advice)
+        })?,
+    };
+    let log = ports.reads.views().attacks.clone();
+    let found = tokio::task::spawn_blocking(move || DayOfAttacks::count(log, calendar, day)).await;
+    let found = found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
+    let console = ports.post.own_console();
+    shown(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
+}
+
+/// A letter as an answer.
+pub(super) fn shown(letter: &Letter) -> Result<Response, ApiError> {
+    respond::json(
+        StatusCode::OK,
+        &json!({ "subject": letter.subject, "text": letter.text(), "html": letter.html() }),
+    )
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostLogin {
+    /// The path that came with the user or with a new link.
+    link: Option<String>,
+}
+
+async fn send_login(mut call: Call) -> Result<Response, ApiError> {
+    let PostLogin { link } = call.secret_json().await?;
+    let user = call.path_user()?;
+    stored_server(&call).await?;
+    let mut ordered = LoginMailOrdered { user: user.person(), link: None };
+    if let Some(path) = link {
+        let secret = path.rsplit('#').next().unwrap_or_default();
+        if user.link.is_none_or(|link| link.hash != proofs::link_hash(secret)) {
+            return Err(ApiError::invalid_field("link", "it is not this user's newest link; make a new one"));
+        }
+        ordered.link = Some(call.app.ports.secrets.seal(secret.into(), MAILED_LINK.to_owned()).await?);
+    }
+    respond::written(StatusCode::OK, call.submit(CommandBody::mail(ordered)).await?)
+}

@@ -1,0 +1,138 @@
+//! Which notifications the cluster sends, and which of them a user wants.
+
+use http::StatusCode;
+use log_format::event::{MailChoice, MailChosen, Notifications, NotificationsSet, Privilege, WebhookForm};
+use projections::decide::{CommandBody, User, plain_email};
+use serde::Deserialize;
+use serde_json::json;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::respond;
+use super::route::Route;
+use super::users::present;
+use crate::authorize::Permission::SignedIn;
+use crate::authorize::cut_off;
+use crate::error::ApiError;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/notifications", |call| Box::pin(show(call))).may(Privilege::SipRead),
+    Route::put("/notifications", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
+    Route::get("/me/notifications", |call| Box::pin(show_choice(call, Call::own_user))).needs(SignedIn),
+    Route::put("/me/notifications", |call| Box::pin(choose(call, Call::own_user))).needs(SignedIn),
+    Route::get("/users/{user}/notifications", |call| Box::pin(show_choice(call, Call::path_user)))
+        .may(Privilege::UserRead),
+    Route::put("/users/{user}/notifications", |call| Box::pin(choose(call, Call::path_user)))
+        .may(Privilege::UserEdit),
+];
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (set, has_server) =
+        context.view(|views| (views.mail.notifications.clone(), views.mail.server.is_some()));
+    context.json(&json!({
+        "enabled": set.is_enabled,
+        "recipients": set.recipients,
+        "each_attack": set.each_attack,
+        "daily_summary": set.daily_summary,
+        "daily_at": set.daily_at(),
+        "time_zone": set.time_zone,
+        "console_url": set.console_url,
+        "webhook_form": set.webhook_form.name(),
+        "has_mail_server": has_server,
+    }))
+}
+
+/// Fields that are left out stay as they are.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutNotifications {
+    enabled: Option<bool>,
+    recipients: Option<Vec<String>>,
+    each_attack: Option<bool>,
+    daily_summary: Option<bool>,
+    daily_at: Option<String>,
+    time_zone: Option<String>,
+    console_url: Option<String>,
+    webhook_form: Option<String>,
+    /// Accepted, so that an answer can be sent back.
+    #[serde(rename = "has_mail_server")]
+    _has_mail_server: Option<bool>,
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let form: PutNotifications = call.json().await?;
+    // The fields that stay must not come from a host that is behind.
+    call.app.ports.reads.confirm().await.ok_or_else(cut_off)?;
+    let before = call.app.ports.reads.views().mail.notifications.clone();
+    let old = before.clone();
+    let text = |new: Option<String>, old| new.map_or(old, |new| new.trim().to_owned());
+    let after = Notifications {
+        is_enabled: form.enabled.unwrap_or(old.is_enabled),
+        recipients: form
+            .recipients
+            .map_or(old.recipients, |new| new.iter().map(|one| plain_email(one)).collect()),
+        each_attack: form.each_attack.unwrap_or(old.each_attack),
+        daily_summary: form.daily_summary.unwrap_or(old.daily_summary),
+        daily_minute: form.daily_at.as_deref().map_or(Ok(old.daily_minute), minute_of)?,
+        time_zone: text(form.time_zone, old.time_zone),
+        console_url: text(form.console_url, old.console_url),
+        webhook_form: form.webhook_form.as_deref().map_or(Ok(old.webhook_form), form_of)?,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::mail(NotificationsSet { after, before })).await?,
+    )
+}
+
+fn minute_of(typed: &str) -> Result<u16, ApiError> {
+    let below = |digits: &str, end: u16| digits.parse::<u16>().ok().filter(|number| *number < end);
+    let parts = typed.trim().split_once(':').filter(|(_, minute)| minute.len() == 2);
+    parts.and_then(|(hour, minute)| Some(below(hour, 24)? * 60 + below(minute, 60)?)).ok_or_else(|| {
+        ApiError::invalid_field(
+            "daily_at",
+            format!("'{}' is not a time of day such as 07:00", typed.escape_debug()),
+        )
+    })
+}
+
+fn form_of(typed: &str) -> Result<WebhookForm, ApiError> {
+    WebhookForm::from_name(typed).ok_or_else(|| {
+        ApiError::invalid_field(
+            "webhook_form",
+            format!("'{}' is not json, slack or discord", typed.escape_debug()),
+        )
+    })
+}
+
+/// Finds the user that a request is about.
+type Subject = fn(&Call) -> Result<User, ApiError>;
+
+async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let user = subject(&call)?;
+    context.json(&context.view(|views| {
+        let (choice, set) = (views.mail.choice_of(&user), &views.mail.notifications);
+        let is_on = set.is_enabled && views.mail.server.is_some();
+        json!({
+            "each_attack": choice.each_attack,
+            "daily_summary": choice.daily_summary,
+            "may_choose": views.accounts.rights_of(&user, None).has(Privilege::SipRead),
+            "cluster_sends": { "each_attack": is_on && set.each_attack, "daily_summary": is_on && set.daily_summary },
+        })
+    }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutChoice {
+    each_attack: bool,
+    daily_summary: bool,
+}
+
+async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
+    let user = subject(&call)?.person();
+    let PutChoice { each_attack, daily_summary } = call.json().await?;
+    let chosen = MailChosen { user, choice: MailChoice { each_attack, daily_summary } };
+    respond::written(StatusCode::OK, call.submit(CommandBody::mail(chosen)).await?)
+}

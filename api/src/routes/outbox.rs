@@ -1,0 +1,103 @@
+//! The outbox: what waits, what failed and why, and what was sent last.
+
+use std::cmp::Reverse;
+
+use http::StatusCode;
+use log_format::event::{MessagesRetried, Privilege, Text};
+use projections::decide::{Channel, CommandBody, Message, Queue};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use warp::reply::Response;
+
+use super::call::Call;
+use super::route::Route;
+use super::users::present;
+use super::{mail, respond};
+use crate::dto::page;
+use crate::error::{ApiError, Code};
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/outbox", |call| Box::pin(list(call))).may(Privilege::LogRead),
+    Route::post("/outbox/retry", |call| Box::pin(retry(call))).may(Privilege::SettingsEdit),
+    Route::get("/outbox/{message}", |call| Box::pin(letter(call))).may(Privilege::LogRead),
+];
+
+/// In the order of the list.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Waiting,
+    Failed,
+    Sent,
+}
+
+fn messages(queue: &Queue) -> impl Iterator<Item = (State, &Message)> {
+    let waiting = queue.waiting().map(|message| (State::Waiting, message));
+    let failed = queue.failed().map(|message| (State::Failed, message));
+    waiting.chain(failed).chain(queue.sent().map(|message| (State::Sent, message)))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Query { page, per } = call.query()?;
+    let (page, now) = (page::parse(page, per)?, context.now());
+    context.json(&context.view(|views| {
+        let queue = |channel| views.mail.outbox.queue(channel);
+        let of = |channel| messages(queue(channel)).map(move |(state, message)| (channel, state, message));
+        let mut all: Vec<_> = Channel::ALL.into_iter().flat_map(of).collect();
+        all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
+        let rows = all.iter().skip(page.skip).take(page.take);
+        let items: Value = rows.map(|(channel, state, message)| row(views, *channel, *state, message)).collect();
+        let [mail, webhook] = Channel::ALL.map(queue).map(|queue| {
+            let error = queue.error().map(Text::visible);
+            json!({ "waiting": queue.waiting().len(), "failed": queue.failed().len(), "error": error })
+        });
+        let (total, as_of) = (all.len(), views.applied().get());
+        json!({ "items": items, "total": total, "mail": mail, "webhook": webhook, "as_of": as_of, "now": now.to_string() })
+    }))
+}
+
+fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) -> Value {
+    let next = message.due.max(views.mail.outbox.queue(channel).paused_until());
+    let (state, next, ended) = match state {
+        State::Waiting if message.claim.is_some() => ("sending", None, None),
+        State::Waiting => ("waiting", Some(next), None),
+        State::Failed => ("failed", None, Some(message.due)),
+        State::Sent => ("sent", None, Some(message.due)),
+    };
+    json!({
+        "id": message.number.get(),
+        "channel": channel.name(),
+        "kind": message.topic.name(),
+        "to": message.to,
+        "state": state,
+        "queued_at": message.queued_at.to_string(),
+        "attempts": message.attempts,
+        "host": message.claim.and_then(|claim| views.hosts.get(claim.host)).map(|host| host.name.visible()),
+        "next_attempt_at": next.map(|at| at.to_string()),
+        "ended_at": ended.map(|at| at.to_string()),
+        "error": message.error.as_ref().map(Text::visible),
+        "log_index": message.index.get(),
+    })
+}
+
+async fn letter(call: Call) -> Result<Response, ApiError> {
+    let (ports, typed) = (call.app.ports.clone(), call.path_value("message").to_owned());
+    let found = messages(ports.reads.views().mail.outbox.queue(Channel::Mail))
+        .find_map(|(_, message)| (typed.parse() == Ok(message.number.get())).then(|| message.clone()));
+    let unknown =
+        || format!("the outbox has no mail '{}'; `palisade mail queue` lists them", typed.escape_debug());
+    let message = found.ok_or_else(|| ApiError::new(Code::NotFound, unknown()))?;
+    mail::shown(&ports.post.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, why))?)
+}
+
+async fn retry(call: Call) -> Result<Response, ApiError> {
+    respond::written(StatusCode::OK, call.submit(CommandBody::mail(MessagesRetried { count: 0 })).await?)
+}

@@ -1,0 +1,341 @@
+//! Hands one mail to an SMTP server, and writes down the dialogue.
+//!
+//! lettre writes the message and the commands and reads the answers. The connection is ours: it
+//! goes only to a checked address, and lettre's own would not show the dialogue.
+
+use std::fmt::Display;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use lettre::message::header::{HeaderName, HeaderValue};
+use lettre::message::{Mailbox, MultiPart};
+use lettre::transport::smtp::authentication::{Credentials, Mechanism};
+use lettre::transport::smtp::commands::{Auth, Data, Ehlo, Mail, Quit, Rcpt, Starttls};
+use lettre::transport::smtp::extension::{ClientId, Extension, MailParameter, ServerInfo};
+use lettre::transport::smtp::response::Response;
+use lettre::{Address, Message};
+use log_format::event::{Encryption, MailServer, Setback, Text};
+use log_format::time::Timestamp;
+use projections::letters::Letter;
+use rustls_pki_types::ServerName;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+use super::{CONNECT_TIME, Fetcher, Reason, Stream, Target, address};
+
+/// Bytes of one answer: many times the longest list of extensions.
+const MAX_ANSWER: u64 = 16_384;
+/// How long a server may take for its greeting. One that expects TLS never sends it.
+const GREETING_TIME: Duration = Duration::from_secs(20);
+/// How long a server may take to say goodbye; the mail is delivered by then.
+const QUIT_TIME: Duration = Duration::from_secs(1);
+/// Questions of a sign-in: LOGIN has two.
+const MAX_CHALLENGES: usize = 3;
+
+/// A mail and its way.
+pub struct Parcel<'a> {
+    /// The server.
+    pub server: &'a MailServer,
+    /// Its password in the clear.
+    pub password: Option<String>,
+    /// The recipient.
+    pub to: &'a str,
+    /// What it says.
+    pub letter: &'a Letter,
+    /// Its Message-ID, without the angle brackets.
+    pub id: &'a str,
+    /// Its date.
+    pub at: Timestamp,
+}
+
+/// A message was not delivered, or may not have been.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Undelivered {
+    /// What that means for the next attempts.
+    pub setback: Setback,
+    /// Why, for people.
+    pub reason: String,
+}
+
+impl Undelivered {
+    /// The server takes nothing now.
+    pub fn by_server(reason: impl Display) -> Self {
+        Self { setback: Setback::Server, reason: reason.to_string() }
+    }
+
+    /// This message can never be sent.
+    pub fn for_good(reason: impl Display) -> Self {
+        Self { setback: Setback::Final, reason: reason.to_string() }
+    }
+}
+
+impl Fetcher {
+    /// Sends a mail. `dialogue` gets the lines of both sides, without the password and the body.
+    pub async fn send_mail(
+        &self,
+        parcel: Parcel<'_>,
+        within: Duration,
+        dialogue: &mut Vec<String>,
+    ) -> Result<(), Undelivered> {
+        let Ok(sent) = timeout(within, self.converse(&parcel, dialogue)).await else {
+            return Err(Undelivered::by_server(format!(
+                "the server did not finish within {} s",
+                within.as_secs()
+            )));
+        };
+        let mut session = sent?;
+        drop(timeout(QUIT_TIME, session.say(Quit)).await);
+        Ok(())
+    }
+
+    async fn converse<'a>(
+        &self,
+        parcel: &Parcel<'_>,
+        dialogue: &'a mut Vec<String>,
+    ) -> Result<Session<'a>, Undelivered> {
+        let server = parcel.server;
+        let from: Address =
+            server.from.parse().map_err(|_| Undelivered::by_server("the sender is not an address"))?;
+        let to: Address =
+            parcel.to.parse().map_err(|_| Undelivered::for_good("the recipient is not an address"))?;
+        let body = formatted(parcel, &from, &to)?;
+        let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
+        dialogue.push(format!("* connected to {peer}"));
+        let hello = Ehlo::new(match tcp.local_addr().map_err(broke_off)?.ip() {
+            IpAddr::V4(own) => ClientId::Ipv4(own),
+            IpAddr::V6(own) => ClientId::Ipv6(own),
+        });
+        let mut session = Session { stream: BufReader::new(Box::new(tcp)), dialogue };
+        if server.encryption == Encryption::Tls {
+            session = self.secure(session, server).await?;
+        }
+        let silent =
+            || Undelivered::by_server("the server sends no greeting; port 465 needs the encryption tls");
+        accepted(timeout(GREETING_TIME, session.hear()).await.map_err(|_| silent())??)?;
+        let mut offers = session.greet(&hello).await?;
+        if server.encryption == Encryption::Starttls {
+            if !offers.supports_feature(Extension::StartTls) {
+                return Err(Undelivered::by_server(
+                    "the server offers no STARTTLS, so nothing was sent to it",
+                ));
+            }
+            accepted(session.say(Starttls).await?)?;
+            session = self.secure(session, server).await?;
+            offers = session.greet(&hello).await?;
+        }
+        if let Some(password) = parcel.password.clone() {
+            let is_near = self.is_allowed(peer.ip()) || address::special(peer.ip()).is_some();
+            if server.encryption == Encryption::None && !is_near {
+                return Err(Undelivered::by_server(
+                    "the password would cross the internet unencrypted; use tls or starttls",
+                ));
+            }
+            session.sign_in(&offers, Credentials::new(server.user.clone(), password)).await?;
+        }
+        let needs_utf8 = !server.from.is_ascii() || !parcel.to.is_ascii();
+        if needs_utf8 && !offers.supports_feature(Extension::SmtpUtfEight) {
+            return Err(Undelivered::for_good("the server takes only addresses of ASCII letters"));
+        }
+        let parameters = needs_utf8.then_some(MailParameter::SmtpUtfEight).into_iter().collect();
+        accepted(session.say(Mail::new(Some(from), parameters)).await?)?;
+        session.hand_over(to, &body).await.map(|()| session)
+    }
+
+    async fn reach(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
+        let mut guard = self.clone();
+        if server.may_be_inside {
+            guard
+                .outside
+                .allow
+                .extend(["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse::<ipnet::IpNet>().ok()));
+        }
+        let target = Target { uri: hyper::Uri::default(), host: server.host.clone() };
+        let mut failed = Reason::NoUrl;
+        for address in guard.resolve(&target).await? {
+            let address = SocketAddr::new(address, server.port);
+            match timeout(CONNECT_TIME, TcpStream::connect(address))
+                .await
+                .unwrap_or_else(|late| Err(late.into()))
+            {
+                Ok(tcp) => return Ok((tcp, address)),
+                Err(source) => failed = Reason::Connect { address, source },
+            }
+        }
+        Err(failed)
+    }
+
+    /// Starts TLS. Unread bytes from before it are dropped, since they are not the server's for sure.
+    async fn secure<'a>(
+        &self,
+        session: Session<'a>,
+        server: &MailServer,
+    ) -> Result<Session<'a>, Undelivered> {
+        let Session { stream, dialogue } = session;
+        let tls = TlsConnector::from(Arc::new(self.tls().map_err(Undelivered::by_server)?));
+        let name = ServerName::try_from(server.host.clone()).map_err(Undelivered::by_server)?;
+        let stream = tls.connect(name, stream.into_inner()).await.map_err(|error| {
+            let advice = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+                Some(rustls::Error::InvalidCertificate(_)) => {
+                    "check the name, or name its authority in outside.ca"
+                }
+                _ => "port 587 needs the encryption starttls",
+            };
+            Undelivered::by_server(format!("TLS failed ({advice}): {error}"))
+        })?;
+        dialogue.push(format!("* TLS is on, with a valid certificate for {}", server.host));
+        Ok(Session { stream: BufReader::new(Box::new(stream)), dialogue })
+    }
+}
+
+struct Session<'a> {
+    stream: BufReader<Box<dyn Stream>>,
+    dialogue: &'a mut Vec<String>,
+}
+
+impl Session<'_> {
+    async fn greet(&mut self, hello: &Ehlo) -> Result<ServerInfo, Undelivered> {
+        ServerInfo::from_response(&accepted(self.say(hello).await?)?).map_err(Undelivered::by_server)
+    }
+
+    async fn sign_in(&mut self, offers: &ServerInfo, credentials: Credentials) -> Result<(), Undelivered> {
+        let mechanism =
+            offers.get_auth_mechanism(&[Mechanism::Plain, Mechanism::Login]).ok_or_else(|| {
+                Undelivered::by_server(
+                    "the server offers no sign-in by password here; use encryption, or no user",
+                )
+            })?;
+        let first = Auth::new(mechanism, credentials.clone(), None).map_err(Undelivered::by_server)?;
+        let mut answer =
+            self.send(first.to_string().as_bytes(), format!("AUTH {mechanism} (hidden)")).await?;
+        for _ in 0..MAX_CHALLENGES {
+            if !answer.has_code(334) {
+                return accepted(answer).map(drop);
+            }
+            let next = Auth::new_from_response(mechanism, credentials.clone(), &answer)
+                .map_err(Undelivered::by_server)?;
+            answer = self.send(next.to_string().as_bytes(), "(hidden)".to_owned()).await?;
+        }
+        Err(Undelivered::by_server("the server does not end the sign-in"))
+    }
+
+    /// From here on a refusal is about this mail, and not about the server.
+    async fn hand_over(&mut self, to: Address, body: &[u8]) -> Result<(), Undelivered> {
+        let for_this_mail = |answer: Response| {
+            let setback = match u16::from(answer.code()) {
+                // The server closes, or wants a sign-in.
+                421 | 530 => Setback::Server,
+                500.. => Setback::Final,
+                _ => Setback::Message,
+            };
+            accepted(answer).map(drop).map_err(|refused| Undelivered { setback, ..refused })
+        };
+        for_this_mail(self.say(Rcpt::new(to, Vec::new())).await?)?;
+        for_this_mail(self.say(Data).await?)?;
+        for_this_mail(self.send(&with_end_mark(body), format!("(the mail, {} bytes)", body.len())).await?)
+    }
+
+    async fn say(&mut self, command: impl Display) -> Result<Response, Undelivered> {
+        let line = command.to_string();
+        self.send(line.as_bytes(), line.trim_end().to_owned()).await
+    }
+
+    async fn send(&mut self, bytes: &[u8], shown: String) -> Result<Response, Undelivered> {
+        self.dialogue.push(format!("> {shown}"));
+        self.stream.write_all(bytes).await.map_err(broke_off)?;
+        self.stream.flush().await.map_err(broke_off)?;
+        self.hear().await
+    }
+
+    async fn hear(&mut self) -> Result<Response, Undelivered> {
+        let (mut limited, mut answer) = ((&mut self.stream).take(MAX_ANSWER), String::new());
+        loop {
+            let mut line = Vec::new();
+            limited.read_until(b'\n', &mut line).await.map_err(broke_off)?;
+            if !line.ends_with(b"\n") {
+                return Err(broke_off(io::ErrorKind::UnexpectedEof.into()));
+            }
+            let shown = Text::new(line.trim_ascii_end()).visible();
+            self.dialogue.push(format!("< {shown}"));
+            // lettre wants a space behind the code even if no text follows.
+            answer.push_str(&format!("{shown:4}\r\n"));
+            if line.get(3) != Some(&b'-') {
+                return answer
+                    .parse()
+                    .map_err(|_| Undelivered::by_server("the server does not speak SMTP; check the port"));
+            }
+        }
+    }
+}
+
+fn accepted(answer: Response) -> Result<Response, Undelivered> {
+    if answer.is_positive() {
+        return Ok(answer);
+    }
+    let words: Vec<&str> = answer.message().collect();
+    Err(Undelivered::by_server(format!("the server says {} {}", answer.code(), words.join(" "))))
+}
+
+fn broke_off(error: io::Error) -> Undelivered {
+    Undelivered::by_server(format!("the server broke off: {error}"))
+}
+
+/// The mail with its headers, as text and as HTML.
+fn formatted(parcel: &Parcel<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
+    let Parcel { letter, id, at, .. } = parcel;
+    // RFC 3834: it gets no out-of-office replies.
+    let automatic =
+        HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
+    let message = Message::builder()
+        .from(Mailbox::new(Some("Palisade".to_owned()), from.clone()))
+        .to(Mailbox::new(None, to.clone()))
+        .subject(&letter.subject)
+        .date(UNIX_EPOCH + Duration::from_nanos(at.nanos()))
+        .message_id(Some(format!("<{id}>")))
+        .raw_header(automatic)
+        .multipart(MultiPart::alternative_plain_html(letter.text(), letter.html()));
+    message.map(|message| message.formatted()).map_err(Undelivered::for_good)
+}
+
+/// A body as DATA takes it: a line that begins with a dot gets another one (RFC 5321, 4.5.2).
+fn with_end_mark(body: &[u8]) -> Vec<u8> {
+    let mut data = Vec::new();
+    for line in body.split_inclusive(|byte| *byte == b'\n') {
+        data.extend(line.first().filter(|first| **first == b'.'));
+        data.extend(line);
+    }
+    data.extend(if body.ends_with(b"\r\n") { &b".\r\n"[..] } else { b"\r\n.\r\n" });
+    data
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_line_of_a_body_ends_the_mail() {
+        assert_eq!(with_end_mark(b"a\r\n.\r\n.b\r\n"), b"a\r\n..\r\n..b\r\n.\r\n");
+        assert_eq!(with_end_mark(b"a"), b"a\r\n.\r\n");
+    }
+
+    #[tokio::test]
+    async fn answers_are_read_whole_and_shown_safely() {
+        let endless = "250-more\r\n".repeat(10_000);
+        for (sent, code, last_line) in [
+            ("250-one\r\n250 two\r\n", Some(250), "< 250 two"),
+            ("220\n", Some(220), "< 220"),
+            ("550 no \u{1b}[2J\r\n", Some(550), "< 550 no \\u001b[2J"),
+            ("SSH-2.0-OpenSSH\r\n", None, "< SSH-2.0-OpenSSH"),
+            (&endless, None, "< 250-more"),
+        ] {
+            let (mut dialogue, stream) = (Vec::new(), io::Cursor::new(sent.as_bytes().to_vec()));
+            let heard =
+                Session { stream: BufReader::new(Box::new(stream)), dialogue: &mut dialogue }.hear().await;
+            assert_eq!(heard.ok().map(|answer| u16::from(answer.code())), code, "{last_line}");
+            assert_eq!(dialogue.last().unwrap(), last_line);
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Works off one queue of the outbox: claims a message in the log, sends it, and records the result.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::fetch::Undelivered;
+use api::ports::SubmitError;
+use log_format::event::{
+    Addressees, Attempt, MailEvent, MessageClaimed, MessageFailed, MessageSent, MessagesQueued, Setback,
+    Text, Topic,
+};
+use log_format::ids::HostId;
+use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState, Message};
+
+use super::office::PostOffice;
+use crate::runtime::runner::{Next, Ran};
+
+/// Pauses and claims end without an entry in the log.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Messages of one run, so that the task's other work gets its turn.
+const MAX_IN_A_RUN: usize = 200;
+const INTERRUPTED: &[u8] = b"the host stopped during an attempt, so the message may arrive twice";
+
+pub(super) struct Courier {
+    pub(super) office: Arc<PostOffice>,
+    channel: Channel,
+    /// A result that the log lacks yet. It is kept, so that the message is not sent again.
+    unrecorded: Option<MailEvent>,
+}
+
+impl Courier {
+    pub(super) const fn new(office: Arc<PostOffice>, channel: Channel) -> Self {
+        Self { office, channel, unrecorded: None }
+    }
+
+    /// Sends what is due if this host leads. Every host records the results of its own attempts.
+    pub(super) async fn run(&mut self) -> Ran {
+        let next = Next::OnLogOrAfter(LOOK_EVERY);
+        if let Err(error) = self.send_all().await {
+            return Ran::badly(next, format!("the log does not take the outbox's records: {error}"));
+        }
+        let error = self.office.host.views().mail.outbox.queue(self.channel).error().map(Text::visible);
+        error.map_or(Ran::well(next), |error| Ran::badly(next, error))
+    }
+
+    /// Queues a message that has no cause in the log. The leader checks and addresses it.
+    pub(super) async fn queue(&self, topic: Topic) {
+        let queued = MessagesQueued { topics: vec![topic], to: Addressees::Mail(Vec::new()) };
+        // It stays due, so the next run tries again.
+        drop(self.submit(queued.into()).await);
+    }
+
+    async fn send_all(&mut self) -> Result<(), SubmitError> {
+        self.unrecorded = self.unrecorded.take().or_else(|| self.interrupted());
+        self.record().await?;
+        for _ in 0..MAX_IN_A_RUN {
+            let Some(message) = self.claim_next().await? else { break };
+            let Some(attempt) = message.attempt() else { break };
+            self.unrecorded = Some(match self.office.deliver(&message).await {
+                Ok(()) => MessageSent { attempt }.into(),
+                Err(Undelivered { setback, reason }) => {
+                    let (channel, number) = (self.channel.name(), message.number);
+                    tracing::warn!(channel, %number, attempt = attempt.number, reason, "a message was not delivered");
+                    MessageFailed { attempt, setback, reason: Text::new(reason.as_bytes()) }.into()
+                }
+            });
+            self.record().await?;
+        }
+        Ok(())
+    }
+
+    /// Ends a claim of this host that no attempt is behind, as after a crash.
+    fn interrupted(&self) -> Option<MailEvent> {
+        let (views, this) = (self.office.host.views(), self.office.host.identity.host);
+        let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
+        let attempt = attempts.find(|attempt| attempt.host == this)?;
+        Some(MessageFailed { attempt, setback: Setback::Message, reason: Text::new(INTERRUPTED) }.into())
+    }
+
+    async fn record(&mut self) -> Result<(), SubmitError> {
+        if let Some(result) = self.unrecorded.clone() {
+            self.submit(result).await?;
+        }
+        self.unrecorded = None;
+        Ok(())
+    }
+
+    /// The next message, once the log says that this host sends it.
+    async fn claim_next(&self) -> Result<Option<Message>, SubmitError> {
+        let Some(attempt) = self.next_attempt() else { return Ok(None) };
+        self.submit(MessageClaimed { attempt }.into()).await?;
+        let views = self.office.host.views();
+        Ok(views
+            .mail
+            .outbox
+            .waiting(attempt.message)
+            .filter(|message| message.attempt() == Some(attempt))
+            .cloned())
+    }
+
+    fn next_attempt(&self) -> Option<Attempt> {
+        let host = Some(&self.office.host).filter(|host| host.is_leader())?;
+        let views = Some(host.views())
+            .filter(|views| self.channel == Channel::Webhook || views.mail.server.is_some())?;
+        let is_active =
+            |host: HostId| views.hosts.get(host).is_some_and(|row| row.state == HostState::Active);
+        let now = views.log_time(host.clocks.now().wall).max(views.last_accepted_at());
+        let message = views.mail.outbox.next(self.channel, is_active, now)?;
+        Some(Attempt {
+            message: message.number,
+            number: message.attempts.saturating_add(1),
+            host: host.identity.host,
+        })
+    }
+
+    async fn submit(&self, event: MailEvent) -> Result<(), SubmitError> {
+        self.office.host.submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::mail(event)).await.map(drop)
+    }
+}

@@ -1,0 +1,208 @@
+//! Turns a message of the outbox into a mail or a POST request, and hands it to the server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::fetch::{Fetcher, Parcel, Undelivered};
+use anyhow::Context;
+use api::incidents;
+use api::ports::{MAIL_PASSWORD, MAILED_LINK, Post, Secrets, Trial};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::envelope::Envelope;
+use log_format::event::{Event, MailEvent, MailServer, Sealed, Setback, Topic};
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use projections::decide::{Calendar, Day, Message};
+use projections::host_status::FirewallMode;
+use projections::letters::{DayOfAttacks, Enclosures, Letter, Writer};
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+
+use super::webhook;
+use crate::config::{Config, SharedKey};
+use crate::runtime::handle::HostHandle;
+use crate::runtime::secrets::vault::Vault;
+
+/// How long a mail server may take for one mail: some check it for minutes, and a claim holds five.
+const MAIL_TIME: Duration = Duration::from_secs(240);
+/// The same while a person waits.
+const TEST_TIME: Duration = Duration::from_secs(30);
+/// How long the webhook's server may take.
+const POST_TIME: Duration = Duration::from_secs(10);
+/// Tests that run at once.
+const MAX_TESTS: usize = 4;
+const ERASED: &str = "its cause was attack data, which is erased";
+
+/// This host's way to the servers.
+pub(crate) struct PostOffice {
+    pub(super) host: Arc<HostHandle>,
+    fetcher: Fetcher,
+    vault: Vault,
+    console: String,
+    /// Signs the webhook's bodies.
+    key: Option<SharedKey>,
+    tests: Semaphore,
+}
+
+/// A mail's recipient, Message-ID and date.
+struct Heading<'a> {
+    to: &'a str,
+    id: String,
+    at: Timestamp,
+}
+
+impl Post for PostOffice {
+    fn own_console(&self) -> String {
+        self.console.clone()
+    }
+
+    fn letter(&self, message: Message) -> BoxFuture<'_, Result<Letter, String>> {
+        async move {
+            let mut enclosures = self.enclosures(&message).await.map_err(|failed| failed.reason)?;
+            enclosures.link = sealed_link(&enclosures).map(|_| "hidden".to_owned());
+            self.write(&message, &enclosures).map_err(|failed| failed.reason)
+        }
+        .boxed()
+    }
+
+    fn try_mail(&self, server: MailServer, to: String, letter: Letter) -> BoxFuture<'_, Trial> {
+        async move {
+            let _turn = self.tests.acquire().await;
+            let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
+            let heading = Heading { to: &to, id: self.message_id(at, "test"), at };
+            let sent = self.mail(&server, heading, (&letter, TEST_TIME), &mut dialogue).await;
+            Trial { dialogue, error: sent.err().map(|failed| failed.reason) }
+        }
+        .boxed()
+    }
+
+    fn try_webhook(&self) -> BoxFuture<'_, Trial> {
+        async move {
+            let _turn = self.tests.acquire().await;
+            let test = incidents::test(&self.host.cluster(), self.host.clocks.system());
+            Trial { dialogue: Vec::new(), error: self.post(&test).await.err().map(|failed| failed.reason) }
+        }
+        .boxed()
+    }
+}
+
+impl PostOffice {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, fetcher: Fetcher, vault: Vault) -> Self {
+        let (console, key) = (config.console_url(), config.webhook_key.clone());
+        Self { host, fetcher, vault, console, key, tests: Semaphore::new(MAX_TESTS) }
+    }
+
+    /// Makes one attempt.
+    pub(super) async fn deliver(&self, message: &Message) -> Result<(), Undelivered> {
+        let mut enclosures = self.enclosures(message).await?;
+        let Some(to) = &message.to else {
+            let incident = incidents::of_message(message, enclosures.entry.as_ref(), &self.host.cluster());
+            return self.post(&incident.ok_or_else(|| Undelivered::for_good(ERASED))?).await;
+        };
+        if let Some(sealed) = sealed_link(&enclosures) {
+            enclosures.link = Some(self.open(sealed, MAILED_LINK).await.map_err(for_now)?);
+        }
+        let letter = self.write(message, &enclosures)?;
+        let server = self.host.views().mail.server.clone();
+        let server = server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))?;
+        let id = self.message_id(message.queued_at, &message.number.to_string());
+        self.mail(&server, Heading { to, id, at: message.queued_at }, (&letter, MAIL_TIME), &mut Vec::new())
+            .await
+    }
+
+    /// Posts an incident to the webhook of the settings.
+    pub(super) async fn post(&self, incident: &incidents::Incident) -> Result<(), Undelivered> {
+        let (url, form) = {
+            let views = self.host.views();
+            (views.settings.current().webhook.visible(), views.mail.notifications.webhook_form)
+        };
+        if url.is_empty() {
+            return Err(Undelivered::by_server(
+                "the cluster has no webhook; set one with `palisade settings webhook URL`",
+            ));
+        }
+        let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::for_good)?;
+        // Without the URL: that of a chat is a secret.
+        self.fetcher()
+            .post(&url, request, POST_TIME)
+            .await
+            .map_err(|error| Undelivered::by_server(error.reason))
+    }
+
+    async fn mail(
+        &self,
+        server: &MailServer,
+        Heading { to, id, at }: Heading<'_>,
+        letter_within: (&Letter, Duration),
+        dialogue: &mut Vec<String>,
+    ) -> Result<(), Undelivered> {
+        let (letter, within) = letter_within;
+        let mut password = None;
+        if let Some(sealed) = server.password.clone() {
+            password = Some(self.open(sealed, MAIL_PASSWORD).await.map_err(Undelivered::by_server)?);
+        }
+        self.fetcher().send_mail(Parcel { server, password, to, letter, id: &id, at }, within, dialogue).await
+    }
+
+    /// The same at every host and attempt, so it has nothing of the settings.
+    fn message_id(&self, at: Timestamp, number: &str) -> String {
+        format!("{}.{number}@{}.palisade", at.nanos(), self.host.identity.cluster)
+    }
+
+    fn fetcher(&self) -> Fetcher {
+        self.fetcher.with_hosts(self.host.hosts_addresses())
+    }
+
+    async fn open(&self, sealed: Sealed, purpose: &str) -> Result<String, String> {
+        let opened = self.vault.open(sealed, purpose.to_owned()).await;
+        let bytes = opened.map_err(|error| format!("the {purpose} cannot be read: {error}"))?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    fn write(&self, message: &Message, enclosures: &Enclosures) -> Result<Letter, Undelivered> {
+        let cluster = self.host.cluster();
+        let modes: Vec<_> =
+            cluster.hosts.iter().filter_map(|host| Some(host.status.as_ref()?.firewall.mode)).collect();
+        let views = self.host.views();
+        let mut writer = Writer::new(&views, &self.console);
+        if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
+            writer = writer.only_watching();
+        }
+        writer.letter(message, enclosures).ok_or_else(|| Undelivered::for_good(ERASED))
+    }
+
+    async fn enclosures(&self, message: &Message) -> Result<Enclosures, Undelivered> {
+        let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
+        let read = spawn_blocking(move || {
+            let Topic::Summary { day } = topic else {
+                return Ok(Enclosures { entry: Some(entry(&host, index)?), ..Enclosures::default() });
+            };
+            let calendar = Calendar::of(&host.views().mail.notifications);
+            let log = host.views().attacks.clone();
+            anyhow::Ok(Enclosures {
+                attacks: Some(DayOfAttacks::count(log, calendar, Day(day))),
+                ..Enclosures::default()
+            })
+        });
+        read.await.unwrap_or_else(|error| Err(error.into())).map_err(|error| for_now(format!("{error:#}")))
+    }
+}
+
+fn entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
+    let read = || {
+        let entries = host.history().entries(index, index.next(), 1)?;
+        anyhow::Ok(Envelope::decode(&entries.first().context("it is missing")?.data)?)
+    };
+    read().with_context(|| format!("read entry {index} of the log"))
+}
+
+fn sealed_link(enclosures: &Enclosures) -> Option<Sealed> {
+    let Event::Mail(event) = &enclosures.entry.as_ref()?.events.first()?.event else { return None };
+    if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
+}
+
+/// This message cannot be written now; others may.
+const fn for_now(reason: String) -> Undelivered {
+    Undelivered { setback: Setback::Message, reason }
+}

@@ -1,0 +1,108 @@
+//! The background tasks `mail` and `webhook`. Each queues what has no cause in the log, and works
+//! off its queue.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use log_format::event::{Text, Topic};
+use log_format::ids::{HostId, LogIndex};
+use projections::decide::Channel;
+use projections::host_status::FirewallMode;
+
+use super::backlog::Backlog;
+use super::courier::Courier;
+use super::office::PostOffice;
+use crate::runtime::runner::{Ran, Task};
+
+/// How often to look for summaries and ending tokens: it reads all tokens.
+const CALENDAR_EVERY: Duration = Duration::from_secs(5);
+/// Warnings of ending tokens that are queued at one look.
+const MAX_QUEUED: usize = 100;
+/// How long a firewall must fail to be an incident: it retries every 2 s.
+const FAILING_FOR: Duration = Duration::from_secs(10);
+
+pub(crate) struct MailTask {
+    courier: Courier,
+    /// By the monotonic clock.
+    next_look: Duration,
+}
+
+impl MailTask {
+    pub(crate) const fn new(office: Arc<PostOffice>) -> Self {
+        Self { courier: Courier::new(office, Channel::Mail), next_look: Duration::ZERO }
+    }
+}
+
+impl Task for MailTask {
+    const NAME: &'static str = "mail";
+    const PAUSE: Duration = Duration::from_millis(250);
+
+    async fn run_once(&mut self) -> Ran {
+        let host = &self.courier.office.host;
+        let now = host.clocks.now().monotonic;
+        if host.is_leader() && self.next_look <= now && host.views().mail.server.is_some() {
+            self.next_look = now + CALENDAR_EVERY;
+            let due = {
+                let views = host.views();
+                views.mail.due(&views.accounts, host.clocks.system())
+            };
+            for topic in due.into_iter().take(MAX_QUEUED) {
+                self.courier.queue(topic).await;
+            }
+        }
+        self.courier.run().await
+    }
+}
+
+pub(crate) struct WebhookTask {
+    courier: Courier,
+    backlog: Backlog,
+    /// Since when each failure of a firewall is seen, by the monotonic clock.
+    failing: BTreeMap<(HostId, LogIndex), Duration>,
+}
+
+impl Task for WebhookTask {
+    const NAME: &'static str = "webhook";
+
+    async fn run_once(&mut self) -> Ran {
+        let failures = self.lasting_failures();
+        if let Some(ran) = self.backlog.run(&failures).await {
+            return ran;
+        }
+        for topic in failures {
+            self.courier.queue(topic).await;
+        }
+        self.courier.run().await
+    }
+}
+
+impl WebhookTask {
+    pub(crate) fn new(office: Arc<PostOffice>) -> Self {
+        let backlog = Backlog::new(Arc::clone(&office));
+        Self { courier: Courier::new(office, Channel::Webhook), backlog, failing: BTreeMap::new() }
+    }
+
+    /// The failing firewalls that the leader has to report.
+    fn lasting_failures(&mut self) -> Vec<Topic> {
+        let host = &self.courier.office.host;
+        let before = std::mem::take(&mut self.failing);
+        if !host.is_leader() || host.views().settings.current().webhook.is_empty() {
+            return Vec::new();
+        }
+        let (now, mut lasting) = (host.clocks.now().monotonic, Vec::new());
+        for seen in host.cluster().hosts {
+            let Some(status) = seen.status.filter(|status| status.firewall.mode == FirewallMode::Failing)
+            else {
+                continue;
+            };
+            let key = (seen.id, status.enforced);
+            let since = *self.failing.entry(key).or_insert_with(|| before.get(&key).copied().unwrap_or(now));
+            if since + FAILING_FOR <= now && host.views().mail.is_new_failure(seen.id, status.enforced) {
+                let reason = Text::new(status.firewall.reason.as_bytes());
+                lasting.push(Topic::FirewallFailing { host: seen.id, enforced: status.enforced, reason });
+            }
+        }
+        lasting
+    }
+}
