@@ -60,7 +60,7 @@ bugs:
 
 kills: setup-test
 	cargo build --locked --workspace --all-targets
-	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts kill:: -- --nocapture --test-threads=1
+	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost --nocapture --test-threads=1
 
 syscalls: setup-test
 	cargo build --locked --workspace --all-targets

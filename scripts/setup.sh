@@ -45,22 +45,14 @@ need_countries() {
     rm -f "${file%/*}"/*.tgz "$file.new"
 }
 
-need_sipvicious() {
-    local venv=target/tools/sipvicious
-    [ -x "$venv/bin/sipvicious_svcrack" ] && return
-    say "installing with pip into $venv: sipvicious"
+# Installs a package of Python, in a version, into a virtual environment of its own.
+need_python_tool() {
+    local name=$1 version=$2 venv=target/tools/$1
+    [ -x "$venv/bin/${3:-$name}" ] && return
+    say "installing with pip into $venv: $name"
     mkdir -p target/tools
     python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check 'sipvicious==0.3.8'
-}
-
-need_schemathesis() {
-    local venv=target/tools/schemathesis
-    [ -x "$venv/bin/schemathesis" ] && return
-    say "installing with pip into $venv: schemathesis"
-    mkdir -p target/tools
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check 'schemathesis==4.32.5'
+    "$venv/bin/pip" install --quiet --disable-pip-version-check "$name==$version"
 }
 
 need_rust
@@ -83,8 +75,9 @@ test)
     need_packages prometheus
     need_modules api/console
     need_modules tests/console
-    need_sipvicious
-    need_schemathesis
+    need_python_tool sipvicious 0.3.8 sipvicious_svcrack
+    need_python_tool schemathesis 4.32.5
+    need_python_tool aiosmtpd 1.4.6
     ;;
 *)
     say "unknown: $1 (build or test)"

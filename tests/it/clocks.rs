@@ -18,7 +18,7 @@ use crate::cluster::{Cluster, Request};
 use crate::support::{Scratch, not_run, wait_until};
 
 /// The path on Debian of the variant for programs with threads.
-const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
+pub(crate) const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 /// Offsets of one host's clock, in this order; first the leader's, then a follower's.
 const STEPS: [&str; 4] = ["-1h", "+1d", "-25h", "+0"];
 

@@ -11,6 +11,7 @@ mod api_client;
 mod authority;
 mod guards;
 mod lost_data;
+mod mail;
 pub(crate) mod membership;
 mod operation;
 mod people;

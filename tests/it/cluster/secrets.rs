@@ -139,7 +139,7 @@ fn use_secrets(cluster: &Cluster) -> Vec<Vec<u8>> {
 }
 
 /// The files below a folder that hold one of the secrets, as bytes or as hexadecimal digits.
-fn files_with(folder: &Path, secrets: &[Vec<u8>]) -> String {
+pub(super) fn files_with(folder: &Path, secrets: &[Vec<u8>]) -> String {
     let mut grep = Command::new("grep");
     for secret in secrets {
         // A random seed may hold the bytes at which grep ends a line.
@@ -156,7 +156,7 @@ fn has_one_key(cluster: &Cluster, host: usize) -> bool {
     matches!(keys(cluster, host).as_slice(), [only] if only.ends_with(".key"))
 }
 
-fn keys(cluster: &Cluster, host: usize) -> Vec<String> {
+pub(super) fn keys(cluster: &Cluster, host: usize) -> Vec<String> {
     let files = fs::read_dir(cluster.data(host).join("secrets")).into_iter().flatten();
     files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect()
 }

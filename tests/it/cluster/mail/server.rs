@@ -1,0 +1,136 @@
+//! A real SMTP server (aiosmtpd) with TLS and a password, and clusters that use it.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+
+use crate::cluster::Cluster;
+use crate::support::{KilledOnDrop, Scratch, wait_until};
+use crate::tidy::files;
+use crate::wire_cluster::binary;
+
+/// The virtual environment into which `make test` installs aiosmtpd.
+const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/aiosmtpd/bin/python");
+const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/smtp_server.py");
+pub(super) const PASSWORD: &str = "canary of the mail server 5d1e";
+
+pub(super) struct SmtpServer {
+    /// For tls, starttls and none.
+    pub(super) ports: [u16; 3],
+    _process: KilledOnDrop,
+    folder: Scratch,
+}
+
+impl SmtpServer {
+    pub(super) fn start() -> Self {
+        assert!(Path::new(PYTHON).exists(), "aiosmtpd is missing: run scripts/setup.sh test");
+        let folder = Scratch::new("smtp");
+        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        fs::write(folder.path().join("both.pem"), made.cert.pem() + &made.signing_key.serialize_pem())
+            .unwrap();
+        let mut command = Command::new(PYTHON);
+        command.arg(PROGRAM).arg(folder.path()).arg(PASSWORD).stdout(Stdio::piped());
+        let log = File::create(folder.path().join("log")).unwrap();
+        let mut process = KilledOnDrop(command.stderr(log).spawn().unwrap());
+        let line = BufReader::new(process.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let ports: Vec<u16> = line.split(' ').map(|port| port.parse().unwrap()).collect();
+        Self { ports: ports.try_into().unwrap(), _process: process, folder }
+    }
+
+    /// A file that steers the server.
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Starts hosts that trust its certificate, and send their mail to it.
+    pub(super) fn with_cluster(&self, hosts: usize) -> Cluster {
+        let mut cluster = Cluster::make(hosts);
+        for host in 0..hosts {
+            cluster.configure(host, |text| format!("{text}[outside]\nca = {:?}\n", self.file("both.pem")));
+            cluster.restart(host);
+        }
+        cluster.wait_until_whole();
+        wait_until("the cluster takes the server", || {
+            cluster.set_mail(self.ports[0], "tls", Some(PASSWORD)).status.success()
+        });
+        cluster
+    }
+
+    /// All mails so far, oldest first. Each is well formed, and has only the usual headers.
+    pub(super) fn mails(&self) -> Vec<Value> {
+        let mut paths = Vec::new();
+        files(self.folder.path(), &["json"], &mut paths);
+        paths.sort();
+        let mails: Vec<Value> =
+            paths.iter().map(|path| serde_json::from_slice(&fs::read(path).unwrap()).unwrap()).collect();
+        let usual =
+            ["Auto-Submitted", "Content-Type", "Date", "From", "MIME-Version", "Message-ID", "Subject", "To"];
+        for mail in &mails {
+            assert!(mail["headers"] == Value::from(usual.to_vec()) && mail["defects"][0].is_null(), "{mail}");
+        }
+        mails
+    }
+
+    /// The mails to an address whose subject has these words.
+    pub(super) fn mails_to(&self, to: &str, subject: &str) -> Vec<Value> {
+        let is_it =
+            |mail: &Value| mail["recipients"][0] == to && mail["subject"].as_str().unwrap().contains(subject);
+        self.mails().into_iter().filter(is_it).collect()
+    }
+
+    /// Waits for such a mail, and returns its text.
+    pub(super) fn wait_for(&self, to: &str, subject: &str) -> String {
+        wait_until(&format!("{to} gets '{subject}'"), || !self.mails_to(to, subject).is_empty());
+        self.mails_to(to, subject)[0]["text"].as_str().unwrap().to_owned()
+    }
+}
+
+/// With `PALISADE_MAILS=FOLDER`, the pages of all mails are kept there to be looked at.
+impl Drop for SmtpServer {
+    fn drop(&mut self) {
+        let Some(folder) = std::env::var_os("PALISADE_MAILS").filter(|_| !std::thread::panicking()) else {
+            return;
+        };
+        for mail in self.mails() {
+            let name =
+                mail["subject"].as_str().unwrap().replace(|letter: char| !letter.is_alphanumeric(), "-");
+            fs::write(Path::new(&folder).join(name + ".html"), mail["html"].as_str().unwrap()).unwrap();
+        }
+    }
+}
+
+impl Cluster {
+    /// Runs `palisade mail set` at the first host for a server on loopback.
+    pub(super) fn set_mail(&self, port: u16, encryption: &str, password: Option<&str>) -> Output {
+        let mut set = Command::new(binary());
+        set.args([
+            "mail",
+            "set",
+            "--host",
+            "127.0.0.1",
+            "--port",
+            &port.to_string(),
+            "--encryption",
+            encryption,
+        ]);
+        set.args(["--from", "pbx@example.net", "--config"]).arg(&self.hosts[0].configuration);
+        set.args(password.iter().flat_map(|_| ["--user", "pbx", "--password-stdin"]));
+        let mut set =
+            set.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        password
+            .into_iter()
+            .for_each(|password| writeln!(set.stdin.as_mut().unwrap(), "{password}").unwrap());
+        set.wait_with_output().unwrap()
+    }
+
+    /// The outbox's newest message to an address; null if it has none, or the host is down.
+    pub(super) fn message_to(&self, host: usize, to: &str) -> Value {
+        let outbox =
+            self.api(host).call("GET", "/outbox?per=200").map(|answer| answer.body).unwrap_or_default();
+        let messages = outbox["items"].as_array().into_iter().flatten().filter(|message| message["to"] == to);
+        messages.max_by_key(|message| message["id"].as_u64()).cloned().unwrap_or_default()
+    }
+}

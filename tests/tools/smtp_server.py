@@ -1,0 +1,88 @@
+"""An SMTP server on loopback for tests/it/cluster/mail.rs: smtp_server.py FOLDER PASSWORD.
+
+It prints its ports for tls, starttls and none, and writes each mail to FOLDER/NUMBER.json, as
+Python's parser reads it. Files in FOLDER steer it:
+
+  both.pem                 its certificate and key
+  hold-before, hold-after  never answer the next mail, before or after taking it; renamed to held
+  full                     the mailbox full@ is full; gone@ never exists
+"""
+
+import asyncio
+import email
+import email.policy
+import json
+import pathlib
+import ssl
+import sys
+
+from aiosmtpd.smtp import SMTP, AuthResult
+
+FOLDER, PASSWORD = pathlib.Path(sys.argv[1]), sys.argv[2]
+
+
+async def hold_if_asked(name):
+    if (FOLDER / name).exists():
+        (FOLDER / name).rename(FOLDER / "held")
+        await asyncio.Event().wait()
+
+
+class Mailboxes:
+    count = 0
+
+    async def handle_RCPT(self, _server, _session, envelope, address, _options):
+        await hold_if_asked("hold-before")
+        if address.startswith("gone@"):
+            return "550 5.1.1 No such mailbox"
+        if address.startswith("full@") and (FOLDER / "full").exists():
+            return "452 4.2.2 The mailbox is full"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+
+    async def handle_DATA(self, _server, _session, envelope):
+        mail = email.message_from_bytes(envelope.content, policy=email.policy.default)
+        self.count += 1
+        read = {name.lower(): str(value) for name, value in mail.items()}
+        read.update(
+            number=self.count,
+            headers=sorted(mail.keys()),
+            recipients=envelope.rcpt_tos,
+            text=mail.get_body(["plain"]).get_content(),
+            html=mail.get_body(["html"]).get_content(),
+            defects=[repr(defect) for part in mail.walk() for defect in part.defects],
+        )
+        (FOLDER / "new").write_text(json.dumps(read))
+        (FOLDER / "new").rename(FOLDER / f"{self.count:04}.json")
+        await hold_if_asked("hold-after")
+        return "250 OK"
+
+
+def authenticate(_server, _session, _envelope, _mechanism, given):
+    return AuthResult(success=(given.login, given.password) == (b"pbx", PASSWORD.encode()), handled=False)
+
+
+async def main():
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(FOLDER / "both.pem")
+    older = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    older.load_cert_chain(FOLDER / "both.pem")
+    older.maximum_version = ssl.TLSVersion.TLSv1_2
+    mailboxes, loop = Mailboxes(), asyncio.get_running_loop()
+
+    async def listen(from_start=None, **options):
+        def session():
+            return SMTP(mailboxes, hostname="mail.test", authenticator=authenticate, enable_SMTPUTF8=True, **options)
+
+        server = await loop.create_server(session, "127.0.0.1", 0, ssl=from_start)
+        return server.sockets[0].getsockname()[1]
+
+    print(
+        await listen(tls, auth_required=True, auth_require_tls=False),
+        await listen(tls_context=older, require_starttls=True, auth_required=True, auth_exclude_mechanism=["PLAIN"]),
+        await listen(),
+        flush=True,
+    )
+    await asyncio.Event().wait()
+
+
+asyncio.run(main())
