@@ -23,6 +23,7 @@ mod explain;
 mod feeds;
 mod geo;
 mod host;
+mod license;
 mod lists;
 mod log;
 mod panic_open;
@@ -109,6 +110,11 @@ enum Command {
     /// Show or update the country database
     #[command(subcommand)]
     Geo(geo::Command),
+    /// Refresh the licence from the licence server, or replace it
+    UpdateLicense(license::Update),
+    /// Show, issue or remove a licence; a cluster needs none
+    #[command(subcommand)]
+    License(license::Command),
     /// Recover a host whose log is damaged or whose cluster is lost
     Recover(recover::Arguments),
     /// Manage users and their sessions, or print a one-time password
@@ -251,6 +257,8 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Settings(command) => settings::run(&command),
         Command::Geo(command) => geo::run(&command),
+        Command::UpdateLicense(arguments) => license::update(&arguments),
+        Command::License(command) => license::run(&command),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),
         Command::Partition(command) => partition::run(&command),

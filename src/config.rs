@@ -54,6 +54,8 @@ pub struct Config {
     pub firewall: FirewallConfig,
     /// Where countries come from.
     pub geo: GeoConfig,
+    /// The licence server.
+    pub license_url: Option<String>,
     /// From where files of others may come.
     pub outside: Outside,
     /// What messages to the webhook are signed with.

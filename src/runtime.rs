@@ -27,6 +27,7 @@ mod firewall;
 mod handle;
 mod identity;
 mod inbox;
+mod license_server;
 mod listeners;
 mod machine;
 mod metrics;

@@ -11,6 +11,7 @@
 //! | 412, 428 | `If-Match` names another version, or is missing |
 //! | 422 | the value of a field is not allowed |
 //! | 429 | too many attempts; `Retry-After` says when to try again |
+//! | 502 | the licence server did not deliver |
 //! | 503 | no leader, overload or an unknown outcome: repeat with the same `Idempotency-Key` |
 //! | 507 | the leader's disk is nearly full: only urgent changes are accepted |
 
@@ -100,6 +101,10 @@ codes! {
     WouldLockOut = "would_lock_out", CONFLICT, "That would lock you out";
     /// A rule of the cluster refuses it; the problem has the rule's own code.
     Refused = "refused", CONFLICT, "The cluster refuses that";
+    /// The host's configuration names no licence server.
+    NoLicenseServer = "no_license_server", CONFLICT, "No licence server is configured";
+    /// The licence server did not answer, or not with a licence.
+    LicenseNotFetched = "license_not_fetched", BAD_GATEWAY, "The licence could not be fetched";
     /// A list has no room for the new entries.
     ListFull = "list_full", CONFLICT, "The list is full";
     /// `If-Match` names an older version.

@@ -8,6 +8,7 @@
 mod audit;
 mod cluster;
 mod commands;
+mod license;
 mod machine;
 mod metrics;
 mod past;
@@ -35,6 +36,7 @@ pub use self::cluster::{
     Role, StateHash,
 };
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
+pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
@@ -64,6 +66,9 @@ pub trait Submit: Send + Sync + 'static {
         source: GeoSource,
         doubts: OnDoubt,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>>;
+
+    /// Downloads the licence file with this key from the host's licence server.
+    fn fetch_license(&self, key: String) -> BoxFuture<'_, Result<Vec<u8>, LicenseFetchError>>;
 
     /// Tests whether a host's firewall protects its telephone systems, or returns the state of such
     /// a test.

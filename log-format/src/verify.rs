@@ -248,6 +248,7 @@ impl Claims<'_> {
             | Event::Access(_)
             | Event::Account(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => {}
         }
     }

@@ -170,7 +170,8 @@ impl Backtest {
             | Event::Chapter(_)
             | Event::Access(_)
             | Event::Account(_)
-            | Event::Feed(_) => Replay::Keep,
+            | Event::Feed(_)
+            | Event::License(_) => Replay::Keep,
             Event::Erased(_) => Replay::Keep,
         }
     }
@@ -321,6 +322,7 @@ impl Penalties {
                 | Event::Access(_)
                 | Event::Account(_)
                 | Event::Feed(_)
+                | Event::License(_)
                 | Event::Erased(_) => continue,
             };
             if let BlockReason::Attack { rule, evidence, .. } = reason {

@@ -137,6 +137,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         | Event::Access(_)
         | Event::Account(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     }
 }

@@ -30,6 +30,7 @@ mod digest;
 pub mod feeds;
 pub mod host_status;
 pub mod incidents;
+pub mod license;
 mod networks;
 pub mod plan;
 pub mod projection;

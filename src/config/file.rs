@@ -20,6 +20,8 @@ pub(super) struct File {
     #[serde(default)]
     pub(super) geo: GeoSection,
     #[serde(default)]
+    pub(super) license: LicenseSection,
+    #[serde(default)]
     pub(super) outside: OutsideSection,
     #[serde(default)]
     pub(super) log: LogSection,
@@ -130,6 +132,12 @@ impl Default for FirewallSection {
 #[serde(deny_unknown_fields, default)]
 pub(super) struct GeoSection {
     pub(super) database: Option<PathBuf>,
+    pub(super) url: Option<Spanned<String>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct LicenseSection {
     pub(super) url: Option<Spanned<String>>,
 }
 

@@ -76,6 +76,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         surroundings: context.surroundings(&file.sensor)?,
         firewall: context.firewall(&file.firewall)?,
         geo: context.geo(&file.geo)?,
+        license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
         outside: Outside {
             allow: context.networks("outside.allow", &file.outside.allow)?,
             ca: file.outside.ca.as_ref().map(|path| context.resolve(path)),
@@ -423,6 +424,14 @@ impl Context<'_> {
             }
         };
         Ok(GeoConfig { database: section.database.as_ref().map(|path| self.resolve(path)), url })
+    }
+
+    fn license_url(&self, url: &Spanned<String>) -> Result<String, ConfigError> {
+        if fetch::is_url(url.get_ref()) {
+            return Ok(url.get_ref().clone());
+        }
+        // It may hold a password, so the error names only its line.
+        Err(self.refuse("license.url", url.span(), "is no URL like https://example.net/licenses".to_owned()))
     }
 
     fn networks(&self, key: &'static str, texts: &[Spanned<String>]) -> Result<BTreeSet<IpNet>, ConfigError> {

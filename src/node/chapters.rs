@@ -182,6 +182,7 @@ impl ChapterTracker {
             | Event::Access(_)
             | Event::Account(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => {}
         }
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use api::ports::{
     Accepted, At, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
-    MachineView, Measures, NamedBy, OnDoubt, Past, PastError, ProjectionView, Reads, RebuildEnd, RebuildView,
-    StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
+    LicenseFetchError, MachineView, Measures, NamedBy, OnDoubt, Past, PastError, ProjectionView, Reads,
+    RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
 };
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -25,6 +25,7 @@ use projections::read::{PanicOpened, ReadModels};
 use tokio::sync::watch;
 
 use super::handle::HostHandle;
+use super::license_server::LicenseServer;
 use super::machine::Machine;
 use super::peers::bulk;
 use super::peers::enrolment::EnrolmentService;
@@ -46,6 +47,7 @@ pub(crate) struct ApiBackend {
     pub(crate) checkpoints: checkpoints::CheckpointHandle,
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) geo: Examiner,
+    pub(crate) license_server: LicenseServer,
     /// Folds the log up to an earlier moment.
     pub(crate) past: HistoryCache,
     /// Finds entries, and tries other settings on them.
@@ -71,6 +73,10 @@ impl Submit for ApiBackend {
         doubts: OnDoubt,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>> {
         self.geo.prepare(source, doubts).boxed()
+    }
+
+    fn fetch_license(&self, key: String) -> BoxFuture<'_, Result<Vec<u8>, LicenseFetchError>> {
+        self.license_server.fetch(&self.host, key).boxed()
     }
 
     fn test_protection(

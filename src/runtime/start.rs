@@ -35,6 +35,7 @@ use super::firewall::worker;
 use super::handle::HostHandle;
 use super::identity::{Addresses, CertificateFiles};
 use super::inbox::Inbox;
+use super::license_server::LicenseServer;
 use super::listeners::Listeners;
 use super::machine::Machine;
 use super::peers::authority::KeyFile;
@@ -274,6 +275,7 @@ impl Startup<'_> {
                 url: self.config.geo.url.clone(),
                 host: host(),
             },
+            license_server: LicenseServer { fetcher: self.fetcher(), url: self.config.license_url.clone() },
             past: past.context("start the thread that folds the past")?,
             log_search: LogSearch::new(host()),
             selftest: Arc::clone(&services.selftest),

@@ -19,6 +19,7 @@ mod history;
 mod hostnames;
 mod kill;
 mod latency;
+mod license;
 mod lists;
 mod manual;
 mod metrics;

@@ -97,6 +97,7 @@ pub(crate) fn messages<'a>(
             | Event::Access(_)
             | Event::Account(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),
             Event::Settings(event) => {

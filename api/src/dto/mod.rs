@@ -11,6 +11,7 @@ pub(crate) mod explanation;
 pub(crate) mod feeds;
 pub(crate) mod geo;
 pub(crate) mod host;
+pub(crate) mod license;
 pub(crate) mod list_entry;
 pub(crate) mod live;
 pub(crate) mod membership;

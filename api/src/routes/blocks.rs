@@ -127,6 +127,7 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         | Event::Access(_)
         | Event::Account(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     });
     Ok(released.collect())

@@ -20,6 +20,7 @@ mod feeds;
 mod geo;
 mod hosts;
 mod import;
+mod license;
 mod lists;
 mod log;
 mod lookup;
@@ -63,7 +64,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 30] = [
+const RESOURCES: [&[Route]; 31] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -84,6 +85,7 @@ const RESOURCES: [&[Route]; 30] = [
     feeds::ROUTES,
     hosts::ROUTES,
     membership::ROUTES,
+    license::ROUTES,
     projections::ROUTES,
     tasks::ROUTES,
     settings::ROUTES,

@@ -72,6 +72,7 @@ fn every_code_is_documented_and_every_reference_resolves() {
     let rejections = [
         include_str!("../../../projections/src/decide/rejection.rs"),
         include_str!("../../../projections/src/decide/access/refused.rs"),
+        include_str!("../../../projections/src/license/refused.rs"),
     ];
     let rejections = rejections.iter().flat_map(|source| source.split("=> \"").skip(1));
     for code in rejections.map(|rest| rest.split('"').next().unwrap()) {
@@ -98,7 +99,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 35] = [
+const READS: [(&str, &str); 36] = [
     ("/me", "Me"),
     ("/users", "UserList"),
     ("/tokens", "ApiTokenList"),
@@ -132,6 +133,7 @@ const READS: [(&str, &str); 35] = [
     ("/tasks", "TaskList"),
     ("/setup", "Setup"),
     ("/geo", "Geo"),
+    ("/license", "Licensing"),
     ("/selftest", "SelfTest"),
     ("/settings/firewall", "FirewallSettings"),
 ];
@@ -150,6 +152,8 @@ async fn answers_have_exactly_the_documented_members() {
     super::feeds::follow(&host).await;
     super::endpoints::name(&client).await;
     let document = document();
+    let applied = client.post("/api/v1/license/fetch", &json!({ "key": "D14D7D0E" })).await.ok();
+    check(&document, &document["components"]["schemas"]["LicenseApplied"], &applied, "POST /license/fetch");
     for (path, schema) in READS {
         let answer = client.get(&format!("/api/v1{path}")).await.json();
         check(&document, &document["components"]["schemas"][schema], &answer, path);

@@ -33,6 +33,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "roles" => (by_method(ALL, "AP"), false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
+        "license" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "cluster" | "projections" | "selftest" => (by_method(VIEW, OPERATE), true),
         "summary" | "attacks" | "stats" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks"

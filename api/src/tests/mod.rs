@@ -14,6 +14,7 @@ mod geo;
 mod hostile;
 mod import;
 mod incidents;
+mod license;
 mod lists;
 mod live;
 mod log;

@@ -268,6 +268,10 @@ impl Submit for World {
         std::future::ready(decided).boxed()
     }
 
+    fn fetch_license(&self, key: String) -> BoxFuture<'_, Result<Vec<u8>, crate::ports::LicenseFetchError>> {
+        std::future::ready(super::license::served(&key)).boxed()
+    }
+
     fn prepare_geo_database(
         &self,
         source: GeoSource,

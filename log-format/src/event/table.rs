@@ -10,7 +10,7 @@ use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes a
 /// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(2);
+pub const LEVEL: Level = Level::new(3);
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -302,5 +302,12 @@ events! {
         0x0912 RequestNoted(RequestNoted), schema 1, Audit, level 2;
         /// Audit records are kept for another time.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
+    }
+    /// The cluster's licence.
+    License(LicenseEvent) in Box {
+        /// The cluster has a licence, or another one than before.
+        0x0b01 Applied(LicenseApplied), schema 1, Audit, level 3;
+        /// The cluster has no licence any more.
+        0x0b02 Removed(LicenseRemoved), schema 1, Audit, level 3;
     }
 }

@@ -2,6 +2,8 @@
 
 #[path = "accounts.rs"]
 mod accounts;
+#[path = "license.rs"]
+mod license;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -40,6 +42,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     ];
     events.extend(access());
     events.extend(accounts::events());
+    events.extend(license::events());
     events
 }
 

@@ -54,6 +54,8 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::HostSwitched => ("host.switch", HOST),
         Kind::ProtectionTested => ("host.test", HOST),
         Kind::HostModeSet => ("host.set-mode", HOST),
+        Kind::LicenseApplied => ("license.apply", &[("license", "license")]),
+        Kind::LicenseRemoved => ("license.remove", &[("license", "license")]),
         Kind::JoinTokenIssued => ("join-token.create", &[("token", "join-token")]),
         Kind::JoinTokenRevoked => ("join-token.revoke", &[("token", "join-token")]),
         Kind::AuthorityAdded => ("authority.add", &[]),

@@ -99,6 +99,8 @@ fn is_followed(event: &Event) -> bool {
             | Kind::EndpointUnnamed
             | Kind::FeedSubscribed
             | Kind::FeedUnsubscribed
+            | Kind::LicenseApplied
+            | Kind::LicenseRemoved
             | Kind::HostModeSet
     )
 }

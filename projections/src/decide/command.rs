@@ -8,7 +8,7 @@ use log_format::event::{
     AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
     ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
-    JoinTokenRevoked, LevelRaised, LogRanAhead, ProtectionTested, SealWitnessed, SessionsEnded,
+    JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, ProtectionTested, SealWitnessed, SessionsEnded,
     SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
@@ -256,6 +256,8 @@ pub enum CommandBody {
     /// Subscribe to a feed or unsubscribe from it; or record the result of fetching it, which only
     /// the leader does.
     Feed(FeedEvent),
+    /// Apply a licence, or remove it.
+    License(Box<LicenseEvent>),
     /// Record which blocks and list entries have ended. The leader submits it at
     /// [`super::Model::next_expiry`].
     ExpireBlocks,
@@ -311,6 +313,7 @@ impl CommandBody {
             Self::WitnessSeal(witnessed) => Event::Chapter(ChapterEvent::Witnessed(witnessed.clone())),
             Self::Account(event) => Event::Account(event.clone()),
             Self::Feed(event) => Event::Feed(event.clone()),
+            Self::License(event) => Event::License(event.clone()),
             Self::RecordSignIn(began) => began.clone().into(),
             Self::RecordFailedSignIns(failed) => failed.clone().into(),
             Self::EndSessions(ended) => ended.clone().into(),
@@ -357,6 +360,7 @@ impl CommandBody {
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => Self::WitnessSeal(witnessed),
             Event::Account(event) => Self::Account(event),
             Event::Feed(event) => Self::Feed(event),
+            Event::License(event) => Self::License(event),
             Event::Access(AccessEvent::SignedIn(began)) => Self::RecordSignIn(began),
             Event::Access(AccessEvent::SignInsFailed(failed)) => Self::RecordFailedSignIns(failed),
             Event::Access(AccessEvent::SessionsEnded(ended)) => Self::EndSessions(ended),
@@ -398,6 +402,7 @@ impl CommandBody {
             | Self::EnrolHost { .. }
             | Self::JoinHost { .. }
             | Self::RevokeJoinToken { .. }
+            | Self::License(_)
             | Self::RetireAuthority { .. }
             | Self::Feed(FeedEvent::Unsubscribed(_))
             | Self::AnnounceKey(_)
@@ -507,6 +512,7 @@ impl Command {
             CommandBody::RollUpAttacks { chapter, counts } => chapters::roll_up(model, chapter, counts),
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
             CommandBody::Feed(wished) => feeds::judge(&model.feeds, wished),
+            CommandBody::License(wanted) => model.license.decide(*wanted, by, at),
             CommandBody::ExpireBlocks => Ok(denylist::expire(model, at)),
             CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
             CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),

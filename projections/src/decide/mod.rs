@@ -50,6 +50,7 @@ pub use cluster::authorities::{Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER,
 pub use cluster::chapters::{self, Chapter, ChapterLimits, Chapters, LogStats, MAX_CHAPTERS};
 pub use cluster::hosts::{Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member};
 pub use cluster::join_tokens::{JoinToken, JoinTokenState, MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS};
+pub use cluster::license::{License, LicenseState, Licensing};
 pub use cluster::log_time::{CLOCK_TOLERANCE, Times};
 pub use command::{
     BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH, MAX_LISTED,

@@ -24,7 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{Accounts, LogTime, Sessions, Times};
+use super::{Accounts, Licensing, LogTime, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -41,6 +41,7 @@ pub struct Model {
     pub(crate) chapters: Chapters,
     pub(crate) dedupe: Dedupe,
     pub(crate) feeds: Feeds,
+    pub(crate) license: Licensing,
     pub(crate) endpoints: Endpoints,
     pub(crate) sessions: Sessions,
     pub(crate) accounts: Accounts,
@@ -105,7 +106,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 11;
+    pub(crate) const STATE_VERSION: u32 = 12;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -132,6 +133,7 @@ impl Model {
                 Event::Membership(event) => self.evolve_membership(event, at),
                 Event::Chapter(event) => self.evolve_chapter(event, at),
                 Event::Feed(event) => self.feeds.evolve(event, at),
+                Event::License(event) => self.license.evolve(event, at),
                 Event::Access(event) => self.sessions.evolve(event, index),
                 Event::Account(event) => {
                     self.accounts.evolve(event, at);
@@ -383,6 +385,7 @@ impl Model {
             chapters,
             dedupe,
             feeds,
+            license,
             endpoints,
             sessions,
             accounts,
@@ -400,6 +403,7 @@ impl Model {
         chapters.put(out);
         dedupe.put(out);
         feeds.put(out);
+        license.put(out);
         endpoints.put(out);
         sessions.put(out);
         accounts.put(out);

@@ -12,6 +12,7 @@ use thiserror::Error;
 use super::Refused;
 use super::protection::feeds::MAX_FEED_NAME;
 use crate::address::{NeverBlocked, shown};
+use crate::license::LicenseRefused;
 use crate::url::UrlError;
 
 /// Why a command was refused.
@@ -274,6 +275,9 @@ pub enum Rejection {
         /// The other host.
         host: HostId,
     },
+    /// The rules of the licence refuse it.
+    #[error(transparent)]
+    License(#[from] LicenseRefused),
     /// No such feed.
     #[error("feed: '{feed}' is not a feed of this cluster; check the name")]
     UnknownFeed {
@@ -427,6 +431,7 @@ impl Rejection {
             Self::NameTaken { .. } => "name_taken",
             Self::AddressTaken { .. } => "address_taken",
             Self::PeerTaken { .. } => "peer_taken",
+            Self::License(refused) => refused.code(),
             Self::UnknownFeed { .. } => "unknown_feed",
             Self::FeedName | Self::FeedUrl(_) => "invalid_feed",
             Self::WebhookUrl(_) => "invalid_webhook",
@@ -453,6 +458,7 @@ impl Rejection {
     pub fn field(&self) -> Option<&'static str> {
         match self {
             Self::Access(refused) => refused.field(),
+            Self::License(refused) => refused.field(),
             Self::FeedName => Some("feed"),
             Self::FeedUrl(_) => Some("url"),
             Self::WebhookUrl(_) => Some("webhook"),

@@ -291,6 +291,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             | Event::Access(_)
             | Event::Account(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => {}
         }
     }

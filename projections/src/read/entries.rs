@@ -61,7 +61,7 @@ fn is_about(event: &Event, asked: IpNet) -> bool {
             event.addresses.iter().any(|address| asked.contains(address))
         }
         Event::Access(AccessEvent::SessionsEnded(_) | AccessEvent::ChangeRequested(_)) => false,
-        Event::Account(_) | Event::Feed(_) | Event::Erased(_) => false,
+        Event::Account(_) | Event::Feed(_) | Event::License(_) | Event::Erased(_) => false,
     }
 }
 
@@ -86,7 +86,7 @@ fn host_of(event: &Event) -> Option<HostId> {
             | ChapterEvent::RolledUp(_),
         ) => None,
         Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) => None,
-        Event::Access(_) | Event::Account(_) | Event::Feed(_) | Event::Erased(_) => None,
+        Event::Access(_) | Event::Account(_) | Event::Feed(_) | Event::License(_) | Event::Erased(_) => None,
     }
 }
 

@@ -33,6 +33,7 @@ impl HostsView {
             Event::Access(event) => self.access(event),
             Event::Account(event) => super::account_text::describe(event),
             Event::Feed(event) => feed(event),
+            Event::License(event) => super::license_text::describe(event),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
     }
@@ -454,7 +455,7 @@ fn feed(event: &FeedEvent) -> String {
 }
 
 /// `Administrator "ada" did it.`
-fn did(by: &Actor, what: &str) -> String {
+pub(super) fn did(by: &Actor, what: &str) -> String {
     format!("{} {what}.", capital(&who(by)))
 }
 

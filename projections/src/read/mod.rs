@@ -6,6 +6,7 @@ mod cluster;
 mod entries;
 mod event_text;
 mod filter;
+mod license_text;
 mod protection;
 
 use std::collections::BTreeMap;
@@ -50,7 +51,7 @@ use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Accounts, Endpoints, Feeds, LogTime, Model, Sessions, Times};
+use crate::decide::{Accounts, Endpoints, Feeds, Licensing, LogTime, Model, Sessions, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -73,6 +74,8 @@ pub struct ReadModels {
     pub join_tokens: JoinTokensView,
     /// The feeds that the cluster follows.
     pub feeds: Feeds,
+    /// The licence.
+    pub license: Licensing,
     /// The names of telephone systems.
     pub endpoints: Endpoints,
     /// The sessions of all hosts.
@@ -88,7 +91,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 10;
+    pub(crate) const STATE_VERSION: u32 = 11;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -163,6 +166,7 @@ impl ReadModels {
                 }
             }
             Event::Feed(event) => self.feeds.evolve(event, at),
+            Event::License(event) => self.license.evolve(event, at),
             Event::Access(event) => self.sessions.evolve(event, index),
             Event::Account(event) => {
                 self.accounts.evolve(event, at);
@@ -250,6 +254,7 @@ impl ReadModels {
             history,
             join_tokens,
             feeds,
+            license,
             endpoints,
             sessions,
             accounts,
@@ -267,6 +272,7 @@ impl ReadModels {
         history.put(out);
         join_tokens.put(out);
         feeds.put(out);
+        license.put(out);
         endpoints.put(out);
         sessions.put(out);
         accounts.put(out);
@@ -291,6 +297,7 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
         | Event::Access(_)
         | Event::Account(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     });
     attacks.next().map(|observed| &observed.user_agent)

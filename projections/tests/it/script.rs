@@ -327,6 +327,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         | Event::Access(_)
         | Event::Account(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => log_format::render::event_text(fact),
     }
 }

@@ -35,6 +35,7 @@ impl Batches {
             | Event::Access(_)
             | Event::Account(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => None,
         });
         let (sources, ids): (Vec<IpAddr>, BTreeSet<_>) = blocks.unzip();

@@ -234,6 +234,7 @@ fn wish_of(event: &Event) -> Option<WishNumber> {
         | Event::Access(_)
         | Event::Account(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => {
             return None;
         }
@@ -256,6 +257,7 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
         | Event::Access(_)
         | Event::Account(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     }
 }

@@ -42,6 +42,7 @@ impl Protection {
                 | Event::Access(_)
                 | Event::Account(_)
                 | Event::Feed(_)
+                | Event::License(_)
                 | Event::Erased(_) => {}
             }
         }

@@ -72,6 +72,7 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         CommandBody::TransferLeadership { .. } => rights.need(Privilege::HostOperate),
         CommandBody::SetHostMode(_) => rights.need(Privilege::HostEdit),
         CommandBody::RemoveHost { .. }
+        | CommandBody::License(_)
         | CommandBody::IssueJoinToken { .. }
         | CommandBody::RevokeJoinToken { .. }
         | CommandBody::AddAuthority { .. }

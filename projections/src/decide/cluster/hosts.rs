@@ -307,6 +307,7 @@ pub(in crate::decide) struct Joining {
 pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
     let Joining { token, name, addresses, peer } = joining;
     let role = model.join_tokens.usable(token, now)?.role;
+    model.license.admit(model.hosts.members().count(), now.log)?;
     let host = free_id(model)?;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
     check(model, host, addresses.len())?;

@@ -5,4 +5,5 @@ pub(super) mod authorities;
 pub mod chapters;
 pub(super) mod hosts;
 pub(super) mod join_tokens;
+pub(super) mod license;
 pub(super) mod log_time;

@@ -1,0 +1,105 @@
+//! The cluster's licence. It limits which hosts may join, so it has the privilege of joining.
+
+use http::StatusCode;
+use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Privilege};
+use projections::decide::{CommandBody, Rejection};
+use projections::license::{LicenseFile, LicenseRefused, read_key};
+use warp::reply::Response;
+
+use super::call::Call;
+use super::read_context::ReadContext;
+use super::respond;
+use super::route::Route;
+use crate::app::App;
+use crate::dto::license::{Applied, FetchLicense, Licensing, PutLicense, active_hosts};
+use crate::dto::shown;
+use crate::error::{ApiError, Code};
+use crate::ports::LicenseFetchError;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/license", |call| Box::pin(show(call))).may(Privilege::HostRead),
+    Route::put("/license", |call| Box::pin(upload(call))).may(Privilege::HostMembers),
+    Route::delete("/license", |call| Box::pin(remove(call))).may(Privilege::HostMembers),
+    Route::post("/license/fetch", |call| Box::pin(fetch(call))).may(Privilege::HostMembers),
+];
+
+/// What a request says beside the file.
+struct Wish {
+    key: Option<String>,
+    force: bool,
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of(&mut call).await?;
+    let now = context.now();
+    context.json(&context.view(|views| Licensing::new(views, now)))
+}
+
+async fn upload(mut call: Call) -> Result<Response, ApiError> {
+    let PutLicense { file, key, force } = call.json().await?;
+    let key = key.as_deref().map(checked_key).transpose()?;
+    let file = LicenseFile::read(file.as_bytes()).map_err(Rejection::from)?;
+    apply(call, file, Wish { key, force }).await
+}
+
+/// Downloads it from the licence server of the host's configuration.
+async fn fetch(mut call: Call) -> Result<Response, ApiError> {
+    let FetchLicense { key, force } = call.json().await?;
+    let key = match key {
+        Some(key) => checked_key(&key)?,
+        None => current_key(&call.app).await?,
+    };
+    let bytes = call.app.ports.submit.fetch_license(key.clone()).await.map_err(|error| match error {
+        LicenseFetchError::NoServer => ApiError::new(
+            Code::NoLicenseServer,
+            "this host knows no licence server; set license.url in its palisade.toml, or apply a file (--file FILE)",
+        ),
+        LicenseFetchError::Failed(why) => ApiError::new(Code::LicenseNotFetched, why),
+    })?;
+    let file = LicenseFile::read(&bytes).map_err(|why| {
+        ApiError::new(Code::LicenseNotFetched, format!("the licence server's answer is {why}"))
+    })?;
+    apply(call, file, Wish { key: Some(key), force }).await
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let removed = LicenseRemoved { key: String::new(), by: call.actor()? };
+    respond::written(StatusCode::OK, call.submit(command(removed)).await?)
+}
+
+async fn apply(call: Call, file: LicenseFile, Wish { key, force }: Wish) -> Result<Response, ApiError> {
+    let terms = file.verify().map_err(Rejection::from)?;
+    if let Some(wanted) = key.filter(|key| *key != terms.key) {
+        return Err(Rejection::from(LicenseRefused::OtherKey { wanted, found: terms.key }).into());
+    }
+    let before = call.app.ports.reads.views().license.current().cloned();
+    let wanted = LicenseApplied { terms, file: file.to_string(), forced: force, by: call.actor()? };
+    let index = call.submit(command(wanted)).await?;
+    let reads = &call.app.ports.reads;
+    let (now, this) = (reads.now(), reads.cluster().this);
+    let views = reads.views();
+    let applied = Applied {
+        licensing: Licensing::new(&views, now),
+        changed: before.as_ref() != views.license.current(),
+        host: views.hosts.get(this).map_or_else(|| format!("host {this}"), |row| shown(&row.name)),
+        active_hosts: active_hosts(&views),
+        log_index: index.get(),
+    };
+    respond::json(StatusCode::OK, &applied)
+}
+
+/// A host that is behind must not refresh a licence that was replaced.
+async fn current_key(app: &App) -> Result<String, ApiError> {
+    let advice = "this host reaches no leader; try again when a majority of hosts is up";
+    app.ports.reads.confirm().await.ok_or_else(|| ApiError::new(Code::NoLeader, advice).retry_soon())?;
+    let key = app.ports.reads.views().license.current().map(|license| license.terms.key.clone());
+    Ok(key.ok_or(Rejection::from(LicenseRefused::NoLicense))?)
+}
+
+fn checked_key(text: &str) -> Result<String, ApiError> {
+    read_key(text).map_err(|why| ApiError::invalid_field("key", why))
+}
+
+fn command(wanted: impl Into<LicenseEvent>) -> CommandBody {
+    CommandBody::License(Box::new(wanted.into()))
+}

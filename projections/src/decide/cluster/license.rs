@@ -1,0 +1,190 @@
+//! The cluster's licence. It limits which hosts may join, and nothing else: no rule of protection
+//! reads it.
+//!
+//! ```text
+//!          applied         30 days before its end        its end          14 days later
+//!  (none) ────────> Valid ───────────────────────> Expiring ─────> Grace ─────────────> Expired
+//!     ^                                                                          no host may join
+//!     └─────────────── removed, from any state
+//! ```
+//!
+//! The first licence names the authority that must sign the next ones. Times are the log's, which
+//! never go back.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use log_format::event::{Actor, Event, LicenseApplied, LicenseEvent, LicenseRemoved, LicenseTerms};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::Rejection;
+use crate::digest::{Canonical, CanonicalHasher};
+use crate::license::{LicenseFile, LicenseRefused};
+
+/// How long before its end a licence is reported: time to order another one.
+const WARNING: Duration = Duration::from_secs(30 * 86_400);
+/// How long after its end hosts may still join.
+const GRACE: Duration = Duration::from_secs(14 * 86_400);
+
+/// The licence in force, if there is one.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Licensing(Option<License>);
+
+/// A licence in force.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct License {
+    /// What its file says.
+    pub terms: LicenseTerms,
+    /// When it was applied.
+    pub applied_at: Timestamp,
+    /// Who applied it.
+    pub by: Actor,
+}
+
+/// Where a licence is in its life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LicenseState {
+    /// Its end is far.
+    Valid,
+    /// It ends soon.
+    Expiring,
+    /// It has ended, and hosts may still join.
+    Grace,
+    /// No host may join.
+    Expired,
+}
+
+impl LicenseState {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Valid => "valid",
+            Self::Expiring => "expiring",
+            Self::Grace => "grace",
+            Self::Expired => "expired",
+        }
+    }
+}
+
+impl License {
+    /// From when no host may join.
+    pub fn grace_until(&self) -> Timestamp {
+        self.terms.expires_at.after(GRACE)
+    }
+
+    /// Its state at a time of the log.
+    pub fn state(&self, now: Timestamp) -> LicenseState {
+        if now < self.terms.expires_at.before(WARNING) {
+            LicenseState::Valid
+        } else if now < self.terms.expires_at {
+            LicenseState::Expiring
+        } else if now < self.grace_until() {
+            LicenseState::Grace
+        } else {
+            LicenseState::Expired
+        }
+    }
+}
+
+impl Licensing {
+    /// The licence in force; without one the cluster has no limit.
+    pub fn current(&self) -> Option<&License> {
+        self.0.as_ref()
+    }
+
+    /// Each host verifies the file itself, and ignores one that the leader should have refused.
+    pub(crate) fn evolve(&mut self, event: &LicenseEvent, applied_at: Timestamp) {
+        match event {
+            LicenseEvent::Applied(LicenseApplied { terms: _, file, forced: _, by }) => {
+                if let Ok((_, terms)) = self.verify(file) {
+                    self.0 = Some(License { terms, applied_at, by: by.clone() });
+                }
+            }
+            LicenseEvent::Removed(_) => self.0 = None,
+        }
+    }
+
+    /// Decides on a new licence or a removal. Of the request only `file` and `forced` count.
+    pub(in crate::decide) fn decide(
+        &self,
+        wanted: LicenseEvent,
+        by: Actor,
+        now: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        match wanted {
+            LicenseEvent::Applied(wanted) => Ok(self.apply(LicenseApplied { by, ..wanted }, now)?),
+            LicenseEvent::Removed(_) => {
+                let key = self.current().ok_or(LicenseRefused::NoLicense)?.terms.key.clone();
+                Ok(vec![LicenseRemoved { key, by }.into()])
+            }
+        }
+    }
+
+    /// Refuses one more host for a cluster of so many members.
+    pub(in crate::decide) fn admit(&self, members: usize, now: Timestamp) -> Result<(), LicenseRefused> {
+        let Some(license) = self.current() else { return Ok(()) };
+        if license.state(now) == LicenseState::Expired {
+            return Err(LicenseRefused::GraceOver(license.terms.expires_at));
+        }
+        let limit = license.terms.host_limit;
+        let has_room = u32::try_from(members).is_ok_and(|members| members < limit);
+        if has_room { Ok(()) } else { Err(LicenseRefused::HostLimit(limit)) }
+    }
+
+    /// A limit below the present hosts is accepted: it removes none of them.
+    fn apply(&self, wanted: LicenseApplied, now: Timestamp) -> Result<Vec<Event>, LicenseRefused> {
+        let (file, terms) = self.verify(&wanted.file)?;
+        if terms.expires_at <= now {
+            return Err(LicenseRefused::Expired(terms.expires_at));
+        }
+        if let Some(start) = terms.not_before.filter(|start| now < *start) {
+            return Err(LicenseRefused::Early(start));
+        }
+        let current = self.current().map(|license| &license.terms);
+        if current == Some(&terms) {
+            return Ok(Vec::new());
+        }
+        let newer = current.map(|current| current.issued_at).filter(|current| terms.issued_at < *current);
+        if let Some(current) = newer.filter(|_| !wanted.forced) {
+            return Err(LicenseRefused::Older { issued_at: terms.issued_at, current });
+        }
+        let (file, forced) = (file.to_string(), newer.is_some());
+        Ok(vec![LicenseApplied { terms, file, forced, by: wanted.by }.into()])
+    }
+
+    fn verify(&self, file: &str) -> Result<(LicenseFile, LicenseTerms), LicenseRefused> {
+        let file = LicenseFile::read(file.as_bytes())?;
+        let terms = file.verify()?;
+        match self.current().map(|license| license.terms.authority) {
+            Some(trusted) if trusted != terms.authority => {
+                Err(LicenseRefused::OtherAuthority { found: terms.authority, trusted })
+            }
+            Some(_) | None => Ok((file, terms)),
+        }
+    }
+}
+
+impl Canonical for Licensing {
+    fn put(&self, out: &mut CanonicalHasher) {
+        self.0.put(out);
+    }
+}
+
+impl Canonical for License {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { terms, applied_at, by } = self;
+        let LicenseTerms { key, authority, customer, host_limit, issued_at, not_before, expires_at } = terms;
+        key.as_str().put(out);
+        authority.put(out);
+        customer.as_str().put(out);
+        host_limit.put(out);
+        issued_at.put(out);
+        not_before.put(out);
+        expires_at.put(out);
+        applied_at.put(out);
+        by.put(out);
+    }
+}

@@ -1,0 +1,21 @@
+//! Describes the events of the licence.
+
+use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Text};
+
+use super::event_text::{counted, did};
+use super::protection::sentence::{moment, quoted};
+
+pub(super) fn describe(event: &LicenseEvent) -> String {
+    let shown = |text: &str| quoted(&Text::new(text.as_bytes()));
+    match event {
+        LicenseEvent::Applied(LicenseApplied { terms, file: _, forced, by }) => {
+            let (key, customer) = (shown(&terms.key), shown(&terms.customer));
+            let (hosts, end) = (counted(terms.host_limit.into(), "host"), moment(terms.expires_at));
+            let forced = if *forced { ", in place of a newer one" } else { "" };
+            did(by, &format!("applied licence {key} of {customer} for {hosts} until {end}{forced}"))
+        }
+        LicenseEvent::Removed(LicenseRemoved { key, by }) => {
+            did(by, &format!("removed licence {}", shown(key)))
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Fetches licence files. A licence server is a folder with a file `KEY.license` for each licence,
+//! behind any web server.
+
+use std::time::Duration;
+
+use actuators::fetch::{FetchError, Fetched, Fetcher, Reason, Wanted};
+use api::ports::LicenseFetchError;
+use hyper::StatusCode;
+use projections::license::MAX_FILE_BYTES;
+
+use super::handle::HostHandle;
+
+/// The file is small, and an administrator waits for it.
+const WITHIN: Duration = Duration::from_secs(15);
+/// Stands for the licence's key in a URL.
+const KEY: &str = "{key}";
+
+/// The licence server of this host's configuration.
+pub(crate) struct LicenseServer {
+    pub(crate) fetcher: Fetcher,
+    pub(crate) url: Option<String>,
+}
+
+impl LicenseServer {
+    /// The server's file for a key that was checked. Its contents are not checked.
+    pub(crate) async fn fetch(&self, host: &HostHandle, key: String) -> Result<Vec<u8>, LicenseFetchError> {
+        let url = file_url(self.url.as_deref().ok_or(LicenseFetchError::NoServer)?, &key);
+        let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, etag: None };
+        match self.fetcher.with_hosts(host.hosts_addresses()).fetch(wanted).await {
+            Ok(Fetched::File { bytes, etag: _ }) => Ok(bytes),
+            Ok(Fetched::Unchanged) => Ok(Vec::new()), // Only a request with an ETag gets this answer.
+            Err(error) => Err(LicenseFetchError::Failed(explained(&error, &key))),
+        }
+    }
+}
+
+fn explained(error: &FetchError, key: &str) -> String {
+    if matches!(error.reason, Reason::Status(StatusCode::NOT_FOUND)) {
+        return format!("the licence server has no licence {key} at {}; check the key", error.url);
+    }
+    let is_silent =
+        matches!(error.reason, Reason::Name(_) | Reason::Connect { .. } | Reason::Http(_) | Reason::Late(_));
+    let what = if is_silent { "does not answer" } else { "cannot be used" };
+    format!("the licence server {what}: {error}")
+}
+
+fn file_url(url: &str, key: &str) -> String {
+    if url.contains(KEY) {
+        return url.replace(KEY, key);
+    }
+    let (folder, query) = url.split_at(url.find(['?', '#']).unwrap_or(url.len()));
+    format!("{}/{key}.license{query}", folder.trim_end_matches('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_names_a_folder_or_the_place_of_the_key() {
+        for (url, file) in [
+            ("https://example.net", "https://example.net/D14D7D0E.license"),
+            ("https://example.net/a/", "https://example.net/a/D14D7D0E.license"),
+            ("https://example.net/a?token=b/", "https://example.net/a/D14D7D0E.license?token=b/"),
+            ("https://example.net/get?id={key}", "https://example.net/get?id=D14D7D0E"),
+        ] {
+            assert_eq!(file_url(url, "D14D7D0E"), file);
+        }
+    }
+}

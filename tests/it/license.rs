@@ -1,0 +1,181 @@
+//! The licence from its issuer, through a web server, into a cluster that goes on blocking.
+
+#![cfg(test)]
+#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::thread;
+
+use crate::cluster::{Cluster, Request, block_body};
+use crate::support::{Scratch, output_of, wait_until};
+use crate::wire_cluster::binary;
+
+const KEY: &str = "D14D7D0E";
+const OTHER: &str = "0000AAAA";
+/// While this file is in its folder, the server closes connections without an answer.
+const SILENT: &str = "silent";
+
+#[test]
+fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
+    let mut site = Site::start();
+    assert!(site.run(&["license", "show"]).1.starts_with("no licence"));
+    site.update(&[], 3, "the cluster has no licence and needs none");
+    site.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
+
+    let first = site.issue("ours", KEY, ("3", "2200-01-01"));
+    let said = site.update(&["d14d7d0e"], 0, "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC");
+    assert!(said.starts_with("* Applying license on host1 ...\n* Reloading license on host"), "{said}");
+    let renewed = site.issue("ours", KEY, ("4", "2201-01-01"));
+    site.update(&[], 0, "host limit 4, expires 2201-01-01");
+    site.update(&[], 0, "licence D14D7D0E is up to date");
+
+    site.publish(&renewed.replace(":4,", ":40,"));
+    site.update(&[], 3, "the licence's signature is invalid");
+    site.issue("theirs", KEY, ("40", "2201-01-01"));
+    site.update(&[], 3, "not by the cluster's authority");
+    site.issue("ours", KEY, ("4", "2020-01-01"));
+    site.update(&[], 3, "the licence expired at 2020-01-01 23:59:59 UTC");
+    site.publish(&first);
+    site.update(&[], 3, "the licence is older than the one in force");
+    fs::write(site.served().join(SILENT), "").unwrap();
+    site.update(&[], 1, "nothing was changed: the licence server does not answer");
+    assert!(site.run(&["license", "show"]).1.contains("host limit   4 (2 in use)"));
+
+    // Without a server, and as Windows saves it.
+    let saved = site.folder.path().join("saved.txt");
+    fs::write(&saved, format!("\u{feff}{}\r\n\r\n", first.replace('\n', "\r\n"))).unwrap();
+    site.update(&["--force", "--file", saved.to_str().unwrap()], 0, "host limit 3");
+
+    fs::remove_file(site.served().join(SILENT)).unwrap();
+    site.issue("ours", OTHER, ("1", "2200-01-01"));
+    site.update(&[OTHER], 0, "warning: the cluster has 2 hosts and the host limit is 1");
+    let (code, said) = site.join();
+    assert!(code == 3 && said.contains("host limit of 1 is reached"), "{code}: {said}");
+    site.cluster.wait_for_leader(1);
+    assert!(site.cluster.says(1, &["license", "show"]).contains(OTHER));
+    site.cluster.wait_for_one_state();
+
+    site.run(&["license", "remove"]);
+    assert!(site.run(&["license", "show"]).1.starts_with("no licence"));
+    let dump = site.cluster.dump(0);
+    assert_eq!((dump.matches("LicenseApplied").count(), dump.matches("LicenseRemoved").count()), (4, 1));
+}
+
+#[test]
+fn a_server_on_this_machine_needs_an_entry_in_outside_allow() {
+    let folder = Scratch::new("license");
+    let server = serve(folder.path().to_owned());
+    let mut cluster = Cluster::make(1);
+    cluster.configure(0, |text| format!("{text}\n[license]\nurl = \"http://{server}\"\n"));
+    cluster.restart(0);
+    cluster.wait_until_whole();
+    let (code, said) = outcome(cluster.palisade(0, &["update-license", KEY]));
+    assert!(code == 1 && said.contains("127.0.0.1 is this machine"), "{code}: {said}");
+}
+
+/// Two hosts, a licence server, and the folder of its issuer.
+struct Site {
+    cluster: Cluster,
+    folder: Scratch,
+    blocked: u8,
+}
+
+impl Site {
+    fn start() -> Self {
+        let (mut cluster, folder) = (Cluster::make(2), Scratch::new("license"));
+        let server = serve(folder.path().join("licenses"));
+        let more = format!("\n[license]\nurl = \"http://{server}/\"\n[outside]\nallow = [\"127.0.0.1\"]\n");
+        cluster.configure(0, |text| text + &more);
+        (0..2).for_each(|host| cluster.restart(host));
+        cluster.wait_until_whole();
+        Self { cluster, folder, blocked: 0 }
+    }
+
+    fn served(&self) -> PathBuf {
+        self.folder.path().join("licenses")
+    }
+
+    /// Issues a licence into the server's folder, and returns its text.
+    fn issue(&self, authority: &str, key: &str, (hosts, expires): (&str, &str)) -> String {
+        let mut issue = Command::new(binary());
+        issue.args(["license", "issue", "--customer", "Žitná Telecom", "--authority", authority]);
+        issue.args(["--key", key, "--hosts", hosts, "--expires", expires]);
+        output_of(issue.current_dir(self.folder.path()));
+        fs::read_to_string(self.served().join(format!("{key}.license"))).unwrap()
+    }
+
+    fn publish(&self, text: &str) {
+        fs::write(self.served().join(format!("{KEY}.license")), text).unwrap();
+    }
+
+    /// Checks an update, and that a new block then reaches the other host.
+    #[track_caller]
+    fn update(&mut self, words: &[&str], expected: i32, line: &str) -> String {
+        let (code, said) = self.run(&[&["update-license"], words].concat());
+        // An attempt whose answer was lost in an election may have applied it.
+        let repeated = line.replace("is in force", "is up to date");
+        assert!(code == expected && (said.contains(line) || said.contains(&repeated)), "{code}: {said}");
+        self.blocked += 1;
+        let (body, key) = (block_body(self.blocked), self.blocked.to_string());
+        let request = Request { method: "POST", path: "/blocks", key: &key, body: &body };
+        wait_until("the block is accepted", || self.cluster.api(0).send(&request).unwrap().status == 201);
+        wait_until("the other host has all blocks", || {
+            self.cluster.api(1).call("GET", "/blocks?per=1").unwrap().body["total"] == self.blocked
+        });
+        said
+    }
+
+    fn run(&self, words: &[&str]) -> (i32, String) {
+        settled(|| self.cluster.palisade(0, words))
+    }
+
+    fn join(&mut self) -> (i32, String) {
+        let (code, issued) = self.run(&["cluster", "token", "issue"]);
+        assert_eq!(code, 0, "{issued}");
+        settled(|| self.cluster.join(issued.lines().next().unwrap(), 0, "host3"))
+    }
+}
+
+/// Repeats a command while the cluster elects a leader or raises its level.
+fn settled(mut run: impl FnMut() -> Output) -> (i32, String) {
+    let mut last = (0, String::new());
+    wait_until("the cluster answers", || {
+        last = outcome(run());
+        let passing = ["503 ", "no confirmation came", "has not shown a version", "try again"];
+        last.0 == 0 || (last.0 != 4 && !passing.iter().any(|text| last.1.contains(text)))
+    });
+    last
+}
+
+fn outcome(Output { status, stdout, stderr }: Output) -> (i32, String) {
+    (status.code().unwrap(), String::from_utf8([stdout, stderr].concat()).unwrap())
+}
+
+/// A web server for the files of a folder.
+fn serve(folder: PathBuf) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            if let Some(answer) = answer(&folder, &head) {
+                let _sent = stream.write_all(answer.as_bytes());
+            }
+        }
+    });
+    address
+}
+
+fn answer(folder: &Path, head: &[String]) -> Option<String> {
+    let name = head.first()?.split(' ').nth(1)?.trim_start_matches('/');
+    let (status, body) = fs::read_to_string(folder.join(name))
+        .map_or(("404 Not Found", String::new()), |body| ("200 OK", body));
+    let answer =
+        format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}", body.len());
+    (!folder.join(SILENT).exists()).then_some(answer)
+}
