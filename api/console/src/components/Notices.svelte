@@ -8,6 +8,7 @@
   import { live } from '../state/live.svelte';
   import { route } from '../state/route.svelte';
   import { may, sessions } from '../state/session.svelte';
+  import LicenseNotices from './LicenseNotices.svelte';
   import Notice from './Notice.svelte';
 
   /** The dashboard has them in its list of what needs attention. */
@@ -66,4 +67,5 @@
       </Notice>
     {/if}
   {/each}
+  {#if may('host.read')}<LicenseNotices />{/if}
 </div>

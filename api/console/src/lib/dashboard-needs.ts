@@ -5,6 +5,7 @@ import { words } from '../words';
 import { hostNotices, isHeard, type HostNotice } from './cluster';
 import { instant } from './countdown';
 import type { Host, Protection } from './dto';
+import { licenseWarnings, type Licensing } from './license';
 import { sentence, visible } from './text';
 
 export type Feed = components['schemas']['Feed'];
@@ -37,8 +38,9 @@ function named(names: readonly string[]): string {
 }
 
 /** Most urgent first. */
-export function needs(hosts: readonly Host[], feeds: readonly Feed[], tasks: readonly Task[], now: number): Need[] {
+export function needs(hosts: readonly Host[], feeds: readonly Feed[], tasks: readonly Task[], now: number, licensing: Licensing | null = null): Need[] {
   const all = [...hostNotices(hosts).map(ofHost), ...hosts.flatMap(ofAlerts), ...ofTests(hosts, now), ...ofCountries(hosts, now), ...feeds.flatMap(ofFeed), ...ofTasks(hosts, tasks)];
+  all.push(...licenseWarnings(licensing).map((warning): Need => ({ ...warning, tone: 'warn', todo: words.license.see, href: '/hosts' })));
   return [...all.filter(({ tone }) => tone === 'bad'), ...all.filter(({ tone }) => tone === 'warn')];
 }
 

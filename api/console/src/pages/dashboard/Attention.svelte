@@ -4,6 +4,7 @@
   import { needs, type Feed, type Need, type Task } from '../../lib/dashboard-needs';
   import type { Host, Page } from '../../lib/dto';
   import { clock } from '../../state/clock.svelte';
+  import { licensing } from '../../state/license';
   import { Resource } from '../../state/resource.svelte';
 
   /** Null until they are known. */
@@ -20,7 +21,7 @@
   const texts = words.dashboard.needs;
   const failed = $derived(feeds.problem !== null || tasks.problem !== null);
   const waiting = $derived(hosts === null || (!failed && (feeds.value === null || tasks.value === null)));
-  const all = $derived(needs(hosts ?? [], feeds.value?.items ?? [], tasks.value?.items ?? [], clock.now));
+  const all = $derived(needs(hosts ?? [], feeds.value?.items ?? [], tasks.value?.items ?? [], clock.now, licensing.value));
 
   function retry(): void {
     void feeds.load();

@@ -17,6 +17,7 @@ export const KINDS = {
   hosts: [
     'HostEnrolled', 'HostActive', 'HostInactive', 'HostRemoved', 'HostKeyAnnounced', 'SpoolDropped', 'ProtectionTested',
     'JoinTokenIssued', 'JoinTokenRevoked', 'AuthorityAdded', 'AuthorityRetired', 'ClusterForced', 'TailLossAccepted',
+    'LicenseApplied', 'LicenseRemoved',
   ],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut', 'LevelRaised', 'LogRanAhead'],

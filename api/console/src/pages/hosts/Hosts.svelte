@@ -11,6 +11,7 @@
   import HostRow from './HostRow.svelte';
   import { outdated, search } from './hosts';
   import JoinTokens from './JoinTokens.svelte';
+  import License from './License.svelte';
   import PastHosts from './PastHosts.svelte';
 
   const say = words.hosts;
@@ -41,6 +42,8 @@
     >
   {/if}
 </Head>
+
+<License />
 
 {#if route.at === null && all !== null && (all.length > MANY || query !== '')}<div class="filters"><Search hint={say.searchHint} /></div>{/if}
 

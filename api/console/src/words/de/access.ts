@@ -48,7 +48,7 @@ export const access: Words['access'] = {
     'host.read': 'Hosts und ihren Zustand sehen',
     'host.operate': 'Selbsttests, Neuaufbau und Leader-Wechsel starten',
     'host.edit': 'Einen Host vom Schutz ausnehmen',
-    'host.members': 'Hosts aufnehmen und entfernen (gibt alle Rechte)',
+    'host.members': 'Hosts aufnehmen und entfernen, die Lizenz ändern (gibt alle Rechte)',
     'log.read': 'Die Ereignisse des Logs sehen',
     'user.read': 'Benutzer und ihre Rechte sehen',
     'user.edit': 'Benutzer anlegen, ändern und entfernen',

@@ -52,6 +52,23 @@ export const common: typeof english = {
     reload: 'Neu laden',
   },
 
+  license: {
+    title: 'Lizenz',
+    expiry: 'Ablaufdatum',
+    limit: 'Host-Limit',
+    used: (n) => `(${n} belegt)`,
+    none: 'Keine Lizenz: Der Cluster braucht keine und hat weder Host-Limit noch Ablaufdatum.',
+    failed: 'Die Lizenz konnte nicht geladen werden.',
+    renew: 'Eine verlängerte abrufen:',
+    see: 'Zur Lizenz',
+    expires: (day) => `Die Lizenz läuft am ${day} ab.`,
+    expired: (day) => `Die Lizenz ist am ${day} abgelaufen.`,
+    over: (hosts, limit) => `Der Cluster hat ${hosts} Hosts, seine Lizenz erlaubt ${limit}.`,
+    joinUntil: (day) => `Hosts können bis zum ${day} beitreten.`,
+    noJoin: 'Kein Host kann beitreten.',
+    protects: 'Der Schutz läuft weiter.',
+  },
+
   cluster: {
     noLeader: 'Der Cluster hat keinen Leader; diese Seite kann veraltet sein.',
     noLeaderMore: 'Jeder Host blockiert weiter, was er selbst sieht. Ändern lässt sich erst wieder etwas, wenn die Mehrheit der Hosts antwortet.',

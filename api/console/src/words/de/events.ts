@@ -115,6 +115,9 @@ export const events: Words['events'] = {
     JoinTokenRevoked: (event) => `${who(event)} widerrief ein Beitritts-Token.`,
     AuthorityAdded: (event) => `${who(event)} fügte eine Zertifizierungsstelle hinzu.`,
     AuthorityRetired: (event) => `${who(event)} löste eine Zertifizierungsstelle ab.`,
+    LicenseApplied: (event) =>
+      `${who(event)} spielte die Lizenz ${event.of('license')} von „${event.of('customer')}“ ein: ${many(Number(event.of('host_limit')), 'Host', 'Hosts')} bis ${moment.format(Date.parse(event.of('expires_at')))}${event.of('forced') === 'true' ? ', anstelle einer neueren' : ''}.`,
+    LicenseRemoved: (event) => `${who(event)} entfernte die Lizenz ${event.of('license')}.`,
     ChapterCut: ({ of }) => `Kapitel ${of('chapter')} des Logs endet mit Eintrag ${of('last')}.`,
     ChapterSealed: ({ of }) => `Kapitel ${of('chapter')} des Logs ist gesiegelt: Spätere Änderungen fielen auf.`,
     SealWitnessed: ({ of, host }) => `${host(of('host'))} unterschrieb das Siegel von Kapitel ${of('chapter')}.`,

@@ -47,7 +47,7 @@ export const access = {
     'host.read': 'See hosts and their health',
     'host.operate': 'Run self-tests, rebuild, move the leader',
     'host.edit': 'Exclude a host from protection',
-    'host.members': 'Add and remove hosts (gives every right)',
+    'host.members': 'Add and remove hosts and the licence (gives every right)',
     'log.read': 'See the events of the log',
     'user.read': 'See users and their rights',
     'user.edit': 'Add, change and remove users',

@@ -52,6 +52,23 @@ export const common = {
     reload: 'Reload',
   },
 
+  license: {
+    title: 'Licence',
+    expiry: 'Expiry date',
+    limit: 'Host limit',
+    used: (n: number) => `(${n} in use)`,
+    none: 'No licence: the cluster needs none, and has no host limit and no expiry date.',
+    failed: 'The licence could not be loaded.',
+    renew: 'To fetch a renewed one:',
+    see: 'See the licence',
+    expires: (day: string) => `The licence expires on ${day}.`,
+    expired: (day: string) => `The licence expired on ${day}.`,
+    over: (hosts: number, limit: number) => `The cluster has ${hosts} hosts, and its licence allows ${limit}.`,
+    joinUntil: (day: string) => `Hosts can join until ${day}.`,
+    noJoin: 'No host can join.',
+    protects: 'Protection goes on.',
+  },
+
   cluster: {
     noLeader: 'The cluster has no leader; this page may be out of date.',
     noLeaderMore: 'Hosts keep blocking what they see themselves. Nothing can be changed from here until a majority of the hosts answers again.',

@@ -1,0 +1,26 @@
+<!-- A banner while the licence ends soon, has ended, or allows fewer hosts than the cluster has. -->
+<script lang="ts">
+  import { words } from '../words';
+  import { licenseWarnings } from '../lib/license';
+  import { licensing } from '../state/license';
+  import { route } from '../state/route.svelte';
+  import Notice from './Notice.svelte';
+
+  $effect(() => {
+    const stop = licensing.follow();
+    return () => {
+      stop();
+      licensing.value = null;
+    };
+  });
+
+  /** The dashboard has them in its list of what needs attention. */
+  const warnings = $derived(route.path === '/' ? [] : licenseWarnings(licensing.value));
+</script>
+
+{#each warnings as { key, what, why } (key)}
+  <Notice tone="warn">
+    <strong>{what}</strong> <span>{why}</span>
+    {#if route.path !== '/hosts'}<a href="/hosts">{words.license.see}</a>{/if}
+  </Notice>
+{/each}

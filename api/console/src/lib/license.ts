@@ -1,0 +1,37 @@
+/** What the console says about the licence. Pure. */
+
+import type { components } from '$openapi';
+import { words } from '../words';
+import { instant } from './countdown';
+
+export type Licensing = components['schemas']['Licensing'];
+
+export interface LicenseWarning {
+  key: string;
+  what: string;
+  why: string;
+}
+
+/** A licence ends with a day of UTC, so every reader sees the date that its issuer gave. */
+const day = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium', timeZone: 'UTC' });
+
+export function licenseDay(text: string): string {
+  return day.format(instant(text));
+}
+
+/** What keeps hosts from joining, now or soon. */
+export function licenseWarnings(licensing: Licensing | null): LicenseWarning[] {
+  if (!licensing?.license) return [];
+  const { license, hosts } = licensing;
+  const say = words.license;
+  const warnings: LicenseWarning[] = [];
+  if (license.state !== 'valid') {
+    const what = (license.state === 'expiring' ? say.expires : say.expired)(licenseDay(license.expires_at));
+    const joining = license.state === 'expired' ? say.noJoin : say.joinUntil(licenseDay(license.grace_until));
+    warnings.push({ key: 'license expiry', what, why: `${joining} ${say.protects}` });
+  }
+  if (hosts > license.host_limit) {
+    warnings.push({ key: 'license limit', what: say.over(hosts, license.host_limit), why: `${say.noJoin} ${say.protects}` });
+  }
+  return warnings;
+}
