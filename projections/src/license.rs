@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! -----BEGIN PALISADE LICENSE-----
-//! {"customer":"Example","expires_at":"…","host_limit":4,"id":"D14D7D0E","issued_at":"…","kid":"…",…}
+//! {"customer":"Example","expires_at":"…","host_limit":4,"id":"D14D7D0E","issued_at":"…",…}
 //! the Ed25519 signature of that line, in base64url
 //! -----END PALISADE LICENSE-----
 //! ```

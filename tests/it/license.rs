@@ -60,6 +60,7 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     site.cluster.wait_for_one_state();
 
     site.run(&["license", "remove"]);
+    site.cluster.wait_for_leader(0);
     assert!(site.run(&["license", "show"]).1.starts_with("no licence"));
     let dump = site.cluster.dump(0);
     assert_eq!((dump.matches("LicenseApplied").count(), dump.matches("LicenseRemoved").count()), (4, 1));

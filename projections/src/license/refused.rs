@@ -48,7 +48,7 @@ pub enum LicenseRefused {
     Early(Timestamp),
     /// The licence in force was issued later.
     #[error(
-        "the licence is older than the one in force: issued at {}, not after {}; use --force to apply it anyway",
+        "the licence is older than the one in force: it was issued at {}, that one at {}; use --force to apply it anyway",
         moment(*.issued_at), moment(*.current)
     )]
     Older {
