@@ -171,7 +171,8 @@ impl Backtest {
             | Event::Access(_)
             | Event::Account(_)
             | Event::Mail(_)
-            | Event::Feed(_) => Replay::Keep,
+            | Event::Feed(_)
+            | Event::License(_) => Replay::Keep,
             Event::Erased(_) => Replay::Keep,
         }
     }
@@ -323,6 +324,7 @@ impl Penalties {
                 | Event::Account(_)
                 | Event::Mail(_)
                 | Event::Feed(_)
+                | Event::License(_)
                 | Event::Erased(_) => continue,
             };
             if let BlockReason::Attack { rule, evidence, .. } = reason {

@@ -138,6 +138,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         | Event::Account(_)
         | Event::Mail(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     }
 }

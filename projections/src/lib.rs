@@ -31,6 +31,7 @@ pub mod feeds;
 pub mod host_status;
 pub mod incidents;
 pub mod letters;
+pub mod license;
 mod networks;
 pub mod plan;
 pub mod projection;

@@ -183,6 +183,7 @@ impl ChapterTracker {
             | Event::Account(_)
             | Event::Mail(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => {}
         }
     }

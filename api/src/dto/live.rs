@@ -98,6 +98,7 @@ pub(crate) fn messages<'a>(
             | Event::Account(_)
             | Event::Mail(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),
             Event::Settings(event) => {

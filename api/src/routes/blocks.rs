@@ -128,6 +128,7 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         | Event::Account(_)
         | Event::Mail(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     });
     Ok(released.collect())

@@ -20,6 +20,7 @@ mod feeds;
 mod geo;
 mod hosts;
 mod import;
+mod license;
 mod lists;
 mod log;
 mod lookup;
@@ -66,7 +67,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 33] = [
+const RESOURCES: [&[Route]; 34] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -87,6 +88,7 @@ const RESOURCES: [&[Route]; 33] = [
     feeds::ROUTES,
     hosts::ROUTES,
     membership::ROUTES,
+    license::ROUTES,
     projections::ROUTES,
     tasks::ROUTES,
     settings::ROUTES,

@@ -324,4 +324,11 @@ events! {
         /// An administrator has all waiting and failed messages tried now.
         0x0a09 Retried(MessagesRetried), schema 1, Audit, level 3;
     }
+    /// The cluster's licence.
+    License(LicenseEvent) in Box {
+        /// The cluster has a licence, or another one than before.
+        0x0b01 Applied(LicenseApplied), schema 1, Audit, level 3;
+        /// The cluster has no licence any more.
+        0x0b02 Removed(LicenseRemoved), schema 1, Audit, level 3;
+    }
 }

@@ -2,6 +2,8 @@
 
 #[path = "accounts.rs"]
 mod accounts;
+#[path = "license.rs"]
+mod license;
 #[path = "mail.rs"]
 mod mail;
 
@@ -42,6 +44,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     ];
     events.extend(access());
     events.extend(accounts::events());
+    events.extend(license::events());
     events.extend(mail::events());
     events
 }

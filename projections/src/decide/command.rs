@@ -8,8 +8,9 @@ use log_format::event::{
     AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
     ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
-    JoinTokenRevoked, LevelRaised, LogRanAhead, MailEvent, ProtectionTested, SealWitnessed, SessionsEnded,
-    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, Text,
+    JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, ProtectionTested, SealWitnessed,
+    SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped,
+    Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -256,6 +257,8 @@ pub enum CommandBody {
     /// Subscribe to a feed or unsubscribe from it; or record the result of fetching it, which only
     /// the leader does.
     Feed(FeedEvent),
+    /// Apply a licence, or remove it.
+    License(Box<LicenseEvent>),
     /// Record which blocks and list entries have ended. The leader submits it at
     /// [`super::Model::next_expiry`].
     ExpireBlocks,
@@ -319,6 +322,7 @@ impl CommandBody {
             Self::Account(event) => Event::Account(event.clone()),
             Self::Mail(event) => Event::Mail(event.clone()),
             Self::Feed(event) => Event::Feed(event.clone()),
+            Self::License(event) => Event::License(event.clone()),
             Self::RecordSignIn(began) => began.clone().into(),
             Self::RecordFailedSignIns(failed) => failed.clone().into(),
             Self::EndSessions(ended) => ended.clone().into(),
@@ -366,6 +370,7 @@ impl CommandBody {
             Event::Account(event) => Self::Account(event),
             Event::Mail(event) => Self::Mail(event),
             Event::Feed(event) => Self::Feed(event),
+            Event::License(event) => Self::License(event),
             Event::Access(AccessEvent::SignedIn(began)) => Self::RecordSignIn(began),
             Event::Access(AccessEvent::SignInsFailed(failed)) => Self::RecordFailedSignIns(failed),
             Event::Access(AccessEvent::SessionsEnded(ended)) => Self::EndSessions(ended),
@@ -414,6 +419,7 @@ impl CommandBody {
             | Self::EnrolHost { .. }
             | Self::JoinHost { .. }
             | Self::RevokeJoinToken { .. }
+            | Self::License(_)
             | Self::RetireAuthority { .. }
             | Self::Feed(FeedEvent::Unsubscribed(_))
             | Self::AnnounceKey(_)
@@ -523,6 +529,7 @@ impl Command {
             CommandBody::RollUpAttacks { chapter, counts } => chapters::roll_up(model, chapter, counts),
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
             CommandBody::Feed(wished) => feeds::judge(&model.feeds, wished),
+            CommandBody::License(wanted) => model.license.decide(*wanted, by, at),
             CommandBody::ExpireBlocks => Ok(denylist::expire(model, at)),
             CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
             CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),

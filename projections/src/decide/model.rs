@@ -24,7 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{Accounts, LogTime, Mail, Sessions, Times};
+use super::{Accounts, Licensing, LogTime, Mail, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -41,6 +41,7 @@ pub struct Model {
     pub(crate) chapters: Chapters,
     pub(crate) dedupe: Dedupe,
     pub(crate) feeds: Feeds,
+    pub(crate) license: Licensing,
     pub(crate) endpoints: Endpoints,
     pub(crate) sessions: Sessions,
     pub(crate) accounts: Accounts,
@@ -135,6 +136,7 @@ impl Model {
                 Event::Membership(event) => self.evolve_membership(event, at),
                 Event::Chapter(event) => self.evolve_chapter(event, at),
                 Event::Feed(event) => self.feeds.evolve(event, at),
+                Event::License(event) => self.license.evolve(event, at),
                 Event::Access(event) => self.sessions.evolve(event, index),
                 Event::Account(event) => {
                     self.accounts.evolve(event, at);
@@ -386,6 +388,7 @@ impl Model {
             chapters,
             dedupe,
             feeds,
+            license,
             endpoints,
             sessions,
             accounts,
@@ -404,6 +407,7 @@ impl Model {
         chapters.put(out);
         dedupe.put(out);
         feeds.put(out);
+        license.put(out);
         endpoints.put(out);
         sessions.put(out);
         accounts.put(out);

@@ -292,6 +292,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             | Event::Account(_)
             | Event::Mail(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => {}
         }
     }

@@ -34,6 +34,7 @@ impl HostsView {
             Event::Account(event) => super::account_text::describe(event),
             Event::Mail(event) => super::mail_text::describe(event, |attempt| self.name(attempt.host)),
             Event::Feed(event) => feed(event),
+            Event::License(event) => super::license_text::describe(event),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
     }
@@ -455,7 +456,7 @@ fn feed(event: &FeedEvent) -> String {
 }
 
 /// `Administrator "ada" did it.`
-fn did(by: &Actor, what: &str) -> String {
+pub(super) fn did(by: &Actor, what: &str) -> String {
     format!("{} {what}.", capital(&who(by)))
 }
 

@@ -6,6 +6,7 @@ mod cluster;
 mod entries;
 mod event_text;
 mod filter;
+mod license_text;
 mod mail_text;
 mod protection;
 
@@ -54,7 +55,7 @@ use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Accounts, Endpoints, Feeds, LogTime, Mail, Model, Sessions, Times};
+use crate::decide::{Accounts, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -77,6 +78,8 @@ pub struct ReadModels {
     pub join_tokens: JoinTokensView,
     /// The feeds that the cluster follows.
     pub feeds: Feeds,
+    /// The licence.
+    pub license: Licensing,
     /// The names of telephone systems.
     pub endpoints: Endpoints,
     /// The sessions of all hosts.
@@ -170,6 +173,7 @@ impl ReadModels {
                 }
             }
             Event::Feed(event) => self.feeds.evolve(event, at),
+            Event::License(event) => self.license.evolve(event, at),
             Event::Access(event) => self.sessions.evolve(event, index),
             Event::Account(event) => {
                 self.accounts.evolve(event, at);
@@ -257,6 +261,7 @@ impl ReadModels {
             history,
             join_tokens,
             feeds,
+            license,
             endpoints,
             sessions,
             accounts,
@@ -275,6 +280,7 @@ impl ReadModels {
         history.put(out);
         join_tokens.put(out);
         feeds.put(out);
+        license.put(out);
         endpoints.put(out);
         sessions.put(out);
         accounts.put(out);
@@ -301,6 +307,7 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
         | Event::Account(_)
         | Event::Mail(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     });
     attacks.next().map(|observed| &observed.user_agent)

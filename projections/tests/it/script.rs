@@ -328,6 +328,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         | Event::Account(_)
         | Event::Mail(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => log_format::render::event_text(fact),
     }
 }

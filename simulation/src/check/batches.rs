@@ -36,6 +36,7 @@ impl Batches {
             | Event::Account(_)
             | Event::Mail(_)
             | Event::Feed(_)
+            | Event::License(_)
             | Event::Erased(_) => None,
         });
         let (sources, ids): (Vec<IpAddr>, BTreeSet<_>) = blocks.unzip();

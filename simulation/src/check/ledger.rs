@@ -235,6 +235,7 @@ fn wish_of(event: &Event) -> Option<WishNumber> {
         | Event::Account(_)
         | Event::Mail(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => {
             return None;
         }
@@ -258,6 +259,7 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
         | Event::Account(_)
         | Event::Mail(_)
         | Event::Feed(_)
+        | Event::License(_)
         | Event::Erased(_) => None,
     }
 }

@@ -43,6 +43,7 @@ impl Protection {
                 | Event::Account(_)
                 | Event::Mail(_)
                 | Event::Feed(_)
+                | Event::License(_)
                 | Event::Erased(_) => {}
             }
         }
