@@ -8,6 +8,7 @@
 )]
 
 use std::fs::File;
+use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -44,18 +45,14 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
         let selftest = command.replace("user one-time-password", "selftest");
         output_of(Command::new("/bin/sh").args(["-c", &selftest]));
     }
-    // The output is not captured: `make test` adds its last line to the total.
-    let tests = Command::new("npx")
-        .args(["playwright", "test"])
-        .current_dir(TESTS)
-        .env("PALISADE_CONSOLE", demo.console())
-        .env("PALISADE_ONE_TIME_PASSWORDS", command)
-        .env("PALISADE_ATTACKER", attacker)
-        .env("PALISADE_ENFORCING", enforcing.to_string())
-        .stdin(Stdio::null())
-        .status()
-        .unwrap();
-    assert!(tests.success(), "the console's tests: {tests}");
+    run_browser_tests(
+        Command::new("npx")
+            .args(["playwright", "test"])
+            .env("PALISADE_CONSOLE", demo.console())
+            .env("PALISADE_ONE_TIME_PASSWORDS", command)
+            .env("PALISADE_ATTACKER", attacker)
+            .env("PALISADE_ENFORCING", enforcing.to_string()),
+    );
 }
 
 #[test]
@@ -67,15 +64,26 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
     let hosts: Vec<Host> = (0..cluster.len()).map(|host| Host::start(cluster.serve(host))).collect();
     cluster.wait_until_whole();
     let described: Vec<Value> = hosts.iter().map(Host::describe).collect();
-    let tests = Command::new("npx")
-        .args(["playwright", "test", "--config", "playwright.cluster.config.ts"])
-        .current_dir(TESTS)
-        .env("PALISADE_CONSOLE", described[0]["console"].as_str().unwrap())
-        .env("PALISADE_CLUSTER", Value::from(described).to_string())
-        .stdin(Stdio::null())
-        .status()
-        .unwrap();
-    assert!(tests.success(), "the tests of the cluster's consoles: {tests}");
+    run_browser_tests(
+        Command::new("npx")
+            .args(["playwright", "test", "--config", "playwright.cluster.config.ts"])
+            .env("PALISADE_CONSOLE", described[0]["console"].as_str().unwrap())
+            .env("PALISADE_CLUSTER", Value::from(described).to_string()),
+    );
+}
+
+/// Runs Playwright. If it fails, the panic names the failed tests and their errors.
+fn run_browser_tests(playwright: &mut Command) {
+    playwright.current_dir(TESTS).stdin(Stdio::null()).stdout(Stdio::piped());
+    let mut tests = playwright.spawn().unwrap();
+    let mut failures = Vec::new();
+    for line in BufReader::new(tests.stdout.take().unwrap()).lines().map_while(Result::ok) {
+        // Unlike `println!`, this is not captured: `make test` adds the last line to its total.
+        writeln!(io::stdout(), "{line}").unwrap();
+        failures.extend(line.strip_prefix("failed: ").map(str::to_owned));
+    }
+    let status = tests.wait().unwrap();
+    assert!(status.success(), "browser tests failed ({status}):\n{}", failures.join("\n"));
 }
 
 /// A host that the browser tests may kill by its process id.
