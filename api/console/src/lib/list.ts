@@ -50,6 +50,12 @@ export function hidesAll(list: BlockList): boolean {
   return list.rows.length === 0 && list.fresh.length > 0;
 }
 
+/** Whether an event is newer than a page of this log index. */
+export function isAfter({ data }: LiveEvent, index: number): boolean {
+  const { log_index: own, as_of: asOf } = data as { log_index?: number; as_of?: number };
+  return (own ?? asOf ?? 0) > index;
+}
+
 /** The list after one event. */
 export function reduceList(list: BlockList, event: LiveEvent, filter: BlocksFilter, now: number): BlockList {
   switch (event.kind) {

@@ -1,8 +1,8 @@
 /** The page of active blocks: fetches the view of the address bar, then updates rows in place. */
 
 import * as api from '../lib/api';
-import type { Block, LiveEvent } from '../lib/dto';
-import { catchUp, fromPage, hidesAll, passTime, reduceList, uncover, type BlockList } from '../lib/list';
+import type { Block, LiveEvent, Page } from '../lib/dto';
+import { catchUp, fromPage, hidesAll, isAfter, passTime, reduceList, uncover, type BlockList } from '../lib/list';
 import { Problem } from '../lib/problem';
 import { filterOf, readView, type BlocksView } from '../lib/view';
 import { clock } from './clock.svelte';
@@ -28,6 +28,8 @@ export class BlocklistPage {
   #shown: BlocksView | null = null;
   #request: AbortController | null = null;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** For each open request, the events since it was sent. */
+  #meanwhile = new Set<LiveEvent[]>();
 
   /** Keeps the page up to date until the returned function is called. */
   follow(): () => void {
@@ -65,7 +67,7 @@ export class BlocklistPage {
     if (this.list === before) return;
     const left = new Set(this.list.rows.map((row) => row.block.address));
     for (const row of before.rows) if (!left.has(row.block.address)) releases.forget(row.block.address);
-    if (this.list.rows.length === 0 && this.list.total > 0) void this.show();
+    if (hidesAll(this.list) || (this.list.rows.length === 0 && this.list.total > 0)) void this.show();
   }
 
   async unblock(block: Block): Promise<void> {
@@ -86,8 +88,7 @@ export class BlocklistPage {
   }
 
   #receive(event: LiveEvent): void {
-    const isGap = event.kind === 'resync' || (event.kind === 'hello' && event.data.as_of > (this.list?.asOf ?? 0));
-    if (isGap) void this.catchUp();
+    if (isGap(event, this.list?.asOf ?? 0)) void this.catchUp();
     if (event.kind === 'block' || event.kind === 'denied') releases.forget(event.data.address);
     if (live.paused) return;
     this.#apply(event);
@@ -111,8 +112,12 @@ export class BlocklistPage {
   }
 
   #apply(event: LiveEvent): void {
-    if (this.list === null) return;
-    this.list = reduceList(this.list, event, this.view, clock.read());
+    for (const events of this.#meanwhile) events.push(event);
+    if (this.list !== null) this.#set(this.list, [event]);
+  }
+
+  #set(list: BlockList, events: readonly LiveEvent[]): void {
+    this.list = events.reduce((soFar, event) => reduceList(soFar, event, this.view, clock.read()), list);
     if (hidesAll(this.list)) this.#later(SHOW_AT_ONCE_MS, () => this.#showIfHidden());
   }
 
@@ -126,9 +131,9 @@ export class BlocklistPage {
     if (this.list === null || live.paused) return;
     try {
       const view = this.view;
-      const all = await api.blocks({ ...filterOf(view), page: 1, per: MOST_PER_REQUEST });
-      if (this.view !== view || this.list === null) return;
-      if (all.items.length === all.total) this.list = catchUp(this.list, all, view, clock.read());
+      const { page: all, later } = await this.#ask({ ...filterOf(view), page: 1, per: MOST_PER_REQUEST });
+      if (this.view !== view || this.list === null || all.as_of < this.list.asOf) return;
+      if (all.items.length === all.total) this.#set(catchUp(this.list, all, view, clock.read()), later);
       else await this.#fetch(view);
     } catch (problem) {
       // The stream's next hello message leads to another attempt.
@@ -143,10 +148,11 @@ export class BlocklistPage {
     this.#request = request;
     this.turning = true;
     try {
-      const page = await api.blocks({ ...view, as_of: asOf }, request.signal);
+      const { page, later } = await this.#ask({ ...view, as_of: asOf }, request.signal);
       live.heard(page.as_of);
       // New blocks stay new on another page of the same log index.
-      this.list = { ...fromPage(page), fresh: asOf === undefined ? [] : (this.list?.fresh ?? []) };
+      this.#set({ ...fromPage(page), fresh: asOf === undefined ? [] : (this.list?.fresh ?? []) }, later);
+      if (later.some((event) => isGap(event, page.as_of))) void this.catchUp();
       this.#shown = view;
       this.problem = null;
       this.turning = false;
@@ -159,10 +165,27 @@ export class BlocklistPage {
     }
   }
 
+  /** Fetches a page, with the events that overtook it: without them an unblocked row would come back. */
+  async #ask(query: api.BlocksQuery, signal?: AbortSignal): Promise<{ page: Page<Block>; later: LiveEvent[] }> {
+    const events: LiveEvent[] = [];
+    this.#meanwhile.add(events);
+    try {
+      const page = await api.blocks(query, signal);
+      return { page, later: events.filter((event) => isAfter(event, page.as_of)) };
+    } finally {
+      this.#meanwhile.delete(events);
+    }
+  }
+
   #later(ms: number, run: () => void): void {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(run, ms);
   }
+}
+
+/** Whether the stream may have left out entries after this index. */
+function isGap(event: LiveEvent, index: number): boolean {
+  return event.kind === 'resync' || (event.kind === 'hello' && isAfter(event, index));
 }
 
 function sameButPage(a: BlocksView, b: BlocksView): boolean {
