@@ -31,7 +31,9 @@ export class Resource<Document> {
     void this.load();
     const { changedBy, every } = this.options;
     const forget = live.listen((event) => {
-      if (!live.paused && (event.kind === 'resync' || changedBy?.(event))) this.#again();
+      // A stream begins at the present: a change between the fetch and `hello` has no event.
+      const isGap = event.kind === 'resync' || (event.kind === 'hello' && changedBy !== undefined);
+      if (!live.paused && (isGap || changedBy?.(event))) this.#again();
     });
     const poll = every === undefined ? undefined : setInterval(() => live.paused || void this.load(), every);
     return () => {
@@ -57,6 +59,12 @@ export class Resource<Document> {
       if (!(problem instanceof Problem)) throw problem;
       this.problem = problem;
     }
+  }
+
+  /** Takes the answer of a write. An open request may have an older one, and is dropped. */
+  set(value: Document): void {
+    this.#request?.abort();
+    this.value = value;
   }
 
   #again(): void {

@@ -20,7 +20,8 @@
   /** The host itself changes with every report. */
   const id = $derived(host.id);
   const test = new Resource<Test>(() => '/selftest', { params: () => ({ host: id }), every: EVERY_MS });
-  $effect(() => (hosts.writesRefused === null ? test.follow() : undefined));
+  const mayWrite = $derived(hosts.writesRefused === null);
+  $effect(() => (mayWrite ? test.follow() : undefined));
 
   const running = $derived(test.value?.running ?? false);
   const refused = $derived(hosts.writesRefused ?? (running ? say.testing : null));
@@ -32,7 +33,9 @@
   async function start(): Promise<void> {
     if (refused !== null) return;
     const started = await attempt(host.id, () => api.write<Test>('POST', '/selftest', { host: host.id }));
-    if (started !== null) test.value = started;
+    // After a refusal, the host may just have begun its daily test.
+    if (started === null) await test.load();
+    else test.set(started);
   }
 </script>
 
