@@ -67,6 +67,10 @@ export function write<Answer>(method: 'POST' | 'PUT' | 'DELETE', path: string, b
 
 async function send<Answer>(method: string, path: string, { body, headers = {}, signal }: Send = {}): Promise<Answer> {
   const sentAt = Date.now();
+  const unreachable = (cause: unknown): never => {
+    if (signal?.aborted) throw cause;
+    throw new Problem(0, 'unreachable', words.failure.unreachable);
+  };
   const response = await fetch(PREFIX + path, {
     method,
     credentials: 'same-origin',
@@ -79,17 +83,15 @@ async function send<Answer>(method: string, path: string, { body, headers = {}, 
     },
     ...(body === undefined ? {} : { body: body instanceof Blob ? body : JSON.stringify(body) }),
     ...(signal === undefined ? {} : { signal }),
-  }).catch((cause: unknown) => {
-    if (signal?.aborted) throw cause;
-    throw new Problem(0, 'unreachable', words.failure.unreachable);
-  });
+  }).catch(unreachable);
   if (!response.ok) {
     const problem = await readProblem(response);
     if (problem.code === 'unauthenticated') hooks.onSignedOut();
     throw problem;
   }
   if (response.status === 204) return undefined as Answer;
-  const answer = (await response.json()) as Answer;
+  // The connection can also break between the headers and the end of the body.
+  const answer = (await response.json().catch(unreachable)) as Answer;
   const now = (answer as { now?: unknown }).now;
   if (typeof now === 'string') hooks.onServerTime(now, sentAt, Date.now());
   return answer;
