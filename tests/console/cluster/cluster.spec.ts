@@ -1,4 +1,5 @@
 import type { Page } from '@playwright/test';
+import { forward, read } from '../support/api.ts';
 import { blockByHand, expect, rowOf, test } from '../support/test.ts';
 import { HOSTS, open, signIn, type Host } from './hosts.ts';
 
@@ -65,7 +66,7 @@ test('the moment before a block does not show it and cannot be changed', async (
 test('a session at one host is listed and ended at another', async ({ watch }) => {
   watch.expectError(/status of 401/);
   const lost = await watch.open('/', { baseURL: third.console, storageState: await signIn(third) });
-  const { items } = (await (await lost.request.get('/api/v1/sessions')).json()) as { items: { since: string; this: boolean }[] };
+  const { items } = (await read(lost, '/sessions')) as { items: { since: string; this: boolean }[] };
   const page = await open(watch, first, '/settings/sessions');
   const row = page.getByRole('row').filter({ has: page.locator(`time[datetime="${items.find((item) => item.this)?.since}"]`) });
   await row.getByRole('button', { name: `End the session from 127.0.0.1 on ${third.name}` }).click();
@@ -124,7 +125,7 @@ const chips = (page: Page) => page.getByRole('list', { name: 'Hosts' }).getByRol
  */
 async function letAllBlock(page: Page): Promise<void> {
   await page.route('**/api/v1/cluster', async (route) => {
-    const response = await route.fetch();
+    const response = await forward(route);
     const cluster = (await response.json()) as { commit: number; hosts: object[] };
     const hosts = cluster.hosts.map((host) => ({ ...host, firewall: { mode: 'enforcing', reason: '' }, enforced: cluster.commit }));
     await route.fulfill({ response, json: { ...cluster, hosts } });

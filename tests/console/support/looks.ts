@@ -1,13 +1,15 @@
 import { AxeBuilder } from '@axe-core/playwright';
 import type { Page } from '@playwright/test';
-import { expect, picture } from './test.ts';
+import { expect, loaded, picture } from './test.ts';
 
 const WCAG = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
 
-/** Checks a page with axe in both themes, and that it fits a phone. Leaves it as it was. */
+/** Checks a page with axe in both themes, and that it fits a phone. Restores theme and size. */
 export async function checkLooks(page: Page, name: string): Promise<void> {
   const size = page.viewportSize();
-  await expect(page.locator('[aria-busy=true]')).toHaveCount(0);
+  // A message that is fading in has too little contrast.
+  await page.emulateMedia({ reducedMotion: 'reduce' });
+  await loaded(page);
   await picture(page, `${name}-light`);
   // The console has no frames, so axe needs no second page to join their results.
   const found = async (axe: AxeBuilder) =>

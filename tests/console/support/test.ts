@@ -2,10 +2,13 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test as base, expect, type Browser, type BrowserContextOptions, type Page } from '@playwright/test';
+import { test as base, expect, type Browser, type BrowserContextOptions, type ConsoleMessage, type Locator, type Page, type Request } from '@playwright/test';
 import { SCREENSHOTS, SESSION_FILE } from './environment.ts';
 
 const LOOPBACK = new Set(['127.0.0.1', 'localhost', '[::1]']);
+
+/** The requests of each page that have no whole answer yet, without the live stream. */
+const openRequests = new WeakMap<Page, Set<Request>>();
 
 export interface Watch {
   /** Opens a page in its own browser context, signed in by default. */
@@ -44,6 +47,7 @@ async function newPage(browser: Browser, options: BrowserContextOptions | undefi
   const context = await browser.newContext({ storageState: SESSION_FILE, ...options });
   const page = await context.newPage();
   page.on('console', (message) => {
+    if (isPastNotReady(message)) return;
     if (message.type() === 'error' || message.type() === 'warning') problems.push(`console: ${message.text()}`);
   });
   page.on('pageerror', (error) => problems.push(`page error: ${error.message}`));
@@ -55,7 +59,67 @@ async function newPage(browser: Browser, options: BrowserContextOptions | undefi
     const { hostname, protocol } = new URL(request.url());
     if (protocol.startsWith('http') && !LOOPBACK.has(hostname)) problems.push(`request to another machine: ${request.url()}`);
   });
+  trackRequests(page);
   return page;
+}
+
+/**
+ * A host that needs over two seconds to read the past answers 503, and the console asks again.
+ * That is the protocol, but the browser logs every such status as an error.
+ */
+function isPastNotReady(message: ConsoleMessage): boolean {
+  return /^Failed to load resource: .* status of 503/.test(message.text()) && /\/api\/v1\/.*[?&]at=/.test(message.location().url);
+}
+
+function trackRequests(page: Page): void {
+  const open = new Set<Request>();
+  openRequests.set(page, open);
+  page.on('request', (request) => request.resourceType() === 'eventsource' || open.add(request));
+  page.on('requestfinished', (request) => open.delete(request));
+  page.on('requestfailed', (request) => open.delete(request));
+  // The end of a request of the previous document is not always reported.
+  page.on('domcontentloaded', () => open.clear());
+}
+
+/** Waits until a page has all its parts. Until then they move, and a click can miss its target. */
+export async function loaded(page: Page): Promise<void> {
+  const requests = () => [...(openRequests.get(page) ?? [])].map((request) => request.url());
+  const busy = () =>
+    page.evaluate(async () => {
+      await new Promise(requestAnimationFrame);
+      return Array.from(document.querySelectorAll('[aria-busy=true]'), (part) => part.outerHTML);
+    });
+  // An answer can lead to the next request, so look before and after a frame.
+  await expect.poll(async () => [...requests(), ...(await busy()), ...requests()], { intervals: [50] }).toEqual([]);
+}
+
+/**
+ * Starts to watch for a text that shows only briefly, which locators can miss between two looks.
+ * Returns a function for `expect.poll`: whether the text has been visible.
+ */
+export async function watchFor(within: Locator, text: RegExp): Promise<() => Promise<boolean>> {
+  const sighting = await within.evaluateHandle((element: HTMLElement, text) => {
+    const sighting = { happened: false };
+    const look = () => (sighting.happened ||= text.test(element.innerText));
+    new MutationObserver(look).observe(element, { subtree: true, childList: true, characterData: true });
+    return sighting;
+  }, text);
+  return () => sighting.evaluate(({ happened }) => happened);
+}
+
+/**
+ * The undo button of the message with this text, not that of an earlier one. A message disappears
+ * after eight seconds unless it has the pointer, so this leaves the pointer on it.
+ */
+export async function holdUndo(page: Page, message: string): Promise<Locator> {
+  const undo = page.locator('.toast').filter({ hasText: message }).getByRole('button', { name: /^Undo/ });
+  await undo.hover();
+  return undo;
+}
+
+/** Undoes what the message with this text reports. */
+export async function undo(page: Page, message: string): Promise<void> {
+  await (await holdUndo(page, message)).click();
 }
 
 /** Takes a screenshot if PALISADE_SCREENSHOTS is set. */
@@ -68,6 +132,13 @@ export async function picture(page: Page, name: string): Promise<void> {
 /** The row of an address in the list of active blocks. */
 export function rowOf(page: Page, address: string) {
   return page.getByRole('row').filter({ has: page.getByText(address, { exact: true }) });
+}
+
+/** Searches the active blocks for one address, and waits until the other rows have left. */
+export async function findBlock(page: Page, address: string): Promise<Locator> {
+  await page.getByRole('searchbox').fill(address);
+  await expect(page.getByText('1 address found')).toBeVisible();
+  return rowOf(page, address);
 }
 
 /** Blocks an address by hand, through the console. */

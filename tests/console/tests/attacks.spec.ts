@@ -1,4 +1,5 @@
-import { expect, picture, test } from '../support/test.ts';
+import { get } from '../support/api.ts';
+import { expect, loaded, picture, test } from '../support/test.ts';
 
 test('an attack opens in place, with the keyboard too, and stays open after a reload', async ({ watch }) => {
   const page = await watch.open('/attacks');
@@ -17,6 +18,8 @@ test('an attack opens in place, with the keyboard too, and stays open after a re
 test('an example of the help searches, and a mistake in the search is explained', async ({ watch }) => {
   watch.expectError(/status of 400/);
   const page = await watch.open('/attacks');
+  // The examples change when the list arrives.
+  await loaded(page);
   await page.getByText(/^Search by field/).click();
   await page.getByRole('link', { name: /^type:/ }).click();
   await expect(page.getByRole('searchbox')).toHaveValue(/^type:[A-Z]+$/);
@@ -32,13 +35,14 @@ test('the file has exactly the attacks that the filters find', async ({ watch })
   await expect(total).toBeVisible();
   const found = Number((await total.innerText()).replaceAll(/\D/g, ''));
   const file = await page.getByRole('link', { name: 'Export these attacks as JSON' }).getAttribute('href');
-  const attacks = (await (await page.request.get(file ?? '')).json()) as { type: string }[];
+  const attacks = (await (await get(page.request, file ?? '')).json()) as { type: string }[];
   expect(attacks.length).toBe(found);
   expect(new Set(attacks.map(({ type }) => type))).toEqual(new Set(['REGISTER']));
 });
 
 test('the most attacked system is two clicks away from its attacks and their file', async ({ watch }) => {
   const page = await watch.open('/attacks?range=7d');
+  await loaded(page);
   await page.getByRole('link', { name: 'By attacked system' }).click();
   const most = page.getByRole('row').nth(1);
   await expect(most.getByRole('link', { name: /^Export the attacks on/ })).toHaveAttribute('href', /format=csv/);

@@ -1,5 +1,6 @@
+import { forward, write } from '../support/api.ts';
 import { ATTACKER, EVERYWHERE } from '../support/environment.ts';
-import { blockByHand, expect, picture, rowOf, test } from '../support/test.ts';
+import { blockByHand, expect, findBlock, holdUndo, loaded, picture, rowOf, test, watchFor } from '../support/test.ts';
 
 /** Hosts report every two seconds; the rest is for a busy machine. */
 const SOON = { timeout: 15_000 };
@@ -46,10 +47,11 @@ test('an unblocked row disappears, and undo restores the block for the remaining
   const page = await watch.open('/blocks?q=198.51.100.23');
   await blockByHand(page, '198.51.100.23');
   const row = rowOf(page, '198.51.100.23');
+  const saidUnblocked = await watchFor(row, /unblock/);
   await row.getByRole('button', { name: 'Unblock 198.51.100.23' }).click();
-  await expect(row).toContainText(/unblock/);
-  const undo = page.getByRole('button', { name: /^Undo: block again for/ });
-  await expect(undo).toContainText(/59 min|1 h/);
+  const undo = await holdUndo(page, '198.51.100.23 is unblocked.');
+  await expect.poll(saidUnblocked).toBe(true);
+  await expect(undo).toHaveText(/^Undo: block again for (59 min|1 h)/);
   await picture(page, 'unblock-undo');
   await expect(row).toBeHidden(SOON);
   await undo.click();
@@ -72,8 +74,10 @@ test('several blocks are ticked with the keyboard and unblocked at once, and und
   const actions = page.getByRole('group', { name: '2 selected' });
   await picture(page, 'several-blocks');
   await actions.getByRole('button', { name: 'Unblock' }).click();
+  const undo = await holdUndo(page, '2 addresses are unblocked.');
+  await expect(undo).toHaveText('Undo: block again');
   await expect(rowOf(page, '198.51.100.28')).toBeHidden(SOON);
-  await page.getByRole('button', { name: 'Undo: block again' }).click();
+  await undo.click();
   await expect(page.getByText('2 addresses are blocked again.')).toBeVisible();
 });
 
@@ -92,9 +96,28 @@ test('another user sees a new block and its end without reloading', async ({ wat
     await news.click();
   }
   await expect(row).toBeVisible(SOON);
-  await actor.getByRole('searchbox').fill('198.51.100.24');
-  await rowOf(actor, '198.51.100.24').getByRole('button', { name: /^Unblock/ }).click();
+  await (await findBlock(actor, '198.51.100.24')).getByRole('button', { name: /^Unblock/ }).click();
   await expect(row).toBeHidden({ timeout: 15_000 });
+});
+
+test('a block that overtakes the answer with the list is not lost', async ({ watch }) => {
+  const page = await watch.open('/blocks?q=198.51.100.35');
+  await expect(page.getByText('Live', { exact: true })).toBeVisible();
+  await loaded(page);
+  await page.route(
+    '**/api/v1/blocks?*',
+    async (route) => {
+      const response = await forward(route);
+      const { log_index: index } = await write(page, 'POST', '/blocks', { address: '198.51.100.36', seconds: 3600 });
+      const heard = async () => Number((await page.locator('header .index').innerText()).replaceAll(/\D/g, ''));
+      await expect.poll(heard).toBeGreaterThanOrEqual(index);
+      await route.fulfill({ response });
+    },
+    { times: 1 },
+  );
+  const row = await findBlock(page, '198.51.100.36');
+  await row.getByRole('button', { name: /^Unblock/ }).click();
+  await expect(page.getByText('198.51.100.36 is unblocked.')).toBeVisible();
 });
 
 test('mistakes in the form are shown at once, and loopback addresses are refused', async ({ watch }) => {
@@ -134,8 +157,7 @@ test('blocking your own address needs a confirmation', async ({ watch }) => {
   await picture(page, 'lock-out');
   await dialog.getByRole('button', { name: 'Block it anyway' }).click();
   await expect(dialog).toBeHidden();
-  await page.getByRole('searchbox').fill('203.0.113.77');
-  const row = rowOf(page, '203.0.113.77');
+  const row = await findBlock(page, '203.0.113.77');
   await expect(row).toBeVisible(SOON);
   await row.getByRole('button', { name: /^Unblock/ }).click();
   await expect(row).toBeHidden({ timeout: 15_000 });

@@ -1,6 +1,6 @@
 import type { Page } from '@playwright/test';
 import { ENFORCING, HOSTS } from '../support/environment.ts';
-import { expect, test } from '../support/test.ts';
+import { expect, loaded, test } from '../support/test.ts';
 
 /** Nothing is asked here, so that answers can be prepared before the dashboard opens. */
 const EMPTY = 'about:blank';
@@ -21,6 +21,7 @@ test('an attacked endpoint leads to its attacks in the chosen range', async ({ w
   await page.getByLabel('Range of time').selectOption('Last 7 days');
   await expect(page).toHaveURL(/\?range=7d$/);
   await expect(page.getByText('attacks, last 7 days')).toBeVisible();
+  await loaded(page);
   await page.getByRole('list', { name: 'Attacks per endpoint' }).getByRole('link').first().click();
   await expect(page).toHaveURL(/\/attacks\?q=to%3A[^&]+&range=7d$/);
 });
@@ -37,7 +38,10 @@ test('the map and the list of countries lead to the same blocked addresses', asy
   await expect(map.getByRole('link', { name: 'Singapore: 3 blocked addresses' })).toBeFocused();
   await page.keyboard.press('Enter');
   await expect(page).toHaveURL(/\/blocks\?country=SG$/);
+  await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeVisible();
   await page.goBack();
+  await expect(map).toBeVisible();
+  await loaded(page);
   await page.getByRole('button', { name: 'Attacks', exact: true }).click();
   await expect(page).toHaveURL(/\?countries=attacks$/);
   await expect(page.getByRole('heading', { name: 'Attacks per country' })).toBeVisible();
@@ -60,6 +64,7 @@ test('a part that cannot be loaded fails alone, and can be tried again', async (
   const part = page.getByRole('region', { name: 'Attacks per endpoint' });
   await expect(part.getByRole('alert')).toContainText('This host does not answer.');
   await expect(page.getByRole('table', { name: 'Latest attacks' })).toBeVisible();
+  await loaded(page);
   await page.unroute('**/api/v1/stats/endpoints*');
   await part.getByRole('button', { name: 'Try again' }).click();
   await expect(part.getByRole('listitem').first()).toBeVisible();
@@ -67,6 +72,7 @@ test('a part that cannot be loaded fails alone, and can be tried again', async (
 
 test('the number of blocked addresses links to their list, and the new heading has the focus', async ({ watch }) => {
   const page = await watch.open('/');
+  await loaded(page);
   await page.getByRole('link', { name: /^All / }).click();
   await expect(page).toHaveURL(/\/blocks$/);
   await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeFocused();
@@ -79,12 +85,14 @@ test('the chosen theme is applied before the first paint of the next visit', asy
   const page = await watch.open('/', { colorScheme: 'light' });
   await page.getByRole('button', { name: /^Account/ }).click();
   await page.getByRole('radio', { name: 'Dark' }).check();
-  const paper = () => page.evaluate(() => getComputedStyle(document.documentElement).backgroundColor);
-  const dark = await paper();
+  const paper = page.locator('html');
+  const dark = await paper.evaluate((html) => getComputedStyle(html).backgroundColor);
+  // No part of this visit must fail with the scripts of the next.
+  await loaded(page);
   await page.route('**/assets/*.js', (route) => route.abort());
   watch.expectError(/Failed to load resource/);
   await page.reload({ waitUntil: 'commit' });
-  await expect.poll(paper).toBe(dark);
+  await expect(paper).toHaveCSS('background-color', dark);
 });
 
 test('an unknown page says so and links to the dashboard', async ({ watch }) => {

@@ -1,4 +1,4 @@
-import { expect, picture, rowOf, test } from '../support/test.ts';
+import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
 test('a telephone system gets a name and a customer, and both can be changed back', async ({ watch }) => {
   const page = await watch.open('/settings/endpoints?q=198.51.100.80');
@@ -13,8 +13,9 @@ test('a telephone system gets a name and a customer, and both can be changed bac
   await row.getByRole('button', { name: 'Rename Reception' }).click();
   await page.getByRole('dialog').getByLabel('Name').fill('Front desk');
   await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
+  const undo = await holdUndo(page, 'is called Front desk');
   await expect(row).toContainText('Front desk');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo.click();
   await expect(row).toContainText('Reception');
   await picture(page, 'endpoints');
   await row.getByRole('button', { name: 'Remove the name Reception' }).click();
@@ -27,7 +28,8 @@ test('an attacked system without a name is named by typing it', async ({ watch }
   const address = (await name.getAttribute('aria-label'))?.replace('Name of ', '') ?? '';
   await name.fill('Under attack');
   await name.press('Enter');
+  const undo = await holdUndo(page, 'is called Under attack');
   await expect(page.getByRole('listitem').filter({ hasText: address }).first()).toContainText('Under attack');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo.click();
   await expect(page.getByRole('textbox', { name: `Name of ${address}` })).toBeVisible();
 });

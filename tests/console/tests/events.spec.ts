@@ -1,4 +1,5 @@
-import { blockByHand, expect, picture, test } from '../support/test.ts';
+import { read } from '../support/api.ts';
+import { blockByHand, expect, findBlock, loaded, picture, test } from '../support/test.ts';
 
 test('the log is a list of sentences, filtered by the address bar', async ({ watch }) => {
   const page = await watch.open('/events');
@@ -25,8 +26,7 @@ test('a new entry is offered, opens to its fields, and has an administrator', as
   await expect(page).toHaveURL(/open=\d+/);
   await expect(page.getByText('a test of the console', { exact: true })).toBeVisible();
   await picture(page, 'event');
-  await actor.getByRole('searchbox').fill('198.51.100.31');
-  await actor.getByRole('button', { name: 'Unblock 198.51.100.31' }).click();
+  await (await findBlock(actor, '198.51.100.31')).getByRole('button', { name: 'Unblock 198.51.100.31' }).click();
   await expect(page.getByRole('button', { name: /new since you opened this/ })).toBeVisible();
 });
 
@@ -39,16 +39,20 @@ test('older entries are one page further', async ({ watch }) => {
 
 test('an entry opens the whole console at its moment, and so does a date', async ({ watch }) => {
   const page = await watch.open('/events');
+  await loaded(page);
   await page.getByRole('link', { name: /^The console after entry/ }).first().click();
   await expect(page).toHaveURL(/\/\?at=\d+$/);
   await expect(page.getByRole('region', { name: 'You are looking at the past' })).toBeVisible();
+  // Until the dashboard is loaded, the previous page stays, and its fields are then replaced.
+  await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
+  await loaded(page);
   await page.getByRole('link', { name: 'Back to now' }).click();
-  await page.getByRole('link', { name: 'Events' }).click();
+  await page.getByRole('link', { name: 'Events', exact: true }).click();
   const moment = page.getByLabel('Another moment');
   await moment.fill('2020-01-02T03:04');
   await expect(page.getByText(/^The log begins at/)).toBeVisible();
   // The field takes whole minutes, and on a quick machine the log began within this one.
-  const [oldest] = (await (await page.request.get('/api/v1/log?sort=index&per=1')).json()).items;
+  const [oldest] = (await read(page, '/log?sort=index&per=1')).items;
   await expect.poll(() => new Date().setSeconds(0, 0), { timeout: 75_000 }).toBeGreaterThan(Date.parse(oldest.at));
   const now = await page.evaluate(() => new Date(Date.now() - new Date().getTimezoneOffset() * 60_000).toISOString().slice(0, 16));
   await moment.fill(now);

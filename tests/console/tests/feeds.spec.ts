@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test';
-import { expect, picture, rowOf, test } from '../support/test.ts';
+import { get } from '../support/api.ts';
+import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
 interface Feed {
   name: string;
@@ -27,7 +28,7 @@ async function answerFeeds(page: Page, feeds: Feed[]): Promise<void> {
 test('a feed is subscribed to, changed and left, and each can be undone', async ({ watch }) => {
   const page = await watch.open('/');
   await answerFeeds(page, []);
-  await page.getByRole('link', { name: 'Feeds' }).click();
+  await page.getByRole('link', { name: 'Feeds', exact: true }).click();
   await page.getByRole('button', { name: 'Subscribe' }).click();
   const dialog = page.getByRole('dialog', { name: 'Subscribe to a feed' });
   await dialog.getByLabel('Name').fill('drop');
@@ -40,14 +41,15 @@ test('a feed is subscribed to, changed and left, and each can be undone', async 
   await row.getByRole('combobox', { name: 'Mode of drop' }).selectOption({ label: 'Only observe' });
   await expect(page.getByText('drop is changed.')).toBeVisible();
   await row.getByRole('button', { name: 'Unsubscribe from drop' }).click();
+  const undo = await holdUndo(page, 'drop is not followed any more');
   await expect(row).toBeHidden();
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo.click();
   await expect(row.getByRole('combobox', { name: 'Mode of drop' })).toHaveValue('observe');
 });
 
 test('the page shows where others can read what this cluster blocks', async ({ watch }) => {
   const page = await watch.open('/settings/feeds');
   const list = page.getByRole('link', { name: 'Open the list' });
-  const answer = await page.request.get((await list.getAttribute('href')) ?? '');
+  const answer = await get(page.request, (await list.getAttribute('href')) ?? '');
   expect(answer.headers()['content-type']).toContain('text/plain');
 });

@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test';
-import { expect, picture, test } from '../support/test.ts';
+import { forward, read, write } from '../support/api.ts';
+import { expect, picture, test, undo } from '../support/test.ts';
 
 const SETTINGS = '/settings/firewall';
 
@@ -13,16 +14,12 @@ interface Settings {
   block_threshold: number;
 }
 
-async function settings(page: Page): Promise<Settings> {
-  return (await page.request.get(`/api/v1${SETTINGS}`)).json();
-}
+const settings = (page: Page): Promise<Settings> => read(page, SETTINGS);
 
 /** What another user saves. */
 async function change(page: Page, part: Partial<Settings>): Promise<void> {
-  const { csrf_token: token } = await (await page.request.get('/api/v1/session')).json();
   const now = await settings(page);
-  const headers = { 'x-csrf-token': token, 'if-match': `"${now.version}"` };
-  expect((await page.request.put(`/api/v1${SETTINGS}`, { headers, data: { ...now, ...part } })).ok()).toBe(true);
+  await write(page, 'PUT', SETTINGS, { ...now, ...part }, { 'if-match': `"${now.version}"` });
 }
 
 test('a change is told in words, saved and undone', async ({ watch }) => {
@@ -33,7 +30,7 @@ test('a change is told in words, saved and undone', async ({ watch }) => {
   await save(page);
   await expect(page.getByText('Saved. It holds on all hosts.')).toBeVisible();
   await expect(bar(page)).toBeHidden();
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page, 'Saved.');
   await expect(threshold(page)).toHaveValue(before);
 });
 
@@ -89,7 +86,7 @@ test('countries that would lock the user out are tried for two minutes', async (
   await page.route('**/api/v1/settings/firewall**', async (route) => {
     const request = route.request();
     if (request.method() === 'GET') {
-      const response = await route.fetch();
+      const response = await forward(route);
       const settings = await response.json();
       const geo = { ...settings.geo, confirm_until: tried ? new Date(Date.now() + 100_000).toISOString() : null };
       return route.fulfill({ response, json: { ...settings, geo } });

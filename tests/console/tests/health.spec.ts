@@ -1,5 +1,6 @@
+import { forward } from '../support/api.ts';
 import { HOSTS } from '../support/environment.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { expect, holdUndo, loaded, picture, test } from '../support/test.ts';
 
 test('health begins with one sentence, and shows every member', async ({ watch }) => {
   const page = await watch.open('/cluster');
@@ -13,28 +14,34 @@ test('leadership moves to another host and back', async ({ watch }) => {
   const page = await watch.open('/cluster');
   const rows = (role: string) => page.getByRole('row').filter({ has: page.getByRole('cell', { name: role, exact: true }) });
   const leader = rows('Leader').getByRole('rowheader');
+  await loaded(page);
   const before = (await leader.getByRole('link').innerText()).trim();
   const next = rows('Follower').first();
   const name = (await next.getByRole('rowheader').getByRole('link').innerText()).trim();
   await next.getByRole('button', { name: `Make ${name} the leader` }).click();
+  const undo = await holdUndo(page, `${name} leads now.`);
+  await expect(undo).toHaveText(`Undo: make ${before} the leader again`);
   await expect(leader).toContainText(name);
-  await page.getByRole('button', { name: `Undo: make ${before} the leader again` }).click();
+  // The roles can arrive before the page knows that the cluster takes changes again.
+  await expect(page.getByRole('button', { name: `Make ${before} the leader`, exact: true })).toBeEnabled();
+  await undo.click();
   await expect(leader).toContainText(before);
 });
 
 test('a rebuild confirms what the host derived from the log', async ({ watch }) => {
   const page = await watch.open('/cluster');
+  await loaded(page);
   await page.getByRole('button', { name: 'Rebuild' }).click();
   const states = page.getByRole('table', { name: 'What this host derives from the log' });
   await expect(states.getByText('rebuilt: it was right')).toHaveCount(2, { timeout: 60_000 });
 });
 
 test('without a leader the page says what still works', async ({ watch }) => {
-  const page = await watch.open('/');
+  const page = await watch.open('about:blank');
   // The stream would bring the real hosts back.
   await page.route('**/api/v1/events', (route) => route.fulfill({ contentType: 'text/event-stream', body: ': nothing\n\n' }));
   await page.route('**/api/v1/cluster', async (route) => {
-    const answer = await route.fetch();
+    const answer = await forward(route);
     const cluster = await answer.json();
     const silent = { status: 'unknown', role: 'unknown', unknown_since: cluster.now };
     const hosts = cluster.hosts.map((host: { this: boolean }) => (host.this ? { ...host, role: 'candidate' } : { ...host, ...silent }));

@@ -1,5 +1,5 @@
-import { HOSTS } from '../support/environment.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { ENFORCING, HOSTS } from '../support/environment.ts';
+import { expect, holdUndo, loaded, picture, test, watchFor } from '../support/test.ts';
 
 test('each host shows what its firewall does, and opens in place for the rest', async ({ watch }) => {
   const page = await watch.open('/hosts');
@@ -21,25 +21,32 @@ test('a host can be excluded from protection, and taken back', async ({ watch })
   const page = await watch.open('/hosts');
   const row = page.getByRole('row').nth(2);
   await row.getByRole('button', { name: /^Exclude/ }).click();
+  const undo = await holdUndo(page, 'no longer blocks anybody');
   await expect(row).toContainText('excluded');
   await picture(page, 'host-excluded');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo.click();
   await expect(row.getByRole('button', { name: /^Exclude/ })).toBeVisible();
   await expect(row).not.toContainText('excluded');
+  // The next test needs this host's firewall.
+  if (ENFORCING === HOSTS) await expect(row.getByText('blocking', { exact: true })).toBeVisible();
 });
 
 test('a test shows whether the telephone systems of a host are protected', async ({ watch }) => {
+  // A host tests itself five minutes after its start, and refuses a second test meanwhile.
+  watch.expectError(/status of 409/);
   const page = await watch.open('/hosts?open=2');
-  // A host tests itself five minutes after its start. Only this answer shows whether it does now.
-  await (await page.waitForResponse(/\/api\/v1\/selftest/)).finished();
+  await loaded(page);
+  const wasTesting = await watchFor(page.getByRole('main'), /Testing…/);
   await page.getByRole('button', { name: 'Test now' }).click();
-  await expect(page.getByRole('button', { name: 'Testing…' })).toBeVisible();
+  await expect.poll(wasTesting).toBe(true);
   await expect(page.getByRole('button', { name: 'Test now' })).toBeVisible({ timeout: 60_000 });
   await expect(page.getByRole('list', { name: 'Are its telephone systems protected?' })).toContainText('last passed');
 });
 
 test('a new host gets the whole command, and its token can be revoked', async ({ watch }) => {
   const page = await watch.open('/hosts');
+  // The command needs the hosts and the authority of the cluster.
+  await loaded(page);
   await page.getByRole('button', { name: 'Add a host' }).click();
   const dialog = page.getByRole('dialog', { name: 'Add a host' });
   await dialog.getByLabel('Name').fill('proc4');
@@ -60,6 +67,8 @@ test('a new host gets the whole command, and its token can be revoked', async ({
 test('without a secure context the token comes from a command', async ({ watch }) => {
   const page = await watch.open('/hosts');
   await page.evaluate(() => Object.defineProperty(crypto, 'subtle', { value: undefined }));
+  // The command needs the hosts and the authority of the cluster.
+  await loaded(page);
   await page.getByRole('button', { name: 'Add a host' }).click();
   const dialog = page.getByRole('dialog', { name: 'Add a host' });
   await dialog.getByLabel('Name').fill('proc4');

@@ -1,5 +1,5 @@
 import { ATTACKER, ENFORCING } from '../support/environment.ts';
-import { blockByHand, expect, picture, rowOf, test } from '../support/test.ts';
+import { blockByHand, expect, holdUndo, loaded, picture, rowOf, test } from '../support/test.ts';
 
 /** Hosts report every two seconds; the rest is for a busy machine. */
 const SOON = { timeout: 15_000 };
@@ -11,6 +11,7 @@ test('the page of an attacker says why it is blocked, where, and what happened',
   await expect(page.getByRole('list', { name: 'Where it is enforced' }).getByText('drops it')).toHaveCount(ENFORCING, SOON);
   await expect(page.getByRole('table', { name: 'Latest attacks' }).getByRole('row').nth(1)).toBeVisible();
   await picture(page, 'address');
+  await loaded(page);
   const entry = page.getByRole('link', { name: /^entry/ }).last();
   await entry.click();
   await expect(page).toHaveURL(/at=\d+/);
@@ -23,9 +24,10 @@ test('a blocked customer is let in for good with three clicks', async ({ watch }
   await blockByHand(page, '198.51.100.27');
   await rowOf(page, '198.51.100.27').getByRole('link', { name: '198.51.100.27' }).click();
   await page.getByRole('button', { name: 'Always allow' }).click();
+  const undo = await holdUndo(page, '198.51.100.27 is on the allowlist');
   await expect(page.getByRole('heading', { name: 'Always allowed' })).toBeVisible();
   await expect(page.getByRole('button', { name: 'Always allowed' })).toHaveAttribute('aria-disabled', 'true');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo.click();
   await expect(page.getByRole('heading', { name: /^Blocked for another 59 min/ })).toBeVisible(SOON);
   await page.getByRole('button', { name: 'Unblock', exact: true }).click();
   await expect(page.getByRole('heading', { name: 'Not blocked' })).toBeVisible();

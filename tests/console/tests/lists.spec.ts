@@ -1,5 +1,5 @@
 import type { Page } from '@playwright/test';
-import { expect, picture, rowOf, test } from '../support/test.ts';
+import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
 /** Opens the form and types lines; the host has compared them when this returns. */
 async function typeLines(page: Page, lines: string, effect: RegExp) {
@@ -42,12 +42,17 @@ test('an entry can be changed and removed, and each can be undone', async ({ wat
   const change = page.getByRole('dialog', { name: 'Change 198.51.100.50' });
   await change.getByLabel('Note').fill('after');
   await change.getByRole('button', { name: 'Save' }).click();
+  await expect(change).toBeHidden();
+  const undoChange = await holdUndo(page, 'On the denylist');
   await expect(row).toContainText('after');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undoChange.click();
   await expect(row).toContainText('before');
+  // The stream can overtake the answer, whose message would replace that of the removal.
+  await expect(page.getByText(/^On the denylist/)).toBeVisible();
   await row.getByRole('button', { name: 'Remove 198.51.100.50' }).click();
+  const undoRemoval = await holdUndo(page, 'Off the denylist');
   await expect(row).toContainText('removed');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undoRemoval.click();
   await expect(row).toContainText('never');
   await row.getByRole('button', { name: 'Remove 198.51.100.50' }).click();
   await expect(row).toContainText('removed');

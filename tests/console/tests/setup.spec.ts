@@ -1,5 +1,6 @@
 import { AxeBuilder } from '@axe-core/playwright';
 import type { Page } from '@playwright/test';
+import { write } from '../support/api.ts';
 import { expect, picture, test } from '../support/test.ts';
 
 /** What a host with two devices answers: that of a test has none of its own to speak of. */
@@ -16,7 +17,7 @@ const FOUND = {
 const next = (page: Page) => page.getByRole('button', { name: 'Continue' }).click();
 
 test('the first run asks in short steps, and applies the answers', async ({ watch }) => {
-  const page = await watch.open('/blocks');
+  const page = await watch.open('about:blank');
   await page.route('**/api/v1/setup', (route) => route.fulfill({ json: FOUND }));
   await page.goto('/setup');
   await expect(page.getByText('asterisk')).toBeVisible();
@@ -42,15 +43,13 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await page.getByRole('button', { name: 'Apply' }).click();
   await expect(page.getByRole('heading', { name: 'All set' })).toBeVisible();
   await expect(page.getByRole('link', { name: 'Test the protection' })).toBeVisible();
-  const { csrf_token: token } = await (await page.request.get('/api/v1/session')).json();
-  const removed = await page.request.post('/api/v1/lists/allow/remove', { headers: { 'x-csrf-token': token }, data: { items: [{ network: '192.0.2.77' }, { network: '192.0.2.78' }] } });
-  expect(removed.ok()).toBe(true);
+  await write(page, 'POST', '/lists/allow/remove', { items: [{ network: '192.0.2.77' }, { network: '192.0.2.78' }] });
   await page.getByRole('link', { name: 'To the dashboard' }).click();
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
 });
 
 test('on a phone the first run fits, and one tap skips it', async ({ watch }) => {
-  const page = await watch.open('/blocks', { viewport: { width: 390, height: 844 } });
+  const page = await watch.open('about:blank', { viewport: { width: 390, height: 844 } });
   await page.route('**/api/v1/setup', (route) => route.fulfill({ json: FOUND }));
   await page.goto('/setup?step=devices');
   await expect(page.getByText('Step 2 of 5')).toBeVisible();

@@ -1,5 +1,5 @@
 import { oneTimePassword } from '../support/environment.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { expect, picture, test, watchFor } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const REFUSED = /status of (401|429)/;
@@ -28,22 +28,18 @@ test('wrong passwords are refused and slowed down, and a correct one still works
   watch.expectError(REFUSED);
   const page = await watch.open('/', SIGNED_OUT);
   const password = page.getByLabel('One-time password');
-  const waiting = page.getByRole('button', { name: /^Try again in/ });
+  const hadToWait = await watchFor(page.getByRole('button', { name: 'Sign in' }), /^Try again in/);
   await password.fill('not the password');
   await password.press('Enter');
   await expect(page.getByRole('alert')).toContainText('Wrong password');
   await expect(password).toHaveValue('');
-  let hasWaited = false;
-  const seen = waiting.waitFor({ timeout: 30_000 }).then(() => {
-    hasWaited = true;
-  });
-  for (let attempt = 1; attempt < MOST_ATTEMPTS && !hasWaited; attempt += 1) {
+  for (let attempt = 1; attempt < MOST_ATTEMPTS && !(await hadToWait()); attempt += 1) {
     await password.fill('not the password');
     await password.press('Enter');
     // A refused password is cleared. If the user must wait, the text stays.
-    await Promise.race([expect(password).toHaveValue(''), seen]);
+    await expect.poll(async () => (await password.inputValue()) === '' || (await hadToWait())).toBe(true);
   }
-  await seen;
+  await expect.poll(hadToWait).toBe(true);
   await picture(page, 'sign-in-back-off');
   await expect(page.getByRole('button', { name: 'Sign in' })).toHaveAttribute('aria-disabled', 'false', { timeout: 30_000 });
   await password.fill(oneTimePassword());

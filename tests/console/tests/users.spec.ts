@@ -2,9 +2,10 @@
 
 import { readFileSync } from 'node:fs';
 import type { BrowserContextOptions, Locator, Page } from '@playwright/test';
+import { forward, get, write } from '../support/api.ts';
 import { codeOf } from '../support/authenticator.ts';
 import { checkLooks } from '../support/looks.ts';
-import { expect, picture, rowOf, test, type Watch } from '../support/test.ts';
+import { expect, loaded, picture, rowOf, test, type Watch } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const PASSWORD = 'seven herons on a wire';
@@ -89,7 +90,7 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   await page.getByLabel('Read-only').check();
   await page.getByLabel('Expires').selectOption({ label: 'after 7 days' });
   await picture(page, 'token-form');
-  await page.route('**/me/tokens', (route) => (route.request().method() === 'POST' ? route.fetch().then(() => route.abort()) : route.continue()));
+  await page.route('**/me/tokens', (route) => (route.request().method() === 'POST' ? forward(route).then(() => route.abort()) : route.continue()));
   await press(page, 'Create');
   await expect(page.getByRole('alert')).toHaveText('This host does not answer.');
   await page.unrouteAll({ behavior: 'wait' });
@@ -97,19 +98,19 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   await press(page, 'Revoke and create again');
   const headers = { authorization: `Bearer ${await takeSecret(page, 'token')}` };
   await expect(own).toContainText('1 of 10');
-  const [token] = (await (await request.get('/api/v1/me/tokens', { headers })).json()).items;
+  const [token] = (await (await get(request, '/api/v1/me/tokens', headers)).json()).items;
   expect(token).toMatchObject({ name: 'monitoring', read_only: true, networks: { length: 2 } });
   expect((Date.parse(token.expires_at) - Date.parse(token.created_at)) / 86_400_000).toBeCloseTo(7);
   await checkLooks(page, 'tokens');
 
-  for (let more = 2; more <= 10; more += 1) await post(page, '/me/tokens', { name: `script ${more}` });
+  for (let more = 2; more <= 10; more += 1) await write(page, 'POST', '/me/tokens', { name: `script ${more}` });
   await page.reload();
   await expect(own).toContainText('10 of 10');
   await expect(button(page, 'Create a token')).toBeDisabled();
   await press(own, 'Revoke monitoring');
   await press(dialog(page), 'Revoke');
   await expect(own).toContainText('9 of 10');
-  expect((await request.get('/api/v1/me', { headers })).status()).toBe(401);
+  expect((await get(request, '/api/v1/me', headers)).status()).toBe(401);
   await press(own, 'Revoke all');
   await dialog(page).getByRole('textbox').fill(ANA);
   await press(dialog(page), 'Revoke all');
@@ -118,8 +119,8 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
 
 test('a viewer sees no Unblock, and no page asks for what the role lacks', async ({ watch }) => {
   const page = await watch.open('/account', asAna);
-  await post(page, '/users', { email: CLEO, role: 'viewer', password: PASSWORD });
-  await post(page, '/blocks', { address: ADDRESS, seconds: 3600 });
+  await write(page, 'POST', '/users', { email: CLEO, role: 'viewer', password: PASSWORD });
+  await write(page, 'POST', '/blocks', { address: ADDRESS, seconds: 3600 });
   const cleo = await openAs(watch, CLEO, `/blocks?q=${ADDRESS}`);
   await expect(rowOf(cleo, ADDRESS)).toBeVisible();
   await expect(cleo.getByRole('button', { name: /block/i })).toHaveCount(0);
@@ -162,7 +163,7 @@ test('a role can require a second factor, whose step names the e-mail address', 
   await press(page, 'Add');
   await expect(rowOf(page, 'helpdesk')).toContainText('Block and unblock addresses');
   await checkLooks(page, 'roles');
-  await post(page, '/users', { email: DAN, role: 'helpdesk', partitions: ['system'], password: PASSWORD });
+  await write(page, 'POST', '/users', { email: DAN, role: 'helpdesk', partitions: ['system'], password: PASSWORD });
 
   watch.expectError(/status of 422/);
   const dan = await openAs(watch, DAN, '/blocks');
@@ -178,7 +179,7 @@ test('a role can require a second factor, whose step names the e-mail address', 
   const [recovery = ''] = (await takeSecret(dan, 'recovery-codes')).split('\n');
   await link(dan, 'Dashboard').click();
   await expect(heading(dan)).toHaveText('Dashboard');
-  await expect(dan.locator('[aria-busy=true]')).toHaveCount(0);
+  await loaded(dan);
   await dan.goBack();
 
   await signInAgain(dan, DAN, PASSWORD);
@@ -203,7 +204,7 @@ test('a role can require a second factor, whose step names the e-mail address', 
 
 test('rights are explained and changed, and all is taken back from a user who left', async ({ watch, request }) => {
   const page = await watch.open('/users', asAna);
-  const headers = { authorization: `Bearer ${(await post(page, `/users/${CLEO}/tokens`, { name: 'reports' })).token}` };
+  const headers = { authorization: `Bearer ${(await write(page, 'POST', `/users/${CLEO}/tokens`, { name: 'reports' })).token}` };
   const cleo = await openAs(watch, CLEO, '/account');
   await expect(heading(cleo)).toHaveText('Your account');
   await link(page, CLEO).click();
@@ -215,11 +216,11 @@ test('rights are explained and changed, and all is taken back from a user who le
   await press(page, 'Save');
   await expect(page.getByText('Allowed', { exact: true })).toBeVisible();
 
-  expect((await request.get('/api/v1/me', { headers })).status()).toBe(200);
+  expect((await get(request, '/api/v1/me', headers)).status()).toBe(200);
   await press(page, 'Suspend');
   await press(dialog(page), 'Suspend');
   await expect(button(page, 'Activate')).toBeVisible();
-  expect((await request.get('/api/v1/me', { headers })).status()).toBe(401);
+  expect((await get(request, '/api/v1/me', headers)).status()).toBe(401);
   await press(page, 'Remove');
   await dialog(page).getByRole('textbox').fill(CLEO);
   await press(dialog(page), 'Remove');
@@ -273,14 +274,6 @@ async function openEveryPage(page: Page): Promise<void> {
   for (const place of await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').all()) {
     await place.click();
     await expect(heading(page)).toHaveText(await place.innerText());
-    await expect(page.locator('[aria-busy=true]')).toHaveCount(0);
+    await loaded(page);
   }
-}
-
-/** Prepares something through the API, with the page's session. */
-async function post(page: Page, path: string, data: object) {
-  const { csrf_token } = await (await page.request.get('/api/v1/session')).json();
-  const answer = await page.request.post(`/api/v1${path}`, { data, headers: { 'x-csrf-token': csrf_token } });
-  await expect(answer).toBeOK();
-  return answer.json();
 }
