@@ -26,6 +26,8 @@ pub(crate) struct SecretKeyTask {
     vault: Vault,
     /// The keys in use at the last check.
     used: BTreeSet<SecretId>,
+    /// The keys of sent mails at the last check: they were in use too briefly to be seen so.
+    spent: BTreeSet<SecretId>,
     waiting: Waiting,
     /// When the next check is due, by the monotonic clock.
     next: Duration,
@@ -38,8 +40,9 @@ impl Task for SecretKeyTask {
 
     async fn run_once(&mut self) -> Ran {
         let used = self.in_use();
-        if used != self.used || self.next <= self.now() {
-            self.used = used;
+        let spent = self.vault.host.views().mail.outbox.spent_keys().collect();
+        if used != self.used || spent != self.spent || self.next <= self.now() {
+            (self.used, self.spent) = (used, spent);
             let checked = self.check().await.map_err(|error| format!("{error:#}"));
             self.next = self.now() + checked.clone().unwrap_or(RETRY_EVERY);
             let before = std::mem::replace(&mut self.problem, checked.err());
@@ -57,6 +60,7 @@ impl SecretKeyTask {
         Self {
             vault,
             used: BTreeSet::new(),
+            spent: BTreeSet::new(),
             waiting: Waiting::default(),
             next: Duration::ZERO,
             problem: None,
@@ -71,6 +75,7 @@ impl SecretKeyTask {
         let used = self.used.clone();
         let Stock { missing, retired, pending } =
             self.vault.on_disk(move |store| Stock::take(store, &used)).await?;
+        let retired = &retired | &(&pending & &self.spent);
         let unused = &retired | &self.waiting.overdue(&pending, self.now());
         if missing.is_empty() && unused.is_empty() {
             return Ok(CHECK_EVERY);

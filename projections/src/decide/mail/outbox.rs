@@ -104,6 +104,10 @@ impl Message {
     pub fn attempt(&self) -> Option<Attempt> {
         self.claim.map(|claim| Attempt { message: self.number, number: self.attempts, host: claim.host })
     }
+
+    const fn key(&self) -> Option<SecretId> {
+        if let Topic::Login { key, .. } = self.topic { key } else { None }
+    }
 }
 
 /// The messages of one channel.
@@ -228,8 +232,12 @@ impl Outbox {
 
     /// The keys of links in mails that may still be sent.
     pub(super) fn secret_keys(&self) -> impl Iterator<Item = SecretId> {
-        let unsent = self.mail.waiting().chain(self.mail.failed());
-        unsent.filter_map(|message| if let Topic::Login { key, .. } = message.topic { key } else { None })
+        self.mail.waiting().chain(self.mail.failed()).filter_map(Message::key)
+    }
+
+    /// The keys of links in the last mails that were sent. A host may never have seen them in use.
+    pub fn spent_keys(&self) -> impl Iterator<Item = SecretId> {
+        self.mail.sent().filter_map(Message::key)
     }
 
     pub(super) fn add(
