@@ -123,6 +123,9 @@ fn show(host: &Host) -> Result<(), Failure> {
 }
 
 fn choose(Choose { user, each_attack, daily, host }: &Choose) -> Result<(), Failure> {
+    if user.is_none() && !host.is_remote() {
+        return Err(Failure::Usage("name the user, as in --user ana@example.net".to_owned()));
+    }
     let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
     let path = format!("{owner}/notifications");
     let mut choice = ask(host, "GET", &path, None)?;

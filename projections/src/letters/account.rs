@@ -98,7 +98,9 @@ impl Writer<'_> {
         for recorded in &entry.events {
             if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {
                 if let Actor::Administrator(name) = &asked.by {
-                    letter = letter.fact("By", name.visible());
+                    let is_user = name.as_bytes().contains(&b'@');
+                    let by = if is_user { name.visible() } else { "an administrator of the host".to_owned() };
+                    letter = letter.fact("By", by);
                 }
                 letter = letter.fact("IP Address", asked.credential.address.to_string());
             }

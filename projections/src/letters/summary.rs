@@ -41,7 +41,8 @@ impl DayOfAttacks {
             attacks += 1;
             let key = (row.source, row.attack, row.victim);
             if rows.len() < MAX_ROWS || rows.contains_key(&key) {
-                rows.entry(key).or_insert((row.country, 0)).1 += u64::from(row.sanction != Sanction::Observe);
+                rows.entry(key).or_insert((row.country, 0)).1 +=
+                    u64::from(Sanction::SoftBlock <= row.sanction);
             }
         }
         let mut rows = Vec::from_iter(rows);
