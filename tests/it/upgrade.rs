@@ -49,6 +49,21 @@ fn a_data_directory_of_format_4_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_5_opens_completely() {
+    opens_completely(
+        "format-5.tar.gz",
+        &[
+            "MailServerSet",
+            "NotificationsSet",
+            "MailChosen",
+            "MessageSent",
+            "MessageFailed",
+            "LicenseApplied",
+        ],
+    );
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");

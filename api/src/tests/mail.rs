@@ -26,12 +26,16 @@ impl Post for Offline {
     }
 
     fn try_mail(&self, _: MailServer, _: String, _: Letter) -> Later<Trial> {
-        self.try_webhook()
+        Box::pin(async { offline() })
     }
 
     fn try_webhook(&self) -> Later<Trial> {
-        Box::pin(async { Trial { dialogue: Vec::new(), error: Some("offline".to_owned()) } })
+        Box::pin(async { offline() })
     }
+}
+
+fn offline() -> Trial {
+    Trial { dialogue: Vec::new(), error: Some("offline".to_owned()) }
 }
 
 async fn put(client: &Client, path: &str, body: &Value) -> Answer {
@@ -73,7 +77,7 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
             (StatusCode::UNPROCESSABLE_ENTITY, &json!("password"))
         );
     }
-    let records = host.local().get("/api/v1/audit?action=mail.set-server").await.ok();
+    let records = host.local().get("/api/v1/audit?q=mail.set-server").await.ok();
     let fields = |record: &Value| record.to_string();
     assert!(
         fields(&records["items"][1]).contains("***") && !fields(&records["items"][0]).contains("***"),

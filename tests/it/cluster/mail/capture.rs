@@ -10,7 +10,7 @@ pub(super) const AGENT: &str =
 /// A scanner at 203.0.113.66 and a thief of TFTP files at 203.0.113.67 attack 198.51.100.10.
 pub(super) fn record(path: &Path) {
     let scan = format!(
-        "OPTIONS sip:100@198.51.100.10 SIP/2.0\r\nVia: SIP/2.0/UDP 203.0.113.66:5060;branch=z9hG4bK-1\r\n\
+        "OPTIONS sip:100@198.51.100.10 SIP/2.0\r\nVia: SIP/2.0/UDP 203.0.113.66:40000;branch=z9hG4bK-1\r\n\
          From: <sip:100@203.0.113.66>;tag=1\r\nTo: <sip:100@198.51.100.10>\r\nCall-ID: 1\r\nCSeq: 1 OPTIONS\r\n\
          Max-Forwards: 70\r\nUser-Agent: {AGENT}\r\nContent-Length: 0\r\n\r\n"
     );
@@ -32,6 +32,6 @@ fn packet(source: u8, port: u16, payload: &[u8]) -> Vec<u8> {
     let length = |headers: usize| u16::try_from(headers + payload.len()).unwrap().to_be_bytes();
     let ethernet = [2, 0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 2, 8, 0];
     let ip = [0, 0, 0, 0, 64, 17, 0, 0, 203, 0, 113, source, 198, 51, 100, 10];
-    let ports = [5060_u16.to_be_bytes(), port.to_be_bytes()].concat();
+    let ports = [40_000_u16.to_be_bytes(), port.to_be_bytes()].concat();
     [&ethernet[..], &[0x45, 0], &length(28), &ip, &ports, &length(8), &[0, 0], payload].concat()
 }
