@@ -9,6 +9,7 @@ import History from '@lucide/svelte/icons/history';
 import KeyRound from '@lucide/svelte/icons/key-round';
 import LayoutDashboard from '@lucide/svelte/icons/layout-dashboard';
 import ListChecks from '@lucide/svelte/icons/list-checks';
+import Mail from '@lucide/svelte/icons/mail';
 import PhoneCall from '@lucide/svelte/icons/phone';
 import Rss from '@lucide/svelte/icons/rss';
 import ScrollText from '@lucide/svelte/icons/scroll-text';
@@ -71,6 +72,7 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
       { path: '/settings/firewall', name: words.titles.firewall, Icon: SlidersHorizontal, load: withWords(['firewall'], () => import('./pages/firewall/Firewall.svelte')), key: 's', needs: 'sip.read' },
       { path: '/settings/endpoints', name: words.titles.endpoints, Icon: PhoneCall, load: withWords(['endpoints'], () => import('./pages/endpoints/Endpoints.svelte')), key: 't', needs: 'sip.read' },
       { path: '/settings/feeds', name: words.titles.feeds, Icon: Rss, load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')), key: 'f', needs: 'sip.read' },
+      { path: '/settings/notifications', name: words.titles.notifications, Icon: Mail, load: withWords(['notifications'], () => import('./pages/notifications/Notifications.svelte')), key: 'm', needs: 'sip.read' },
     ],
   },
   {

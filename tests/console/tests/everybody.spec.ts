@@ -21,6 +21,7 @@ const PAGES = [
   { name: 'preview', path: '/settings/firewall?part=preview', heading: 'Firewall settings' },
   { name: 'systems', path: '/settings/endpoints', heading: 'Phone systems' },
   { name: 'feeds', path: '/settings/feeds', heading: 'Feeds' },
+  { name: 'notifications', path: '/settings/notifications', heading: 'Notifications' },
   { name: 'sessions', path: '/settings/sessions', heading: 'Sessions' },
   { name: 'first-run', path: '/setup', heading: 'First run' },
   { name: 'past', path: '/attacks?at=5', heading: 'Attack log' },

@@ -52,3 +52,13 @@ test('a trouble is named once: by its feed or host, not by the background task a
   const tasks = ['feed_downloads', 'geoip', 'selftest', 'webhook'].map((name) => ({ ...task, name, problem: 'no answer' }));
   expect(needs([fine], [failing], tasks, NOW).map(({ key }) => key)).toEqual(['feed drop', 'task webhook']);
 });
+
+test('failed messages and a failing server lead to the outbox', () => {
+  const tasks = ['mail', 'webhook'].map((name) => ({ ...task, name, problem: 'no answer' }));
+  const queues = { mail: { waiting: 4, failed: 1, error: 'no answer' }, webhook: { waiting: 0, failed: 2, error: null } };
+  expect(needs([fine], [], tasks, NOW, null, queues).map(({ what, href }) => [what, href])).toEqual([
+    ['The background task mail failed:', '/settings/notifications?part=outbox'],
+    ['The background task webhook failed:', '/cluster'],
+    ['3 messages could not be delivered.', '/settings/notifications?part=outbox'],
+  ]);
+});

@@ -4,12 +4,13 @@ import type { components } from '$openapi';
 import { words } from '../words';
 import { hostNotices, isHeard, type HostNotice } from './cluster';
 import { instant } from './countdown';
-import type { Host, Protection } from './dto';
+import type { Host, Outbox, Protection } from './dto';
 import { licenseWarnings, type Licensing } from './license';
 import { sentence, visible } from './text';
 
 export type Feed = components['schemas']['Feed'];
 export type Task = components['schemas']['Task'];
+type Queues = Pick<Outbox, 'mail' | 'webhook'>;
 
 export interface Need {
   key: string;
@@ -31,15 +32,16 @@ const MAX_NAMES = 3;
 
 const list = new Intl.ListFormat(words.locale);
 const texts = words.dashboard.needs;
+const TO_OUTBOX = { todo: texts.seeOutbox, href: '/settings/notifications?part=outbox' };
 
 function named(names: readonly string[]): string {
   const shown = names.slice(0, MAX_NAMES).map(visible);
   return list.format(names.length > MAX_NAMES ? [...shown, texts.more(names.length - MAX_NAMES)] : shown);
 }
 
-/** Most urgent first. */
-export function needs(hosts: readonly Host[], feeds: readonly Feed[], tasks: readonly Task[], now: number, licensing: Licensing | null = null): Need[] {
-  const all = [...hostNotices(hosts).map(ofHost), ...hosts.flatMap(ofAlerts), ...ofTests(hosts, now), ...ofCountries(hosts, now), ...feeds.flatMap(ofFeed), ...ofTasks(hosts, tasks)];
+/** Most urgent first. `queues` is null for a user who may not see the outbox. */
+export function needs(hosts: readonly Host[], feeds: readonly Feed[], tasks: readonly Task[], now: number, licensing: Licensing | null = null, queues: Queues | null = null): Need[] {
+  const all = [...hostNotices(hosts).map(ofHost), ...hosts.flatMap(ofAlerts), ...ofTests(hosts, now), ...ofCountries(hosts, now), ...feeds.flatMap(ofFeed), ...ofTasks(hosts, tasks, queues), ...ofOutbox(queues)];
   all.push(...licenseWarnings(licensing).map((warning): Need => ({ ...warning, tone: 'warn', todo: words.license.see, href: '/hosts' })));
   return [...all.filter(({ tone }) => tone === 'bad'), ...all.filter(({ tone }) => tone === 'warn')];
 }
@@ -114,13 +116,20 @@ function ofFeed({ name, mode, file, failure }: Feed): Need[] {
 }
 
 /** Failing background tasks, except those whose trouble the other needs name. */
-function ofTasks(hosts: readonly Host[], tasks: readonly Task[]): Need[] {
+function ofTasks(hosts: readonly Host[], tasks: readonly Task[], queues: Queues | null): Need[] {
   const told = new Set(['geoip', 'feed_downloads']);
   // A single host has no other one that could test it.
   if (hosts.length === 1) told.add('selftest');
+  // The outbox explains a server that fails, but no other trouble of these tasks.
+  const isStuck = (name: string) => (name === 'mail' || name === 'webhook') && Boolean(queues?.[name].error);
   return tasks.flatMap(({ name, problem }) =>
     problem === null || told.has(name)
       ? []
-      : [{ key: `task ${name}`, tone: 'warn', what: texts.task(name), why: sentence(problem), todo: texts.seeTasks, href: '/cluster' }],
+      : [{ key: `task ${name}`, tone: 'warn', what: texts.task(name), why: sentence(problem), ...(isStuck(name) ? TO_OUTBOX : { todo: texts.seeTasks, href: '/cluster' }) }],
   );
+}
+
+function ofOutbox(queues: Queues | null): Need[] {
+  const failed = queues === null ? 0 : queues.mail.failed + queues.webhook.failed;
+  return failed === 0 ? [] : [{ key: 'outbox', tone: 'warn', what: texts.unsent(failed), why: texts.unsentMore, ...TO_OUTBOX }];
 }

@@ -30,6 +30,10 @@ export type CustomerCount = Schemas['CustomerCount'];
 export type BlockedCountry = Schemas['BlockedCountry'];
 export type Unblocked = Schemas['Unblocked'];
 export type SetupFacts = Schemas['Setup'];
+export type MailServer = Schemas['MailServer'];
+export type Notifications = Schemas['Notifications'];
+export type Outbox = Schemas['Outbox'];
+export type Trial = Schemas['Trial'];
 
 export type AttackType = Attack['type'];
 export type Rule = Attack['rule'];

@@ -2,10 +2,11 @@
 <script lang="ts">
   import { words } from '../../words';
   import { needs, type Feed, type Need, type Task } from '../../lib/dashboard-needs';
-  import type { Host, Page } from '../../lib/dto';
+  import type { Host, Outbox, Page } from '../../lib/dto';
   import { clock } from '../../state/clock.svelte';
   import { licensing } from '../../state/license';
   import { Resource } from '../../state/resource.svelte';
+  import { may } from '../../state/session.svelte';
 
   /** Null until they are known. */
   const { hosts }: { hosts: readonly Host[] | null } = $props();
@@ -15,17 +16,19 @@
   const SHOWN = 4;
   const feeds = new Resource<Page<Feed>>(() => '/feeds', { every: POLL_MS });
   const tasks = new Resource<Page<Task>>(() => '/tasks', { every: POLL_MS });
+  const outbox = new Resource<Outbox>(() => '/outbox', { params: () => ({ per: 1 }), every: POLL_MS });
+  const sources = $derived(may('log.read') ? [feeds, tasks, outbox] : [feeds, tasks]);
   $effect(() => feeds.follow());
   $effect(() => tasks.follow());
+  $effect(() => (may('log.read') ? outbox.follow() : undefined));
 
   const texts = words.dashboard.needs;
-  const failed = $derived(feeds.problem !== null || tasks.problem !== null);
-  const waiting = $derived(hosts === null || (!failed && (feeds.value === null || tasks.value === null)));
-  const all = $derived(needs(hosts ?? [], feeds.value?.items ?? [], tasks.value?.items ?? [], clock.now, licensing.value));
+  const failed = $derived(sources.some(({ problem }) => problem !== null));
+  const waiting = $derived(hosts === null || (!failed && sources.some(({ value }) => value === null)));
+  const all = $derived(needs(hosts ?? [], feeds.value?.items ?? [], tasks.value?.items ?? [], clock.now, licensing.value, outbox.value));
 
   function retry(): void {
-    void feeds.load();
-    void tasks.load();
+    for (const source of sources) void source.load();
   }
 </script>
 

@@ -20,6 +20,10 @@ export const KINDS = {
     'LicenseApplied', 'LicenseRemoved',
   ],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
+  mail: [
+    'MailServerSet', 'NotificationsSet', 'MailChosen', 'LoginMailOrdered',
+    'MessagesQueued', 'MessageClaimed', 'MessageSent', 'MessageFailed', 'MessagesRetried',
+  ],
   log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut', 'LevelRaised', 'LogRanAhead'],
 } as const satisfies Record<string, readonly string[]>;
 

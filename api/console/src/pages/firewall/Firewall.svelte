@@ -4,6 +4,7 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
+  import Tabs from '../../components/Tabs.svelte';
   import type { Part } from './changes';
   import { Draft } from './draft.svelte';
   import Bar from './Bar.svelte';
@@ -23,6 +24,7 @@
 
   const part = $derived(PARTS.find((name) => name === route.params.get('part')) ?? 'blocking');
   const parts = $derived(PARTS.filter((name) => name !== 'preview' || draft.changes.length > 0 || part === 'preview'));
+  const tabs = $derived(parts.map((name) => ({ text: words.firewall.parts[name], href: route.with({ part: name === 'blocking' ? null : name, back: null }), current: name === part })));
   const until = $derived(route.at === null ? (draft.base?.geo.confirm_until ?? null) : null);
 
   /** Saves, unless a value is wrong: then it leads there. */
@@ -50,11 +52,7 @@
   {@const settings = draft.mine}
   {#if until !== null}<Trial {until} onkeep={() => draft.confirm()} />{/if}
 
-  <nav aria-label={words.firewall.title}>
-    {#each parts as name (name)}
-      <a href={route.with({ part: name === 'blocking' ? null : name, back: null })} aria-current={name === part ? 'page' : undefined}>{words.firewall.parts[name]}</a>
-    {/each}
-  </nav>
+  <Tabs label={words.firewall.title} {tabs} />
 
   {#key draft.discards}
     <fieldset class="form" disabled={route.at !== null || !may('settings.edit')} bind:this={form}>
@@ -72,30 +70,6 @@
 {/if}
 
 <style>
-  nav {
-    display: flex;
-    flex-wrap: wrap;
-    gap: 4px 24px;
-    margin-top: 4px;
-  }
-
-  nav a {
-    padding: 10px 0 8px;
-    border-bottom: 2px solid transparent;
-    color: var(--dim);
-    text-decoration: none;
-  }
-
-  nav a:hover {
-    color: var(--accent);
-  }
-
-  nav a[aria-current] {
-    border-bottom-color: var(--accent);
-    color: var(--ink);
-    font-weight: 600;
-  }
-
   .form {
     min-width: 0;
     margin: 0;

@@ -9,6 +9,7 @@
   import Notice from '../../components/Notice.svelte';
   import Section from '../../components/Section.svelte';
   import Factor from './Factor.svelte';
+  import MailChoice from './MailChoice.svelte';
   import PasswordForm from './PasswordForm.svelte';
 
   const say = words.profile;
@@ -33,6 +34,7 @@
       <p><Act onclick={() => (changing = true)}>{say.change}</Act></p>
     </Section>
     {#if changing}<PasswordForm email={user.email} onclose={() => (changing = false)} />{/if}
+    {#if !me.must_set_up_second_factor}<MailChoice {user} />{/if}
   {/if}
   {#if !me.must_set_up_second_factor}
     <Section title={say.rights}>

@@ -1,4 +1,4 @@
-<!-- One user: the account, its API tokens and its rights. -->
+<!-- One user: the account, its API tokens, notifications and rights. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -18,7 +18,9 @@
   import Explain from './Explain.svelte';
   import PasswordLink from './PasswordLink.svelte';
   import UserForm from './UserForm.svelte';
+  import MailChoice from '../profile/MailChoice.svelte';
   import UserTokens from '../tokens/UserTokens.svelte';
+  import { LoginMail } from './login-mail.svelte';
   import { partitionsOf, stateOf, wishOf } from './users';
 
   const say = words.users;
@@ -27,6 +29,8 @@
   // The page has the same path as its document, and outlives a change of the path for a moment.
   const found = new Resource<User>(() => route.path);
   $effect(() => (route.path.startsWith('/users/') ? found.follow() : undefined));
+  const mail = new LoginMail();
+  $effect(() => mail.follow());
 
   let editing = $state(false);
   let linked = $state.raw<UserWritten | null>(null);
@@ -93,10 +97,11 @@
   />
   {#if may('audit.read')}<p><a href="/audit?user={encodeURIComponent(user.email)}">{say.audit}</a></p>{/if}
   {#if isOwn || may('token.admin')}<UserTokens {user} title={words.titles.tokens} />{/if}
+  <MailChoice {user} />
   <Explain {user} />
-  {#if editing}<UserForm id={user.id} start={wishOf(user)} ondone={saved} onclose={() => (editing = false)} />{/if}
+  {#if editing}<UserForm id={user.id} start={wishOf(user)} {mail} ondone={saved} onclose={() => (editing = false)} />{/if}
 {/if}
-<PasswordLink written={linked} onclose={() => (linked = null)} />
+<PasswordLink written={linked} {mail} onclose={() => (linked = null)} />
 
 <style>
   p {

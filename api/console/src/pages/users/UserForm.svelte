@@ -9,14 +9,25 @@
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
   import Checks from '../../components/Checks.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import NewPassword from '../../components/NewPassword.svelte';
   import Select from '../../components/Select.svelte';
+  import type { LoginMail } from './login-mail.svelte';
   import { changedFields, type Wish } from './users';
 
-  const { id, start, ondone, onclose }: { id: string | null; start: Wish; ondone: (done: UserWritten) => void; onclose: () => void } = $props();
+  interface Props {
+    id: string | null;
+    start: Wish;
+    mail: LoginMail;
+    /** `byMail`: the new user is to get log-in details by mail. */
+    ondone: (done: UserWritten, byMail: boolean) => void;
+    onclose: () => void;
+  }
+
+  const { id, start, mail, ondone, onclose }: Props = $props();
 
   const say = words.users;
   const shared = words.access;
@@ -28,12 +39,14 @@
   let byLink = $state(before.role !== 'administrator');
   let password = $state('');
   let repeated = $state('');
+  let byMail = $state(true);
 
   $effect(() => roles.follow());
 
   const role = $derived(roles.value?.items.find(({ name }) => name === wish.role));
   const isAdministrator = $derived(wish.role === 'administrator');
   const mayHaveAll = $derived(role?.global && sessions.me?.all_partitions);
+  const mayMail = $derived(id === null && mail.isPossible && wish.status === 'active');
   const offered = $derived((roles.value?.items ?? []).filter(({ name }) => name !== 'administrator' || sessions.me?.all_partitions));
 
   function mistake(): [string, string] | null {
@@ -50,11 +63,11 @@
     const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
     if (Object.keys(body).length === 0) return onclose();
     const done = await sending.run(() => (id === null ? api.write<UserWritten>('POST', '/users', body) : api.write<UserWritten>('PUT', `/users/${id}`, body)));
-    if (done !== null) ondone(done);
+    if (done !== null) ondone(done, mayMail && byMail);
   }
 </script>
 
-<DialogForm title={id === null ? say.add : shared.editNamed(visible(before.email))} submit={id === null ? shared.add : shared.save} busy={sending.busy || roles.value === null} problem={roles.problem?.message ?? sending.message} onsubmit={submit} {onclose}>
+<DialogForm title={id === null ? say.add : shared.editNamed(visible(before.email))} submit={id === null ? shared.add : shared.save} busy={sending.busy || roles.value === null || (id === null && !mail.isKnown)} problem={roles.problem?.message ?? sending.message} onsubmit={submit} {onclose}>
   <Field name="email" inputmode="email" autocapitalize="off" label={shared.email} {sending} bind:value={wish.email} />
   <div class="pairs">
     <Field name="first_name" label={say.firstName} {sending} bind:value={wish.first_name} />
@@ -81,6 +94,12 @@
       <option value={false}>{say.byPassword}</option>
     </Select>
     {#if !byLink}<NewPassword {sending} bind:password bind:repeated />{/if}
+  {/if}
+  {#if mayMail}
+    <div>
+      <Check label={say.mail.wanted} bind:checked={byMail} />
+      {#if byMail && !byLink}<p class="dim small">{say.mail.noPassword}</p>{/if}
+    </div>
   {/if}
 </DialogForm>
 

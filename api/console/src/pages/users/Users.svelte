@@ -17,6 +17,7 @@
   import When from '../../components/When.svelte';
   import PasswordLink from './PasswordLink.svelte';
   import UserForm from './UserForm.svelte';
+  import { LoginMail } from './login-mail.svelte';
   import { partitionsOf, stateOf, wishOf } from './users';
 
   const say = words.users;
@@ -25,19 +26,27 @@
   const ANY = '*';
   const list = new Listing<User>(() => '/users', { params: ['q', 'role', 'partition'] });
   const roles = new Resource<Page<UserRole>>(() => '/roles');
+  const mail = new LoginMail();
   let invited = $state.raw<UserWritten | null>(null);
 
   $effect(() => list.follow());
   $effect(() => roles.follow());
+  $effect(() => mail.follow());
 
   const adding = $derived(may('user.edit') && route.at === null ? route.params.get('add') : null);
   const choices = (all: string, names: string[] = []) => [{ value: '', text: all }, ...names.map((value) => ({ value, text: value }))];
 
-  function added(done: UserWritten): void {
+  async function added(done: UserWritten, byMail: boolean): Promise<void> {
     route.filter({ add: null });
     invited = done;
     toasts.say(done.user.id, shared.added(visible(done.user.email)));
     void sessions.refresh();
+    if (!byMail) return;
+    const { state, text } = await mail.send(done);
+    // The dialog of the link shows the result, while it is open.
+    if (done.link && invited === done) return;
+    if (state === 'failed') toasts.complain('login-mail', text);
+    else toasts.say('login-mail', text);
   }
 </script>
 
@@ -77,9 +86,9 @@
 <ListEnd {list}><p class="dim">{say.none}</p></ListEnd>
 
 {#if adding !== null}
-  <UserForm id={null} start={wishOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })} ondone={added} onclose={() => route.filter({ add: null })} />
+  <UserForm id={null} start={wishOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })} {mail} ondone={added} onclose={() => route.filter({ add: null })} />
 {/if}
-<PasswordLink written={invited} onclose={() => (invited = null)} />
+<PasswordLink written={invited} {mail} onclose={() => (invited = null)} />
 
 <style>
   .first {

@@ -95,6 +95,9 @@ export const dashboard: Words['dashboard'] = {
     feedHolds: 'Seine letzte Datei gilt noch.',
     feedOver: 'Keine Datei von ihm gilt; seine Adressen werden nicht gesperrt.',
     task: (name) => `Die Hintergrundaufgabe ${name} ist fehlgeschlagen:`,
+    unsent: (n) => `${many(n, 'Nachricht ließ', 'Nachrichten ließen')} sich nicht zustellen.`,
+    unsentMore: 'Der Postausgang nennt den Grund und kann es erneut versuchen.',
+    seeOutbox: 'Zum Postausgang',
   },
 
   latestBlocks: 'Neueste Sperren',

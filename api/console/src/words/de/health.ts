@@ -128,6 +128,7 @@ export const health: Words['health'] = {
     member_list: 'Liste der Hosts',
     selftest: 'Täglicher Selbsttest',
     sensor_policy: 'Einstellungen des Sensors',
-    webhook: 'Benachrichtigungen',
+    mail: 'Versand von E-Mails',
+    webhook: 'Versand an den Webhook',
   },
 };

@@ -9,6 +9,7 @@ export const titles = {
   firewall: 'Firewall-Einstellungen',
   endpoints: 'Telefonanlagen',
   feeds: 'Feeds',
+  notifications: 'Mitteilungen',
   sessions: 'Sitzungen',
   users: 'Benutzer',
   roles: 'Rollen',

@@ -32,6 +32,13 @@ export const users: Words['users'] = {
   link: (email) => `Link für ${email}`,
   linkMore: (time) => `Senden Sie ihn dem Benutzer, der damit ein Passwort festlegt. Er gilt einmal, bis ${time}.`,
   newLink: 'Neuer Passwort-Link',
+  mail: {
+    wanted: 'E-Mail mit Zugangsdaten senden',
+    noPassword: 'Das Passwort steht nicht in der E-Mail.',
+    send: 'Per E-Mail senden',
+    queued: (email) => `Eine E-Mail an ${email} liegt im Postausgang.`,
+    failed: (reason) => `Die Zugangsdaten wurden nicht gesendet: ${reason}`,
+  },
   suspend: 'Sperren',
   suspendMore: (email) => `Alle Sitzungen und API-Tokens von ${email} enden sofort. Sie können das Konto später wieder aktivieren.`,
   activate: 'Aktivieren',

@@ -103,6 +103,9 @@ export const dashboard = {
     feedHolds: 'Its last file is still in use.',
     feedOver: 'No file of it is in use, so its addresses are not blocked.',
     task: (name: string) => `The background task ${name} failed:`,
+    unsent: (n: number) => `${many(n, 'message', 'messages')} could not be delivered.`,
+    unsentMore: 'The outbox shows why, and can try again.',
+    seeOutbox: 'See the outbox',
   },
 
   latestBlocks: 'Latest blocks',

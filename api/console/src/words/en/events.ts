@@ -30,6 +30,7 @@ export const events = {
     settings: 'Settings',
     hosts: 'Hosts',
     access: 'Sign-ins',
+    mail: 'Mail and webhook',
     log: 'Upkeep of the log',
   },
   source: 'Address or network',

@@ -127,6 +127,7 @@ export const health = {
     member_list: 'List of hosts',
     selftest: 'Daily self-test',
     sensor_policy: 'Settings of the sensor',
-    webhook: 'Notifications',
+    mail: 'Delivery of mail',
+    webhook: 'Delivery to the webhook',
   } as Record<string, string | undefined>,
 };

@@ -13,6 +13,7 @@ import type { health } from './health';
 import type { hosts } from './hosts';
 import type { ip } from './ip';
 import type { lists } from './lists';
+import type { notifications } from './notifications';
 import type { partitions } from './partitions';
 import type { profile } from './profile';
 import type { roles } from './roles';
@@ -33,6 +34,7 @@ export type Words = typeof common & {
   health: typeof health;
   events: typeof events;
   feeds: typeof feeds;
+  notifications: typeof notifications;
   sessions: typeof sessions;
   setup: typeof setup;
   access: typeof access;

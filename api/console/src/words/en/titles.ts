@@ -9,6 +9,7 @@ export const titles = {
   firewall: 'Firewall settings',
   endpoints: 'Phone systems',
   feeds: 'Feeds',
+  notifications: 'Notifications',
   sessions: 'Sessions',
   users: 'Users',
   roles: 'Roles',

@@ -31,6 +31,13 @@ export const users = {
   link: (email: string) => `Link for ${email}`,
   linkMore: (time: string) => `Send it to the user, who sets a password with it. It works once, until ${time}.`,
   newLink: 'New password link',
+  mail: {
+    wanted: 'Send e-mail with log-in details',
+    noPassword: 'The mail does not contain the password.',
+    send: 'Send it by e-mail',
+    queued: (email: string) => `A mail to ${email} is queued.`,
+    failed: (reason: string) => `The log-in details were not mailed: ${reason}`,
+  },
   suspend: 'Suspend',
   suspendMore: (email: string) => `All sessions and API tokens of ${email} end at once. You can activate the account again later.`,
   activate: 'Activate',

@@ -1,0 +1,96 @@
+<!-- A message of the outbox; a mail opens in place. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { duration, instant } from '../../lib/countdown';
+  import type { Outbox } from '../../lib/dto';
+  import { fullTime, shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { route } from '../../state/route.svelte';
+  import When from '../../components/When.svelte';
+  import Letter from './Letter.svelte';
+  import { inFull } from './mail';
+
+  const { message }: { message: Outbox['items'][number] } = $props();
+
+  const say = words.notifications;
+  const COLUMNS = 4;
+  const { id, channel, to, state, attempts, host, next_attempt_at: next, ended_at: ended, error } = $derived(message);
+  const kind = $derived(say.kinds[message.kind] ?? visible(message.kind));
+  const open = $derived(channel === 'mail' && route.params.get('open') === String(id));
+</script>
+
+<tr>
+  <th scope="row" class="first kind">
+    {#if channel === 'mail'}
+      <button type="button" aria-expanded={open} onclick={() => route.filter({ open: open ? null : id, page: route.params.get('page') })}>{kind}</button>
+    {:else}{kind}{/if}
+    <span class="dim small figures">#{id}</span>
+  </th>
+  <td class="wide to">{#if to === null}{say.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}</td>
+  <td data-label={say.queued}><When at={message.queued_at} /></td>
+  <td class="wide state">
+    <span data-state={state}>{say.states[state]}</span>
+    {#if ended !== null}<When at={ended} />{/if}
+    {#if host !== null}<span class="dim">{say.onHost(visible(host))}</span>{/if}
+    {#if next !== null}
+      {@const left = instant(next) - clock.now}
+      <time class="dim figures" datetime={next} title={fullTime(next)}>{left > 0 ? say.nextAttempt(duration(left), shortTime(next, clock.now)) : say.due}</time>
+    {/if}
+    {#if error !== null && state !== 'sent'}<p class="small">{say.attempts(attempts)}: <span lang="en">{inFull(error)}</span></p>{/if}
+  </td>
+</tr>
+{#if open}<tr><td colspan={COLUMNS} class="wide letter"><Letter path="/outbox/{id}" /></td></tr>{/if}
+
+<style>
+  button {
+    min-height: 24px;
+    padding: 0;
+    border: 0;
+    background: none;
+    color: var(--accent);
+    text-align: start;
+  }
+
+  button::before {
+    content: '▸ ';
+  }
+
+  button[aria-expanded='true']::before {
+    content: '▾ ';
+  }
+
+  .wide {
+    overflow-wrap: anywhere;
+  }
+
+  @media (min-width: 721px) {
+    .kind,
+    .to {
+      width: 22%;
+    }
+
+    .state {
+      width: 38%;
+    }
+
+    td.letter {
+      padding: 0 0 12px;
+      border-top: 0;
+    }
+  }
+
+  [data-state] {
+    margin-inline-end: 4px;
+    color: var(--warn-text);
+    font-weight: 600;
+  }
+
+  [data-state='failed'] {
+    color: var(--bad);
+  }
+
+  [data-state='sent'] {
+    color: var(--good);
+  }
+</style>

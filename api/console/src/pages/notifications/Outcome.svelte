@@ -1,0 +1,50 @@
+<!-- How a test went, with what both sides said. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { visible } from '../../lib/text';
+  import Sheet from './Sheet.svelte';
+  import { inFull } from './mail';
+  import type { Test } from './test.svelte';
+
+  const { test, accepted }: { test: Test; accepted: (host: string, to: string) => string } = $props();
+
+  const say = words.notifications;
+  const { trial } = $derived(test);
+  let outcome: HTMLElement | undefined;
+
+  // It may lie below the window.
+  $effect(() => {
+    if (trial !== null) outcome?.scrollIntoView({ block: 'nearest' });
+  });
+</script>
+
+<div bind:this={outcome}>
+  <div role="status">
+    {#if test.busy}<p class="dim">{say.testing}</p>
+    {:else if test.problem !== null}<p class="bad">{inFull(test.message)}</p>
+    {:else if trial?.accepted}<p class="good">{accepted(visible(trial.host), visible(trial.to))}</p>
+    {:else if trial !== null}<p class="bad"><strong>{say.testFailed(visible(trial.host))}</strong> <span lang="en">{inFull(trial.error ?? '')}</span></p>{/if}
+  </div>
+  {#if trial?.dialogue.length}<Sheet title={say.dialogue} about={say.dialogueMore} text={trial.dialogue.join('\n')} />{/if}
+</div>
+
+<style>
+  div {
+    scroll-margin-block: 64px 16px;
+  }
+
+  p {
+    margin-bottom: 12px;
+    padding-inline-start: 10px;
+    border-inline-start: 3px solid;
+    overflow-wrap: anywhere;
+  }
+
+  .good {
+    color: var(--good);
+  }
+
+  .bad {
+    color: var(--bad);
+  }
+</style>

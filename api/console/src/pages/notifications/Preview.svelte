@@ -1,0 +1,54 @@
+<!-- Mails before they are sent: an example of each kind, and the real summaries. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Letter from './Letter.svelte';
+  import Outcome from './Outcome.svelte';
+  import { Test } from './test.svelte';
+
+  const { hasServer }: { hasServer: boolean } = $props();
+
+  const say = words.notifications;
+  const choices = Object.entries({ ...say.examples, ...say.summaries }).map(([value, text]) => ({ value, text }));
+  const test = new Test('/mail/test');
+
+  const shown = $derived((choices.find(({ value }) => value === route.params.get('mail')) ?? choices[0])?.value ?? '');
+  const isExample = $derived(shown in say.examples);
+
+  // The result of a test belongs to the mail that was shown.
+  $effect(() => {
+    void shown;
+    test.trial = null;
+  });
+</script>
+
+<div class="filters">
+  <Choice name="mail" label={say.mail} shown {choices} />
+  {#if isExample && may('settings.edit')}<Act refused={hasServer ? null : say.noServer} onclick={() => test.send({ example: shown })}>{say.sendExample}</Act>{/if}
+</div>
+<p class="dim">{isExample ? say.exampleMore : say.summaryMore} {say.textOnly}</p>
+<div class="sheets">
+  {#key shown}<div><Letter path="/mail/{isExample ? 'examples' : 'summaries'}/{shown}" /></div>{/key}
+  <Outcome {test} accepted={say.mailAccepted} />
+</div>
+
+<style>
+  .filters {
+    border-top: 1px solid var(--line);
+  }
+
+  .filters :global(:is(label, select.field)) {
+    min-width: 0;
+    max-width: 100%;
+  }
+
+  .sheets {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    gap: 16px;
+    padding-top: 12px;
+  }
+</style>

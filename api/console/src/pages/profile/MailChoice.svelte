@@ -1,0 +1,78 @@
+<!-- The notifications that a user gets. A change is saved at once. -->
+<script lang="ts">
+  import type { components } from '$openapi';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { User } from '../../lib/dto';
+  import { attempt } from '../../state/attempt';
+  import { hosts } from '../../state/cluster.svelte';
+  import { Resource } from '../../state/resource.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import { toasts } from '../../state/toasts.svelte';
+  import Check from '../../components/Check.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+
+  type Choice = components['schemas']['MailChoice'];
+
+  const { user }: { user: User } = $props();
+
+  const say = words.access.mails;
+  const KINDS = ['each_attack', 'daily_summary'] as const;
+  const isOwn = $derived(user.id === sessions.me?.user?.id);
+  const path = $derived(`${isOwn ? '/me' : `/users/${user.id}`}/notifications`);
+  /** What the user may get depends on these. */
+  const reach = $derived(JSON.stringify([user.email, user.status, user.role, user.partitions]));
+  const stored = new Resource<components['schemas']['MailChoiceShown']>(() => path);
+  /** The choice that is being saved. */
+  let wanted = $state.raw<Choice | null>(null);
+  /** Writes go one after the other, so that the last click wins. */
+  let writes = Promise.resolve();
+
+  $effect(() => (void reach, stored.follow()));
+
+  function choose({ each_attack, daily_summary }: Choice): void {
+    const [choice, to] = [{ each_attack, daily_summary }, path];
+    wanted = choice;
+    writes = writes.then(async () => {
+      if ((await attempt(to, () => api.write('PUT', to, choice))) !== null) toasts.say(to, say.saved);
+      await stored.load();
+      if (wanted === choice) wanted = null;
+    });
+  }
+</script>
+
+<Section title={words.titles.notifications}>
+  <Loading of={stored} />
+  {#if stored.value !== null}
+    {@const { may_choose, cluster_sends } = stored.value}
+    {@const choice = wanted ?? stored.value}
+    {#if may_choose}
+      <fieldset disabled={hosts.writesRefused !== null || !(isOwn || may('user.edit'))} title={hosts.writesRefused}>
+        {#each KINDS as kind (kind)}
+          <div>
+            <Check label={say.kinds[kind]} bind:checked={() => choice[kind], (checked) => choose({ ...choice, [kind]: checked })} />
+            {#if !cluster_sends[kind]}<span class="dim small">{say.notSent}</span>{/if}
+          </div>
+        {/each}
+      </fieldset>
+    {/if}
+    <p class="dim">{may_choose ? '' : say.mayNot} {say.always}</p>
+  {/if}
+</Section>
+
+<style>
+  fieldset {
+    min-width: 0;
+    margin: 0 0 6px;
+    padding: 0;
+    border: 0;
+  }
+
+  div {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 0 12px;
+  }
+</style>

@@ -1,0 +1,52 @@
+/** Mails log-in details to users, if the cluster has a mail server. */
+
+import type { components } from '$openapi';
+import { words } from '../../words';
+import * as api from '../../lib/api';
+import type { Notifications, UserWritten } from '../../lib/dto';
+import { Problem } from '../../lib/problem';
+import { sentence, visible } from '../../lib/text';
+import { Resource } from '../../state/resource.svelte';
+import { may } from '../../state/session.svelte';
+
+export interface Order {
+  of: UserWritten;
+  state: 'sending' | 'queued' | 'failed';
+  text: string;
+}
+
+export class LoginMail {
+  /** The last mail that was asked for. */
+  order = $state.raw<Order | null>(null);
+  #source = new Resource<Notifications | components['schemas']['MailChoiceShown']>(() => (may('sip.read') ? '/notifications' : '/me/notifications'));
+
+  /** Finds out whether there is a mail server. Call it in an `$effect`. */
+  follow(): (() => void) | undefined {
+    return may('user.edit') ? this.#source.follow() : undefined;
+  }
+
+  get isKnown(): boolean {
+    return this.#source.value !== null || this.#source.problem !== null;
+  }
+
+  get isPossible(): boolean {
+    const { value } = this.#source;
+    if (value === null) return false;
+    // Users outside the partition `system` see only whether the cluster mails notifications.
+    return 'has_mail_server' in value ? value.has_mail_server : Object.values(value.cluster_sends).includes(true);
+  }
+
+  async send(of: UserWritten): Promise<Order> {
+    const say = words.users.mail;
+    let order: Order = { of, state: 'queued', text: say.queued(visible(of.user.email)) };
+    this.order = { of, state: 'sending', text: '' };
+    try {
+      await api.write('POST', `/users/${of.user.id}/login-mail`, { link: of.link?.path ?? null });
+    } catch (problem) {
+      if (!(problem instanceof Problem)) throw problem;
+      order = { of, state: 'failed', text: say.failed(sentence(problem.message)) };
+    }
+    if (this.order?.of === of) this.order = order;
+    return order;
+  }
+}
