@@ -19,6 +19,8 @@ use serde::{Deserialize, Serialize};
 pub const MAX_WAITING: usize = 10_000;
 /// Failed messages that are kept for a retry.
 const MAX_FAILED: usize = 1_000;
+/// How long a failed message is kept: a mistyped address must not need attention for ever.
+const FAILED_KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 /// Sent messages that are still shown.
 const MAX_SENT: usize = 100;
 /// The pause after a first setback. It doubles with each further one.
@@ -302,6 +304,12 @@ impl Outbox {
                 queue.failed.drain(..count).map(|old| (old.number, Message { tried_since: at, ..old }));
             queue.waiting.extend(again);
             queue.wake(at);
+        }
+    }
+
+    pub(super) fn forget_old_failures(&mut self, at: Timestamp) {
+        for queue in [&mut self.mail, &mut self.webhook] {
+            queue.failed.retain(|failed| at.since(failed.due) < FAILED_KEPT_FOR);
         }
     }
 

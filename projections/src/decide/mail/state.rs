@@ -117,7 +117,7 @@ impl Mail {
         self.attacks.iter().any(|(at, mailed)| *mailed == group && now.since(*at) < INCIDENT_LASTS)
     }
 
-    /// Folds any event: other families end the webhook, remove users and raise the level.
+    /// Folds any event: others end the webhook, mark the days, remove users and raise the level.
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         if let Event::Mail(event) = event {
             self.evolve_own(event, index, at);
@@ -130,6 +130,8 @@ impl Mail {
                     self.outbox.wake(Channel::Webhook, at)
                 }
             }
+        } else if let Event::Chapter(_) = event {
+            self.outbox.forget_old_failures(at); // A chapter is cut every day.
         } else if let Event::Account(event) = event
             && let AccountEvent::UserRemoved(removed) = &**event
         {

@@ -124,6 +124,18 @@ fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
 }
 
 #[test]
+fn a_failed_mail_is_forgotten_after_a_week() {
+    let mut world = World::new();
+    world.attack(1, Sanction::Block);
+    assert!(world.claim(1, 1) && world.fail(attempt(1, 1), Setback::Final));
+    let cut = Event::from(ChapterCut { chapter: ChapterNumber::new(1), last: LogIndex::new(1) });
+    for (days, kept) in [(6, 1), (8, 0)] {
+        world.model.mail.evolve(&cut, LogIndex::new(99), world.now.after(days * 24 * HOUR));
+        assert_eq!(world.model.mail.outbox.queue(Channel::Mail).failed().len(), kept);
+    }
+}
+
+#[test]
 fn a_full_outbox_shows_its_oldest_as_failed() {
     let mut world = World::new();
     let topic = Topic::ReplicationRecovered { server: Text::default(), target: Text::default() };

@@ -30,10 +30,7 @@ export class LoginMail {
   }
 
   get isPossible(): boolean {
-    const { value } = this.#source;
-    if (value === null) return false;
-    // Users outside the partition `system` see only whether the cluster mails notifications.
-    return 'has_mail_server' in value ? value.has_mail_server : Object.values(value.cluster_sends).includes(true);
+    return this.#source.value?.has_mail_server ?? false;
   }
 
   async send(of: UserWritten): Promise<Order> {
