@@ -240,9 +240,7 @@ impl Fetcher {
 
     /// Where a server is, if files may come from there.
     async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, Reason> {
-        let found = tokio::net::lookup_host((target.host.as_str(), target.port())).await;
-        let found: Vec<IpAddr> =
-            found.map_err(Reason::Name)?.map(|address| address.ip().to_canonical()).collect();
+        let found = crate::resolver::resolve(&target.host).await.map_err(Reason::Name)?;
         let mut inside = None;
         let mut usable = Vec::new();
         for address in found {

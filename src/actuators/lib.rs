@@ -4,4 +4,5 @@
 pub mod fetch;
 pub mod firewall;
 pub mod geo;
+pub mod resolver;
 pub mod xdp;

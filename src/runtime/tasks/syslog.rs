@@ -4,6 +4,7 @@
 //! delivered once the server has answered its end by closing too (RFC 5425, section 4.4). Only then
 //! is the position saved. The log is the queue: an outage of any length loses nothing.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,7 +107,9 @@ impl Syslog {
 
 async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     let connector = TlsConnector::from(Arc::new(tls(config)?));
-    let tcp = TcpStream::connect((&*config.server.to_str(), config.port)).await?;
+    let found = actuators::resolver::resolve(&config.server.to_str()).await?;
+    let addresses: Vec<_> = found.into_iter().map(|address| SocketAddr::new(address, config.port)).collect();
+    let tcp = TcpStream::connect(addresses.as_slice()).await?;
     tcp.set_nodelay(true)?;
     let began = Instant::now();
     let mut stream = connector.connect(config.server.clone(), tcp).await.context("set up TLS 1.3")?;

@@ -1,0 +1,143 @@
+//! Finds the addresses of outside servers through the system's resolver, with a cache.
+//!
+//! ```text
+//!  answer ──1 minute──> asked again at the next use ──1 day without an answer──> forgotten
+//! ```
+//!
+//! The name server may be the very machine that is under attack, and that is when notifications
+//! matter. So the last answer is used while there is no newer one (RFC 8767). The system's resolver
+//! follows `/etc/hosts` and `nsswitch.conf`, but does not report times to live.
+
+#![expect(clippy::disallowed_methods, reason = "this shell reads the clock and asks in a task of its own")]
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::time::timeout;
+
+/// How long an answer is used without asking: the shortest time to live that is common.
+const FRESH: Duration = Duration::from_secs(60);
+/// How long it is used if the resolver fails: time enough to mend that.
+const KEPT: Duration = Duration::from_secs(24 * 3_600);
+/// How long a caller waits for a newer answer if there is an old one (RFC 8767, section 5).
+const PATIENCE: Duration = Duration::from_millis(1_800);
+/// Names in the cache: many times the feeds and servers of a cluster.
+const MAX_NAMES: usize = 256;
+/// Addresses of one name: pools have a handful.
+const MAX_ADDRESSES: usize = 32;
+
+/// One for the process, like the system's resolver behind it.
+static CACHE: Mutex<Cache> = Mutex::new(Cache(BTreeMap::new()));
+
+/// The addresses of a name, in the resolver's order; at least one. An address stands for itself.
+pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
+    if let Ok(address) = name.parse::<IpAddr>() {
+        return Ok(vec![address.to_canonical()]);
+    }
+    let name = name.to_ascii_lowercase();
+    let cached = cache().get(&name, Instant::now());
+    match cached {
+        Cached::Fresh(addresses) => Ok(addresses),
+        // The task goes on after the timeout, so that a slow answer reaches the cache.
+        Cached::Stale(addresses) => match timeout(PATIENCE, tokio::spawn(ask(name))).await {
+            Ok(Ok(Ok(newer))) => Ok(newer),
+            Ok(Ok(Err(_)) | Err(_)) | Err(_) => Ok(addresses),
+        },
+        Cached::Nothing => ask(name).await,
+    }
+}
+
+/// Has every name resolved again at its next use.
+pub fn expire() {
+    cache().expire();
+}
+
+async fn ask(name: String) -> io::Result<Vec<IpAddr>> {
+    let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
+    let addresses: Vec<_> = found.map(|found| found.ip().to_canonical()).take(MAX_ADDRESSES).collect();
+    if addresses.is_empty() {
+        return Err(ErrorKind::NotFound.into());
+    }
+    cache().put(name, addresses.clone(), Instant::now());
+    Ok(addresses)
+}
+
+fn cache() -> MutexGuard<'static, Cache> {
+    CACHE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Default)]
+struct Cache(BTreeMap<String, Answer>);
+
+struct Answer {
+    addresses: Vec<IpAddr>,
+    at: Instant,
+    fresh_for: Duration,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Cached {
+    Fresh(Vec<IpAddr>),
+    Stale(Vec<IpAddr>),
+    Nothing,
+}
+
+impl Cache {
+    fn get(&self, name: &str, now: Instant) -> Cached {
+        match self.0.get(name).map(|answer| (answer, now.duration_since(answer.at))) {
+            Some((answer, age)) if age < answer.fresh_for => Cached::Fresh(answer.addresses.clone()),
+            Some((answer, age)) if age < KEPT => Cached::Stale(answer.addresses.clone()),
+            Some(_) | None => Cached::Nothing,
+        }
+    }
+
+    /// A full cache drops its oldest answer.
+    fn put(&mut self, name: String, addresses: Vec<IpAddr>, now: Instant) {
+        self.0.insert(name, Answer { addresses, at: now, fresh_for: FRESH });
+        let oldest = self.0.iter().min_by_key(|(_, answer)| answer.at).map(|(name, _)| name.clone());
+        if let Some(oldest) = oldest.filter(|_| MAX_NAMES < self.0.len()) {
+            self.0.remove(&oldest);
+        }
+    }
+
+    fn expire(&mut self) {
+        self.0.values_mut().for_each(|answer| answer.fresh_for = Duration::ZERO);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NAME: &str = "hooks.example.net";
+
+    fn addresses() -> Vec<IpAddr> {
+        vec![IpAddr::from([192, 0, 2, 1])]
+    }
+
+    #[test]
+    fn an_answer_is_fresh_for_a_minute_and_kept_for_a_day() {
+        let (mut cache, start) = (Cache::default(), Instant::now());
+        assert_eq!(cache.get(NAME, start), Cached::Nothing);
+        cache.put(NAME.to_owned(), addresses(), start);
+        let after = |seconds| cache.get(NAME, start + Duration::from_secs(seconds));
+        assert_eq!(after(59), Cached::Fresh(addresses()));
+        assert_eq!([after(60), after(86_399)], [Cached::Stale(addresses()), Cached::Stale(addresses())]);
+        assert_eq!(after(86_400), Cached::Nothing);
+        cache.expire();
+        assert_eq!(cache.get(NAME, start), Cached::Stale(addresses()));
+    }
+
+    #[test]
+    fn a_full_cache_drops_its_oldest_answer() {
+        let (mut cache, start) = (Cache::default(), Instant::now());
+        cache.put(NAME.to_owned(), addresses(), start);
+        for number in 0..MAX_NAMES {
+            cache.put(format!("{number}.example.net"), addresses(), start + FRESH);
+        }
+        assert_eq!((cache.0.len(), cache.get(NAME, start + FRESH)), (MAX_NAMES, Cached::Nothing));
+    }
+}
