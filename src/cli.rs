@@ -13,6 +13,7 @@ mod audit;
 mod backtest;
 mod bench;
 mod capture;
+mod check;
 mod client;
 mod cluster;
 mod demo;
@@ -21,6 +22,7 @@ mod doctor;
 mod endpoints;
 mod explain;
 mod feeds;
+mod finding;
 mod geo;
 mod host;
 mod lists;
@@ -54,9 +56,11 @@ use self::host::Host;
 use crate::config::ConfigError;
 use crate::provision::ProvisionError;
 
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("PALISADE_COMMIT"), ")");
+
 /// Protect VoIP hosting clusters: detect SIP attacks and block the attackers on every host
 #[derive(Parser)]
-#[command(name = "palisade", version, max_term_width = 100)]
+#[command(name = "palisade", version = VERSION, max_term_width = 100)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -66,6 +70,8 @@ struct Arguments {
 enum Command {
     /// Run three hosts on this machine, with attack traffic and the console
     Demo(demo::Arguments),
+    /// Check a configuration against this machine, without starting the host
+    Check(check::Arguments),
     /// Run this host
     Serve(serve::Arguments),
     /// Find attacks in capture files
@@ -233,6 +239,7 @@ pub fn run() -> ExitCode {
 fn dispatch(command: Command) -> Result<(), Failure> {
     match command {
         Command::Demo(arguments) => demo::run(&arguments),
+        Command::Check(arguments) => check::run(&arguments),
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),

@@ -25,6 +25,7 @@ mod confinement;
 mod driver;
 mod firewall;
 mod handle;
+mod hangups;
 mod identity;
 mod inbox;
 mod listeners;
@@ -32,6 +33,7 @@ mod machine;
 mod metrics;
 mod peers;
 mod recent_registrations;
+mod reload;
 mod restore;
 mod runner;
 mod secrets;
@@ -40,6 +42,7 @@ mod sensing;
 mod start;
 mod state;
 pub mod storage;
+mod supervisor;
 pub(crate) mod system;
 pub mod tasks;
 mod twin;
@@ -53,6 +56,8 @@ use node::{HostPicture, Input};
 use tokio::runtime::Runtime;
 
 pub(crate) use self::firewall::layout::{layout as firewall_layout, suited_to_bridges};
+use self::hangups::{Hangup, Hangups};
+use self::reload::Reloader;
 use self::start::Host;
 use self::storage::data_dir::{DataDirectory, LOCAL_TOKEN};
 use crate::config::{Config, ConsoleSecurity};
@@ -67,33 +72,47 @@ const HAND_OVER_LOOKS: u32 = 20;
 const DRAIN: Duration = Duration::from_secs(3);
 
 /// Runs this host until a signal ends it. `announce` is called with the console's address and
-/// its server.
+/// its server, `reopen_log` at each SIGHUP.
 pub fn run(
     config: Config,
     announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
+    reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
     confinement::confine(&config)?;
     sensing::sensor::check(&config)?;
     let tokio = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    // Caught before the start, which may take long: it would end the process.
+    let hangups = Hangups::listen(&tokio)?;
+    let reloader = Reloader::new(&config);
+    supervisor::status("reading the log");
     let mut host = Host::start(&config, &tokio)?;
     let scheme = match config.console.security {
         ConsoleSecurity::PlainOnLoopback => "http",
         ConsoleSecurity::HostCertificate | ConsoleSecurity::Files { .. } => "https",
     };
-    announce(&format!("{scheme}://{}", host.server.address()), &host.server)?;
+    let console = format!("{scheme}://{}", host.server.address());
+    announce(&console, &host.server)?;
+    supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
-    let ended = tokio.block_on(host.wait_for_end());
+    let ended = tokio.block_on(host.wait_for_end(hangups, |host| {
+        reopen_log();
+        reloader.reload(host);
+    }));
     host.stop(tokio)?;
     ended
 }
 
 impl Host {
     /// Waits for a signal, or for a thread that must not end.
-    async fn wait_for_end(&mut self) -> anyhow::Result<()> {
+    async fn wait_for_end(&mut self, mut hangups: Hangups, reload: impl Fn(&Self)) -> anyhow::Result<()> {
         let mut check = tokio::time::interval(CHECK_EVERY);
         loop {
             tokio::select! {
                 () = self.signals.next() => return Ok(()),
+                hangup = hangups.next() => match hangup {
+                    Hangup::Reload => reload(self),
+                    Hangup::TerminalClosed => return Ok(()),
+                },
                 _ = check.tick() => {
                     if self.driver.is_finished() || self.firewall.is_finished() {
                         bail!("a thread that must not end has ended");
@@ -127,6 +146,7 @@ impl Host {
 
     fn stop(self, tokio: Runtime) -> anyhow::Result<()> {
         tracing::info!("stops");
+        supervisor::stopping();
         tokio.block_on(self.hand_over());
         self.sensors.stop();
         self.stop.send_replace(true);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, RwLock};
 
 use ipnet::IpNet;
 use tokio::sync::{Semaphore, watch};
@@ -60,7 +60,7 @@ pub(crate) struct App {
     pub(crate) host_name: String,
     pub(crate) version: String,
     pub(crate) build: String,
-    pub(crate) names: ServerNames,
+    pub(crate) names: RwLock<ServerNames>,
     sign_ins: Mutex<SignIns>,
     notes: Mutex<Notes>,
     rations: Mutex<Rations>,
@@ -105,7 +105,7 @@ impl App {
             host_name,
             version,
             build,
-            names: ServerNames::new(names, &transport),
+            names: RwLock::new(ServerNames::new(names, &transport)),
             sign_ins: Mutex::default(),
             notes: Mutex::default(),
             rations: Mutex::default(),

@@ -71,6 +71,11 @@ pub(crate) fn answer(path: &str, headers: &HeaderMap) -> Result<Response, ApiErr
     serve(&Dist::get, path, headers)
 }
 
+/// Whether this program was built with the console.
+pub fn has_console() -> bool {
+    Dist::get("index.html").is_some()
+}
+
 /// Finds a file by its path below `dist`.
 type Files = dyn Fn(&str) -> Option<EmbeddedFile>;
 

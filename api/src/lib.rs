@@ -46,6 +46,7 @@ mod write;
 pub use app::Config;
 pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
+pub use console::has_console;
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError};
 pub use sign_in_reporter::SignInReporter;

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use http::Request;
@@ -26,7 +26,7 @@ use tokio_rustls::TlsAcceptor;
 use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
-use crate::auth::Cookie;
+use crate::auth::{Cookie, ServerNames};
 use crate::connections::{Neighbourhood, Places};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
@@ -123,6 +123,11 @@ impl Server {
     /// The handle for renewing the server's certificate.
     pub fn certificate_setter(&self) -> CertificateSetter {
         CertificateSetter { acceptor: Arc::clone(&self.acceptor) }
+    }
+
+    /// Answers under these names from now on, and under those in the transport's certificate.
+    pub fn set_names(&self, names: Vec<String>, transport: &Transport) {
+        *self.app.names.write().unwrap_or_else(PoisonError::into_inner) = ServerNames::new(names, transport);
     }
 
     /// The handle for exempting users who are signed in from blocks.

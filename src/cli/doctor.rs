@@ -14,10 +14,11 @@ use actuators::firewall::{self, Capability, DeviceName, Enforcement, Preview, Us
 use actuators::xdp::{FastPath, FastPathState};
 use anyhow::Context;
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::finding::{Finding, Health, report};
 use super::print::text;
-use super::{Client, Failure, Format, block_on, checked, selftest};
+use super::{Client, Failure, Format, block_on, check, checked, selftest};
 use crate::config::{self, Config, FirewallConfig};
 use crate::runtime::{firewall_layout, suited_to_bridges};
 use crate::secret_files::SecretFiles;
@@ -30,6 +31,9 @@ const LOW_SPACE: u64 = 2 << 30;
 const SLOW_SYNC_MS: u128 = 50;
 /// Number of measured syncs.
 const SYNCS: usize = 20;
+/// What a program without the console says.
+pub(super) const NO_CONSOLE: &str = "this program was built without the console; install the package, or Node 20 or \
+    newer and then run `make build` or `cargo install --force`";
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -41,22 +45,11 @@ pub(super) struct Arguments {
     format: Format,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Health {
-    Good,
-    Limited,
-    Bad,
-}
-
-struct Finding {
-    subject: &'static str,
-    health: Health,
-    detail: String,
-}
-
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let config = arguments.config.as_deref().map(config::load).transpose()?;
-    let data = config.as_ref().map_or_else(std::env::temp_dir, |config| config.data.clone());
+    let data = config
+        .as_ref()
+        .map_or_else(std::env::temp_dir, |config| check::nearest_folder(&config.data).to_owned());
     let covered = config.as_ref().filter(|config| config.firewall.enabled).map(covered).transpose()?;
     let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
     let this = hosts.iter().find(|host| host["this"] == true);
@@ -68,6 +61,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         clock_finding(this),
         space_finding(&data),
         sync_finding(&data),
+        console_finding(),
     ];
     findings.extend(this.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
@@ -75,29 +69,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     for kind in ["twin", "version", "webhook"] {
         findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
     }
-    for finding in &findings {
-        print(finding, arguments.format);
-    }
-    let bad = findings.iter().filter(|finding| finding.health == Health::Bad).count();
-    if bad == 0 {
-        Ok(())
-    } else {
-        Err(Failure::Failed(anyhow::anyhow!("{bad} of {} checks failed", findings.len())))
-    }
-}
-
-fn print(finding: &Finding, format: Format) {
-    let health = match finding.health {
-        Health::Good => "good",
-        Health::Limited => "limited",
-        Health::Bad => "bad",
-    };
-    match format {
-        Format::Text => println!("{health:<8} {:<10} {}", finding.subject, finding.detail),
-        Format::Jsonl => {
-            println!("{}", json!({ "check": finding.subject, "health": health, "detail": finding.detail }));
-        }
-    }
+    findings.extend(config.as_ref().and_then(webhook_finding));
+    findings.extend(config.iter().flat_map(check::findings));
+    report(&findings, arguments.format)
 }
 
 /// The devices that the firewall of a configuration would cover on this machine.
@@ -117,6 +91,20 @@ fn alert(host: &Value, subject: &'static str) -> Option<Finding> {
     let alert = host["alerts"].as_array()?.iter().find(|alert| alert["kind"] == subject)?;
     let detail = format!("{}: {}", text(&host["name"]), text(&alert["detail"]));
     Some(Finding { subject, health: Health::Limited, detail })
+}
+
+fn console_finding() -> Finding {
+    let (health, detail) =
+        if api::has_console() { (Health::Good, "built in") } else { (Health::Limited, NO_CONSOLE) };
+    Finding { subject: "console", health, detail: detail.to_owned() }
+}
+
+/// Says so if the running host's cluster has no webhook.
+fn webhook_finding(config: &Config) -> Option<Finding> {
+    let answer = block_on(Client::new(config).ok()?.ask("GET", "/settings/firewall", None)).ok()?;
+    let is_off = answer.status == 200 && answer.body["webhook"].as_str().is_none_or(str::is_empty);
+    let detail = "incidents are not posted: the setting webhook has no URL".to_owned();
+    is_off.then_some(Finding { subject: "webhook", health: Health::Off, detail })
 }
 
 fn secrets_finding(config: &Config) -> Finding {
@@ -198,6 +186,10 @@ fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview
                 format!("; XDP drops on {}", names(fast_path))
             };
             Finding { subject, health: Health::Limited, detail: detail + &on }
+        }
+        (FastPathState::Loaded { .. }, Some(Preview { fast_path, .. })) if fast_path.is_empty() => {
+            let detail = "XDP drops nowhere: this machine has none of firewall.devices".to_owned();
+            Finding { subject, health: Health::Limited, detail }
         }
         (FastPathState::Loaded { .. }, covered) => {
             let on =
@@ -333,6 +325,8 @@ fn sync_times(data: &Path) -> anyhow::Result<Vec<u128>> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -1,11 +1,16 @@
 //! `palisade serve`: runs this host until it gets a signal to stop.
 
+mod output;
+
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use tracing::Level;
 
+use self::output::Output;
+use super::doctor::NO_CONSOLE;
 use super::host::USUAL_CONFIG;
 use super::print::try_line;
 use super::{Failure, Format};
@@ -22,12 +27,30 @@ pub(super) struct Arguments {
     /// Log format
     #[arg(long, value_enum, default_value = "text")]
     log_format: Format,
+    /// Append the log to this file instead of standard error. SIGHUP opens it again
+    #[arg(long, value_name = "FILE")]
+    log_file: Option<PathBuf>,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let served = serve(arguments);
+    if served.is_err() && output::is_journal() {
+        // The failure is printed next.
+        eprint!("{}", output::priority(Level::ERROR));
+    }
+    served
+}
+
+fn serve(arguments: &Arguments) -> Result<(), Failure> {
     let config = config::load(&arguments.config)?;
-    start_log(arguments)?;
+    let output = Output::open(arguments.log_file.as_deref())?;
+    start_log(arguments, output.clone())?;
     let announce = |address: &str, server: &api::Server| {
+        if !api::has_console() {
+            try_line(format_args!("API: {address}"));
+            tracing::warn!("{NO_CONSOLE}");
+            return Ok(());
+        }
         try_line(format_args!("console: {address}"));
         // A service's output stays in the journal, where others read it.
         if std::io::stdout().is_terminal() {
@@ -40,17 +63,24 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         Ok(())
     };
-    runtime::run(config, announce).context("run the host")?;
-    Ok(())
+    let ended = runtime::run(config, announce, || output.reopen()).context("run the host");
+    if let (Err(error), Output::File { .. }) = (&ended, &output) {
+        tracing::error!("{error:#}");
+    }
+    Ok(ended?)
 }
 
-fn start_log(arguments: &Arguments) -> Result<(), Failure> {
+fn start_log(arguments: &Arguments, output: Output) -> Result<(), Failure> {
     let filter = tracing_subscriber::EnvFilter::try_new(&arguments.log).map_err(|error| {
         Failure::Usage(format!("--log '{}': {error}; write a level such as info", arguments.log))
     })?;
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(output.clone());
+    // A failed write is reported on standard error, which panics if that is what failed.
+    let log = log.log_internal_errors(matches!(output, Output::File { .. }));
     match arguments.log_format {
-        Format::Text => log.with_ansi(std::io::stderr().is_terminal()).init(),
+        // The journal has the time already.
+        Format::Text if matches!(output, Output::Journal) => log.with_ansi(false).without_time().init(),
+        Format::Text => log.with_ansi(output.is_terminal()).init(),
         Format::Jsonl => log.json().init(),
     }
     Ok(())

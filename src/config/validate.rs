@@ -416,7 +416,7 @@ impl Context<'_> {
         let standard = GeoConfig::default();
         let url = match &section.url {
             None => standard.url,
-            Some(url) if fetch::is_url(url.get_ref()) => url.get_ref().clone(),
+            Some(url) if url.get_ref().is_empty() || fetch::is_url(url.get_ref()) => url.get_ref().clone(),
             Some(url) => {
                 let reason = "is no URL like https://example.net/countries-{month}.mmdb.gz".to_owned();
                 return Err(self.refuse("geo.url", url.span(), reason));

@@ -37,7 +37,7 @@ pub(crate) fn start(
         version,
         local_token,
         metrics_token,
-        names: config.console.names.iter().cloned().chain([config.name.clone(), machine_name()]).collect(),
+        names: names(config),
         subscribers: config.console.subscribers.clone(),
         limits: Limits::default(),
     };
@@ -47,7 +47,13 @@ pub(crate) fn start(
     Ok(Server::start(listener, server, ports, stop)?)
 }
 
-fn transport(config: &Config) -> anyhow::Result<Transport> {
+/// The names under which the server answers, beside those in its certificate.
+pub(crate) fn names(config: &Config) -> Vec<String> {
+    config.console.names.iter().cloned().chain([config.name.clone(), machine_name()]).collect()
+}
+
+/// Reads the console's certificate and key.
+pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
     let read = |path: &Path| std::fs::read(path).with_context(|| format!("read {}", path.display()));
     let (certificate, key) = match &config.console.security {
         ConsoleSecurity::PlainOnLoopback => return Ok(Transport::PlainOnLoopback),

@@ -5,13 +5,17 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 
 use super::sensing::hep;
+use super::supervisor;
+use super::system::has_address;
 use crate::config::Config;
 
 /// How long to wait for a previous process that still has a port.
 const BIND_PATIENCE: Duration = Duration::from_secs(10);
+/// How long to wait for an address: DHCP and spanning trees take up to a minute or two at boot.
+const ADDRESS_PATIENCE: Duration = Duration::from_secs(600);
 /// How often to try again.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
 
@@ -25,6 +29,8 @@ pub(crate) struct Listeners {
 impl Listeners {
     /// Binds all sockets; an error names the one that failed.
     pub(crate) fn bind(config: &Config) -> anyhow::Result<Self> {
+        await_address("cluster.listen", config.cluster.listen, ADDRESS_PATIENCE)?;
+        await_address("console.listen", config.console.listen, ADDRESS_PATIENCE)?;
         let reports = config.hep.as_ref().map(|hep| {
             hep::Listener::bind(hep)
                 .with_context(|| format!("listen for reports on {} (sensor.hep)", hep.listen))
@@ -35,6 +41,25 @@ impl Listeners {
             reports: reports.transpose()?,
         })
     }
+}
+
+/// Waits until the machine has an address, which may come late at boot.
+fn await_address(key: &'static str, address: SocketAddr, patience: Duration) -> anyhow::Result<()> {
+    if has_address(address) {
+        return Ok(());
+    }
+    let (started, ip) = (Instant::now(), address.ip());
+    tracing::warn!(address = %ip, key, "this machine does not have the address yet; waiting for it");
+    supervisor::status(&format!("waiting for the address {ip} ({key})"));
+    while !has_address(address) {
+        ensure!(
+            started.elapsed() < patience,
+            "{key}: {ip} is not an address of this machine; `ip address` lists them"
+        );
+        std::thread::park_timeout(BIND_PAUSE);
+    }
+    tracing::info!(address = %ip, "the address is there");
+    Ok(())
 }
 
 /// Binds a socket. A previous process may need a moment to release it.

@@ -92,6 +92,7 @@ pub(crate) struct Host {
     /// Ends the server when it turns true.
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) signals: StopSignals,
+    pub(crate) spared: Exemptions,
 }
 
 impl Host {
@@ -116,7 +117,7 @@ impl Host {
         let startup = Startup { config, tokio, host: &host };
         let Listeners { peers, console, reports } = Listeners::bind(config)?;
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
-        let orders = firewall.orders.clone();
+        let (orders, spared) = (firewall.orders.clone(), firewall.spared.clone());
         let services = startup.start_services(&orders);
         let transport = startup.start_transport(peers, instance, &services, &orders)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
@@ -147,7 +148,7 @@ impl Host {
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
         startup.start_reports(firewall, services, &sensors, &server)?;
         let (handle, firewall) = (host, firewall_thread);
-        Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals })
+        Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals, spared })
     }
 }
 
@@ -185,7 +186,7 @@ impl Startup<'_> {
     ) -> anyhow::Result<(Firewall, JoinHandle<()>)> {
         let spared = Exemptions::new(self.config, self.host.clocks.clone());
         *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared.now([]);
-        if let Some(resolve) = spared.resolve(self.config) {
+        if let Some(resolve) = spared.resolve(&self.config.data) {
             self.start_task(resolve);
         }
         let setup = worker::Setup {
@@ -406,6 +407,7 @@ impl Startup<'_> {
         self.start_task(AlertTask {
             host: host(),
             secrets: SecretFiles::of(self.config),
+            reports: self.config.hep.as_ref().map(|hep| hep.listen),
             fetcher: self.fetcher(),
             logged: BTreeSet::new(),
         });

@@ -5,6 +5,9 @@
     clippy::disallowed_methods,
     reason = "this shell draws random bytes and reads the kernel's release"
 )]
+use std::io::ErrorKind;
+use std::net::{SocketAddr, UdpSocket};
+
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -37,6 +40,12 @@ pub(crate) fn kernel_release() -> String {
 /// The machine's hostname.
 pub(crate) fn machine_name() -> String {
     std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned()
+}
+
+/// Whether this machine can listen on the address now, whatever the port.
+pub(crate) fn has_address(mut address: SocketAddr) -> bool {
+    address.set_port(0);
+    !UdpSocket::bind(address).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
 }
 
 /// Random bytes of the system.

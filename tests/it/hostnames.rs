@@ -70,7 +70,7 @@ fn an_exempt_hostname_keeps_its_addresses_without_a_name_server() {
 
 /// The command in its own mount namespace, where the system resolver uses only this test's name
 /// server.
-fn with_resolver(folder: &Path, serve: &Command) -> Command {
+pub(crate) fn with_resolver(folder: &Path, serve: &Command) -> Command {
     let mut command = Command::new("unshare");
     command.args(["--mount", "--", "sh", "-c", "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\""]);
     command

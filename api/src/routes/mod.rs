@@ -45,7 +45,7 @@ mod table;
 mod tasks;
 mod users;
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue};
 use http::{HeaderMap, Method};
@@ -124,7 +124,8 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     let is_metrics = request.path == metrics::PATH;
     // Monitoring uses names of its own, and a page has no way to get its token.
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
-    let named = if is_monitoring { Ok(()) } else { app.names.check(&request.headers) };
+    let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
+    let named = if is_monitoring { Ok(()) } else { names().check(&request.headers) };
     let result = match named {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,

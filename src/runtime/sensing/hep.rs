@@ -8,7 +8,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use sensors::hep::{self, ParseError, Report};
-use socket2::SockRef;
+use socket2::{Domain, SockRef, Socket, Type};
 
 use crate::config::{HepConfig, SharedKey};
 
@@ -47,9 +47,21 @@ pub(crate) enum Refused {
     },
 }
 
+/// Binds an address that the machine lacks. Reports are optional, so the host starts without them;
+/// they arrive as soon as the address does.
+fn bind_ahead(address: SocketAddr) -> std::io::Result<UdpSocket> {
+    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
+    rustix::net::sockopt::set_ip_freebind(&socket, true)?;
+    socket.bind(&address.into())?;
+    Ok(socket.into())
+}
+
 impl Listener {
     pub(crate) fn bind(config: &HepConfig) -> std::io::Result<Self> {
-        let socket = UdpSocket::bind(config.listen)?;
+        let socket = match UdpSocket::bind(config.listen) {
+            Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bind_ahead(config.listen)?,
+            bound => bound?,
+        };
         socket.set_read_timeout(Some(WAIT))?;
         // The system may allow less.
         let _ = SockRef::from(&socket).set_recv_buffer_size(BUFFER);

@@ -2,6 +2,7 @@
 //! all hosts, where `cluster status`, `doctor` and the dashboard show them.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use projections::host_status::Alert;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::system::has_address;
 use crate::secret_files::SecretFiles;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -32,6 +34,8 @@ const BEFORE_USERS: &str = "it runs an older version. Until it is upgraded, user
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) secrets: SecretFiles,
+    /// Where telephone systems report.
+    pub(crate) reports: Option<SocketAddr>,
     pub(crate) fetcher: Fetcher,
     /// The current alerts that this host's log has already.
     pub(crate) logged: BTreeSet<(HostId, String)>,
@@ -43,7 +47,8 @@ impl Task for AlertTask {
     async fn run_once(&mut self) -> Ran {
         let (this, cluster) = (self.host.identity.host, self.host.cluster());
         let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
-        let own = own.into_iter().filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
+        let own = own.into_iter().chain([("reports", self.reports())]);
+        let own = own.filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
         let older = cluster
             .hosts
             .iter()
@@ -75,6 +80,13 @@ impl AlertTask {
             Some(self.host.views().settings.current().webhook.visible()).filter(|url| !url.is_empty())?;
         let reason = self.fetcher.with_hosts(self.host.hosts_addresses()).objection(&url)?;
         Some(format!("the webhook gets no incidents while this host leads: {reason}"))
+    }
+
+    fn reports(&self) -> Option<String> {
+        let address = self.reports.filter(|address| !has_address(*address))?.ip();
+        Some(format!(
+            "reports of telephone systems are off until this machine has the address {address} (sensor.hep)"
+        ))
     }
 
     fn twins(&self) -> Vec<Alert> {

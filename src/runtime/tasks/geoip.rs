@@ -26,10 +26,14 @@ use crate::shared_files::SharedFiles;
 
 /// How often to retry a file that could not be used.
 const RETRY_EVERY: Duration = Duration::from_secs(10);
+/// How often a lasting problem is logged again.
+const REMIND_EVERY: Duration = Duration::from_secs(24 * 3_600);
 /// How long a download may take: 4 MB over a slow line.
 const FETCH_WITHIN: Duration = Duration::from_secs(120);
 /// Placeholder for year and month in a URL.
 const MONTH: &str = "{month}";
+/// Why a host downloads no database.
+pub(crate) const URL_IS_EMPTY: &str = "downloads of the country database are off: geo.url is empty";
 
 /// Background task that loads the chosen database. Until the cluster has chosen one, it is that of
 /// the configuration or the system.
@@ -37,6 +41,8 @@ pub(crate) struct GeoIpTask {
     chosen: Arc<ChosenDatabase>,
     /// The chosen file, whether it was there, and when it was tried last.
     tried: Option<(Option<(SharedFile, bool)>, Duration)>,
+    /// When to log a lasting problem again; `None` while there is none.
+    reminder: Option<Duration>,
 }
 
 struct ChosenDatabase {
@@ -53,7 +59,7 @@ impl GeoIpTask {
         let own = config.geo.database.clone().or_else(installed);
         let chosen = ChosenDatabase { geo: Geo::default(), files, host, own };
         chosen.look();
-        Self { chosen: Arc::new(chosen), tried: None }
+        Self { chosen: Arc::new(chosen), tried: None, reminder: None }
     }
 
     /// Looks up countries.
@@ -68,6 +74,7 @@ impl Task for GeoIpTask {
     async fn run_once(&mut self) -> Ran {
         let wanted = self.chosen.wanted();
         if self.chosen.is_settled(wanted) {
+            self.reminder = None;
             return Ran::well(Next::OnLog);
         }
         let now = self.chosen.host.clocks.now().monotonic;
@@ -79,6 +86,10 @@ impl Task for GeoIpTask {
             let _ = tokio::task::spawn_blocking(move || chosen.look()).await; // The next run retries it.
         }
         let problem = self.chosen.geo.now().problem;
+        if self.reminder.take_if(|due| *due <= now).is_some() && !problem.is_empty() {
+            tracing::warn!(problem, "countries");
+        }
+        self.reminder.get_or_insert(now + REMIND_EVERY);
         let next = Next::OnLogOrAfter(RETRY_EVERY);
         if problem.is_empty() { Ran::well(next) } else { Ran::badly(next, problem) }
     }
@@ -156,6 +167,9 @@ impl Examiner {
         let now = self.host.clocks.now().wall;
         let bytes = match source {
             GeoSource::Upload(bytes) => bytes,
+            GeoSource::Configured if self.url.is_empty() => {
+                return Err(refusal("not_fetched", None, URL_IS_EMPTY.to_owned()));
+            }
             GeoSource::Configured => {
                 self.fetch(now).await.map_err(|error| refusal("not_fetched", None, error.to_string()))?
             }

@@ -1,0 +1,232 @@
+//! `palisade check`: compares a configuration with this machine. It starts and changes nothing.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
+
+use std::fs;
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use actuators::firewall;
+use actuators::geo::{self, Database};
+use anyhow::{Context, ensure};
+use clap::Args;
+use consensus::rt::tls::authority_of;
+use rustix::fs::{Access, access};
+use rustix::thread::{self, Gid, Uid};
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+
+use super::finding::{Finding, Health, report};
+use super::host::USUAL_CONFIG;
+use super::{Failure, Format};
+use crate::config::{self, Config, ConsoleSecurity, SensorConfig};
+use crate::runtime::system::has_address;
+use crate::runtime::tasks::geoip::URL_IS_EMPTY;
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Configuration file to check
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    config: PathBuf,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    report(&findings(&config::load(&arguments.config)?), arguments.format)
+}
+
+/// Files are opened as the user of the host: root could read what the service cannot.
+pub(super) fn findings(config: &Config) -> Vec<Finding> {
+    let as_user = || become_owner(config).map(|()| files(config));
+    let files = std::thread::scope(|threads| threads.spawn(as_user).join());
+    let files = files.unwrap_or_else(|_| Err(anyhow::anyhow!("the check of the files ended early")));
+    let mut findings = files.unwrap_or_else(|error| vec![outcome("files", Err(error))]);
+    findings.extend([outcome("addresses", addresses(config)), devices(config), reports(config)]);
+    if config.geo.url.is_empty() {
+        findings.push(off("geo-update", URL_IS_EMPTY));
+    }
+    findings
+}
+
+/// The data directory, or before the first start the folder in which the host will make it.
+pub(super) fn nearest_folder(data: &Path) -> &Path {
+    data.ancestors().find(|folder| folder.exists()).unwrap_or(Path::new("."))
+}
+
+/// Gives this thread the identity of the owner of the host's keys, if root runs the check.
+fn become_owner(config: &Config) -> anyhow::Result<()> {
+    let owner = config.cluster.key.metadata().map_or(0, |key| key.uid());
+    if owner == 0 || !rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    let groups = Command::new("id").args(["-G", &owner.to_string()]).output().context("run id")?.stdout;
+    let groups = String::from_utf8_lossy(&groups);
+    let groups: Vec<Gid> = groups.split_whitespace().flat_map(str::parse).map(Gid::from_raw).collect();
+    // No service runs as a number without an account, such as the owner in an unpacked archive.
+    let Some(group) = groups.first() else { return Ok(()) };
+    let changed = thread::set_thread_groups(&groups)
+        .and_then(|()| thread::set_thread_gid(*group))
+        .and_then(|()| thread::set_thread_uid(Uid::from_raw(owner)));
+    changed.with_context(|| format!("act as user {owner}, the owner of cluster.key"))
+}
+
+fn files(config: &Config) -> Vec<Finding> {
+    let mut findings =
+        vec![outcome("identity", identity(config)), outcome("data", data(config)), countries(config)];
+    if let ConsoleSecurity::Files { certificate, key } = &config.console.security {
+        let checked = pair(certificate, key).context("console.certificate and console.key");
+        findings
+            .push(outcome("https", checked.map(|()| "the console's certificate fits its key".to_owned())));
+    }
+    if let Some(ca) = &config.outside.ca {
+        let checked = certificates(ca).context("outside.ca");
+        findings.push(outcome("outside", checked.map(|_| format!("trusts {}", ca.display()))));
+    }
+    findings.push(config.syslog.as_ref().map_or_else(
+        || off("syslog", "the audit log is not sent: syslog.server is not set"),
+        |syslog| outcome("syslog", syslog_files(syslog)),
+    ));
+    findings
+}
+
+fn identity(config: &Config) -> anyhow::Result<String> {
+    let cluster = &config.cluster;
+    if config.file.is_file() {
+        read(&config.file)?;
+    }
+    pair(&cluster.certificate, &cluster.key).context("cluster.certificate and cluster.key")?;
+    let signer = authority_of(&read(&cluster.certificate)?, &read(&cluster.ca)?, UnixTime::now());
+    ensure!(
+        signer.context("cluster.ca")?.is_some(),
+        "cluster.certificate has expired or is not signed by cluster.ca; compare the clock, and both files with \
+         those of the host's folder"
+    );
+    let folder = nearest_folder(cluster.key.parent().unwrap_or(Path::new(".")));
+    writable(folder).context("certificates cannot be renewed")?;
+    Ok(format!("{} is host {} of cluster {}", config.name, config.host, cluster.id))
+}
+
+fn data(config: &Config) -> anyhow::Result<String> {
+    let folder = nearest_folder(&config.data);
+    writable(folder).context("host.data")?;
+    let later = if folder == config.data { "" } else { ", made at the first start" };
+    Ok(format!("{}{later}", config.data.display()))
+}
+
+fn countries(config: &Config) -> Finding {
+    let subject = "countries";
+    let open = |path: &Path| Database::open(path).map(|_| format!("{} is a database", path.display()));
+    match (&config.geo.database, geo::installed().filter(|path| path.exists())) {
+        (Some(path), _) => outcome(subject, open(path).context("geo.database")),
+        (None, Some(path)) => outcome(subject, open(&path.canonicalize().unwrap_or(path))),
+        (None, None) => Finding {
+            subject,
+            health: Health::Limited,
+            detail: "no database is installed; `palisade geo update` fetches one for the cluster".to_owned(),
+        },
+    }
+}
+
+fn syslog_files(syslog: &config::SyslogConfig) -> anyhow::Result<String> {
+    certificates(&syslog.ca).context("syslog.ca")?;
+    if let Some((certificate, key)) = &syslog.identity {
+        pair(certificate, key).context("syslog.certificate and syslog.key")?;
+    }
+    Ok(format!("the audit log goes to {} port {}", syslog.server.to_str(), syslog.port))
+}
+
+fn addresses(config: &Config) -> anyhow::Result<String> {
+    let (peers, console) = (config.cluster.listen, config.console.listen);
+    for (key, address) in [("cluster.listen", peers), ("console.listen", console)] {
+        ensure!(has_address(address), "{}", missing(key, address));
+    }
+    ensure!(peers != console, "cluster.listen and console.listen are both {peers}; choose another port");
+    Ok(format!("other hosts connect to {peers}, browsers to {console}"))
+}
+
+fn missing(key: &str, address: SocketAddr) -> String {
+    format!("{key}: {} is not an address of this machine; `ip address` lists them", address.ip())
+}
+
+fn devices(config: &Config) -> Finding {
+    let (watched, detail) = match &config.sensor {
+        SensorConfig::Devices(devices) => {
+            (devices.as_slice(), Some(format!("watches {}", devices.join(", "))))
+        }
+        SensorConfig::Playback(path) if !path.exists() => {
+            return outcome(
+                "devices",
+                Err(anyhow::anyhow!("sensor.playback: {} is not there", path.display())),
+            );
+        }
+        SensorConfig::Playback(path) => (&[][..], Some(format!("plays {} back", path.display()))),
+        SensorConfig::Off => (&[][..], None),
+    };
+    let dropping = config.firewall.devices.iter().filter(|_| config.firewall.enabled);
+    let watched = watched.iter().filter(|name| *name != "any").map(|name| ("sensor.devices", name));
+    let checked = || -> anyhow::Result<()> {
+        let present = firewall::devices().context("list the network devices")?;
+        let names: Vec<&str> = present.iter().map(|device| device.name.as_str()).chain(["lo"]).collect();
+        for (key, name) in watched.chain(dropping.map(|name| ("firewall.devices", name))) {
+            let all = names.join(", ");
+            ensure!(
+                names.contains(&name.as_str()),
+                "{key}: '{name}' is not a device of this machine; it has {all}"
+            );
+        }
+        Ok(())
+    };
+    match (checked(), detail) {
+        (Ok(()), None) => off("devices", "no packets are watched: sensor.devices is empty"),
+        (checked, detail) => outcome("devices", checked.map(|()| detail.unwrap_or_default())),
+    }
+}
+
+fn reports(config: &Config) -> Finding {
+    let subject = "reports";
+    match config.hep.as_ref().map(|hep| hep.listen) {
+        None => off(subject, "telephone systems cannot report: sensor.hep is not set"),
+        Some(address) if has_address(address) => outcome(subject, Ok(format!("received on {address}"))),
+        Some(address) => off(subject, &missing("sensor.hep", address)),
+    }
+}
+
+fn pair(certificate: &Path, key: &Path) -> anyhow::Result<()> {
+    let chain = certificates(certificate)?;
+    let key = PrivateKeyDer::from_pem_slice(&read(key)?)
+        .with_context(|| format!("{} has no private key in PEM", key.display()))?;
+    let pair = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
+    pair.map(drop).context("the key does not fit the certificate")
+}
+
+fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    let found: Vec<_> = CertificateDer::pem_slice_iter(&read(path)?).map_while(Result::ok).collect();
+    ensure!(!found.is_empty(), "{} has no certificate in PEM", path.display());
+    Ok(found)
+}
+
+fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
+    fs::read(path).with_context(|| format!("read {} as the host's user", path.display()))
+}
+
+fn writable(folder: &Path) -> anyhow::Result<()> {
+    ensure!(folder.is_dir(), "{} is not a folder", folder.display());
+    access(folder, Access::WRITE_OK)
+        .with_context(|| format!("write into {} as the host's user", folder.display()))
+}
+
+fn outcome(subject: &'static str, checked: anyhow::Result<String>) -> Finding {
+    match checked {
+        Ok(detail) => Finding { subject, health: Health::Good, detail },
+        Err(error) => Finding { subject, health: Health::Bad, detail: format!("{error:#}") },
+    }
+}
+
+fn off(subject: &'static str, reason: &str) -> Finding {
+    Finding { subject, health: Health::Off, detail: reason.to_owned() }
+}

@@ -1,0 +1,46 @@
+//! The lines that `palisade doctor` and `palisade check` print.
+
+use serde_json::json;
+
+use super::{Failure, Format};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Health {
+    Good,
+    /// An optional feature has no address.
+    Off,
+    Limited,
+    Bad,
+}
+
+pub(super) struct Finding {
+    pub(super) subject: &'static str,
+    pub(super) health: Health,
+    pub(super) detail: String,
+}
+
+/// Prints the findings, and fails if one is bad.
+pub(super) fn report(findings: &[Finding], format: Format) -> Result<(), Failure> {
+    for finding in findings {
+        print(finding, format);
+    }
+    match findings.iter().filter(|finding| finding.health == Health::Bad).count() {
+        0 => Ok(()),
+        bad => Err(Failure::Failed(anyhow::anyhow!("{bad} of {} checks failed", findings.len()))),
+    }
+}
+
+fn print(finding: &Finding, format: Format) {
+    let health = match finding.health {
+        Health::Good => "good",
+        Health::Off => "off",
+        Health::Limited => "limited",
+        Health::Bad => "bad",
+    };
+    match format {
+        Format::Text => println!("{health:<8} {:<10} {}", finding.subject, finding.detail),
+        Format::Jsonl => {
+            println!("{}", json!({ "check": finding.subject, "health": health, "detail": finding.detail }));
+        }
+    }
+}
