@@ -40,6 +40,7 @@ mod secret;
 mod selftest;
 mod serve;
 mod settings;
+mod setup;
 mod table;
 mod token;
 mod user;
@@ -70,6 +71,8 @@ struct Arguments {
 enum Command {
     /// Run three hosts on this machine, with attack traffic and the console
     Demo(demo::Arguments),
+    /// Set up this machine as a host, of a new cluster or of an existing one
+    Setup(setup::Arguments),
     /// Check a configuration against this machine, without starting the host
     Check(check::Arguments),
     /// Run this host
@@ -239,6 +242,7 @@ pub fn run() -> ExitCode {
 fn dispatch(command: Command) -> Result<(), Failure> {
     match command {
         Command::Demo(arguments) => demo::run(&arguments),
+        Command::Setup(arguments) => setup::run(&arguments),
         Command::Check(arguments) => check::run(&arguments),
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),

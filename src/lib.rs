@@ -8,6 +8,7 @@ pub mod checkpoints;
 pub mod cli;
 pub mod config;
 mod exemptions;
+mod installation;
 pub mod provision;
 pub mod recover;
 pub mod runtime;

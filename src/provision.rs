@@ -23,7 +23,7 @@ use thiserror::Error;
 use crate::config::{ClusterConfig, is_device, is_name};
 
 /// Name of a host's configuration file.
-const CONFIGURATION: &str = "palisade.toml";
+pub(crate) const CONFIGURATION: &str = "palisade.toml";
 /// Years for which the certificates of an authority and of a cluster's first hosts are valid.
 const VALID_YEARS: i32 = 10;
 /// Days for which a certificate from a running cluster is valid.

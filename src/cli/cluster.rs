@@ -22,6 +22,7 @@ use log_format::time::Timestamp;
 use projections::read::moment;
 use serde_json::Value;
 
+pub(super) use self::membership::enrol;
 use super::print::{number, text};
 use super::{Failure, Format, Host, ask, selftest};
 use crate::provision::{self, FirewallSwitch, NewCluster, NewHost};
@@ -117,7 +118,7 @@ fn init(arguments: Init) -> Result<(), Failure> {
             "Without --device a host captures nothing until its palisade.toml names a device (sensor.devices)."
         );
     }
-    println!("Copy each folder to its host and run `palisade serve --config palisade.toml` there.");
+    println!("Copy each folder to its host and run `palisade setup --from FOLDER` there.");
     println!(
         "ca.key lets hosts join the cluster. Each host has a copy; keep {} offline.",
         arguments.out.join("ca.key").display()

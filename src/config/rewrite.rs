@@ -1,4 +1,4 @@
-//! Gives a configuration another cluster and other files for this host's data and identity, and
+//! Gives a configuration another cluster or other files for this host's data and identity, and
 //! leaves everything else as a person wrote it.
 
 use std::ops::Range;
@@ -8,6 +8,9 @@ use log_format::ids::ClusterId;
 use serde::Deserialize;
 use thiserror::Error;
 use toml::Spanned;
+
+/// The usual files of `cluster.ca`, `cluster.certificate`, `cluster.key` and `cluster.ca_key`.
+pub const KEY_FILES: [&str; 4] = ["ca.pem", "host.pem", "host.key", "ca.key"];
 
 #[derive(Deserialize)]
 struct File {
@@ -65,6 +68,28 @@ pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result
         let end = key.span().end;
         changes.push((end..end, format!("\nca_key = {}", quoted(&format!("ca-{mark}.key")))));
     }
+    Ok(replaced(text, changes))
+}
+
+/// The same configuration with another data directory, and with [`KEY_FILES`] in the folder `keys`.
+pub fn with_places(text: &str, data: &Path, keys: &Path) -> Result<String, RewriteError> {
+    let File { host, cluster } = toml::from_str(text)?;
+    let path = |path: &Path| {
+        let wrong = || RewriteError::Path { key: "host.data", path: path.display().to_string() };
+        path.to_str().map(quoted).ok_or_else(wrong)
+    };
+    let [ca, certificate, key, ca_key] = KEY_FILES.map(|name| path(&keys.join(name)));
+    let end = cluster.key.span().end;
+    let changes = vec![
+        (host.data.span(), path(data)?),
+        (cluster.ca.span(), ca?),
+        (cluster.certificate.span(), certificate?),
+        (cluster.key.span(), key?),
+        match cluster.ca_key {
+            Some(named) => (named.span(), ca_key?),
+            None => (end..end, format!("\nca_key = {}", ca_key?)),
+        },
+    ];
     Ok(replaced(text, changes))
 }
 

@@ -16,6 +16,7 @@
 #![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
 
 use std::fs::{self, File};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, lchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use anyhow::{Context, anyhow, ensure};
 use consensus::core::members_after;
 use consensus::core::membership::Change;
 use log_format::chapter;
-use log_format::disk::{Disk, StdDisk};
+use log_format::disk::{Disk, NO_LINK, StdDisk, leave_to_owner};
 use log_format::event::{ClusterForced, Event, HostEvent, HostRemoved, MembershipEvent};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex, OriginSequence, Term};
@@ -319,7 +320,7 @@ impl Making<'_> {
             StdDisk.create_dir(directory)?;
         }
         fs::copy(&from, &to).with_context(|| format!("copy {}", from.display()))?;
-        File::open(&to)?.sync_all()?;
+        give_to_host(&to)?;
         sync_parent(&to)
     }
 }
@@ -366,7 +367,20 @@ fn make_identity(config: &Config) -> anyhow::Result<()> {
     };
     let cluster =
         NewCluster { id: config.cluster.id, year: provision::year_of(past::now()), hosts: vec![host] };
-    Ok(provision::provision_alone(&cluster, config.host, &config.cluster)?)
+    provision::provision_alone(&cluster, config.host, &config.cluster)?;
+    let files = &config.cluster;
+    for path in [&files.ca, &files.certificate, &files.key, &files.ca_key] {
+        give_to_host(path)?;
+    }
+    Ok(())
+}
+
+/// Syncs a new file, and gives it to the owner of its folder: root may recover a host that runs as
+/// another user.
+fn give_to_host(path: &Path) -> anyhow::Result<()> {
+    let file = File::options().read(true).custom_flags(NO_LINK).open(path)?;
+    leave_to_owner(&file, path).with_context(|| format!("change the owner of {}", path.display()))?;
+    Ok(file.sync_all()?)
 }
 
 /// Replaces the configuration in one step. The old one stays under another name.
@@ -374,7 +388,11 @@ fn replace(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
     let new = beside(configuration, ".new");
     remove(&new)?;
     provision::write_new(&new, text)?;
-    fs::set_permissions(&new, fs::metadata(configuration)?.permissions())?;
+    let before = fs::metadata(configuration)?;
+    fs::set_permissions(&new, before.permissions())?;
+    if rustix::process::geteuid().is_root() {
+        lchown(&new, Some(before.uid()), Some(before.gid()))?;
+    }
     link_or_copy(configuration, old)?;
     fs::rename(&new, configuration).with_context(|| format!("replace {}", configuration.display()))?;
     sync_parent(configuration)
@@ -387,7 +405,7 @@ fn link_or_copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     }
     // Another file system, or one without hard links.
     fs::copy(from, to).with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
-    Ok(File::open(to)?.sync_all()?)
+    give_to_host(to)
 }
 
 fn remove(path: &Path) -> anyhow::Result<()> {

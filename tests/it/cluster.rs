@@ -19,6 +19,7 @@ mod resolver;
 mod secrets;
 mod service;
 mod sessions;
+mod setup;
 mod tokens;
 mod twins;
 mod users;

@@ -2,7 +2,7 @@
 //! hosts and its leader.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand, ValueEnum};
@@ -13,8 +13,10 @@ use log_format::ids::JoinTokenId;
 use node::wire::{JoinAnswer, JoinDetails};
 use serde_json::{Value, json};
 
-use crate::cli::{Failure, Format, Host, ask, block_on, secret};
-use crate::provision::{self, Credentials, FirewallSwitch, Joined, NewHost};
+use crate::cli::host::USUAL_CONFIG;
+use crate::cli::{Failure, Format, Host, ask, block_on, secret, setup};
+use crate::installation::{Installation, USUAL_STATE};
+use crate::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
 const MAX_HOPS: usize = 4;
@@ -88,9 +90,10 @@ pub(in crate::cli) struct Join {
     /// from it. Repeat for more
     #[arg(long = "own-address", value_name = "ADDRESS")]
     own_addresses: Vec<IpAddr>,
-    /// New folder for configuration, certificate and data
+    /// New folder for configuration, certificate and data. Without it they go to /etc/palisade and
+    /// /var/lib/palisade, for the service
     #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    data: Option<PathBuf>,
     /// Port of this host's console
     #[arg(long, value_name = "PORT", default_value_t = 8443)]
     console_port: u16,
@@ -258,13 +261,36 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
     };
     // Checked first, because the token can be used only once.
     provision::check_hosts(std::slice::from_ref(&host))?;
-    provision::check_unused(&arguments.data)?;
-    let token = read_token(arguments)?;
+    let join_into = |folder: &Path| {
+        provision::check_unused(folder)?;
+        enrol(&host, &arguments.own_addresses, (arguments.via, &read_token(arguments)?), folder)
+    };
+    let Some(folder) = &arguments.data else {
+        let installation = Installation::new(Path::new(USUAL_CONFIG), Path::new(USUAL_STATE))?;
+        let staging = installation.prepare()?;
+        join_into(&staging)?;
+        return setup::install(&installation, &staging);
+    };
+    let Provisioned { host: id, configuration } = join_into(folder)?;
+    println!("host {id}: {}", configuration.display());
+    println!("Run `palisade serve --config {}`.", configuration.display());
+    Ok(())
+}
+
+/// Joins the cluster of the host `via`, and writes the new host's folder.
+pub(in crate::cli) fn enrol(
+    host: &NewHost,
+    own_addresses: &[IpAddr],
+    (via, token): (SocketAddr, &JoinToken),
+    folder: &Path,
+) -> Result<Provisioned, Failure> {
+    let (name, own_addresses) = (host.name.clone(), own_addresses.to_vec());
+    let details = JoinDetails { name, address: host.address, own_addresses, level: LEVEL };
     let key = HostKey::generate().map_err(anyhow::Error::from)?;
-    let (credentials, answer) = block_on(certified(arguments, &token, &key))?;
+    let (credentials, answer) = block_on(certified(&details, via, token, &key))?;
     let JoinAnswer { cluster, host: id, members, first_members, unproven } = answer;
     let joined = Joined { cluster, host: id, members, first_members: Some(first_members) };
-    let configuration = provision::provision_joined(&joined, &host, &credentials, &arguments.data)
+    let configuration = provision::provision_joined(&joined, host, &credentials, folder)
         .context("set up this host; its token is used, so remove the host's id and issue a new token")?;
     for address in unproven {
         eprintln!(
@@ -272,9 +298,7 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
              `palisade allow {address}` on a voter-capable host prevents that"
         );
     }
-    println!("host {id}: {}", configuration.display());
-    println!("Run `palisade serve --config {}`.", configuration.display());
-    Ok(())
+    Ok(Provisioned { host: id, configuration })
 }
 
 fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
@@ -299,15 +323,13 @@ async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAdd
 }
 
 async fn certified(
-    arguments: &Join,
+    details: &JoinDetails,
+    mut via: SocketAddr,
     token: &JoinToken,
     key: &HostKey,
 ) -> Result<(Credentials, JoinAnswer), Failure> {
-    let (name, address) = (arguments.name.clone(), arguments.address);
-    let details = JoinDetails { name, address, own_addresses: arguments.own_addresses.clone(), level: LEVEL };
-    let mut via = arguments.via;
     for _ in 0..MAX_HOPS {
-        show_addresses(&details, token, via, key).await;
+        show_addresses(details, token, via, key).await;
         let answer = join::join(token, via, key, details.encode().into()).await;
         match answer.map_err(anyhow::Error::from)? {
             Certified::Elsewhere { address } => via = address,

@@ -29,7 +29,7 @@ test('the age of a database is in whole days', () => {
 test('the command for a new host has the port of the others, and brackets around IPv6', () => {
   const host = { name: 'proc4', address: '10.0.0.4', device: 'eth0' };
   expect(joinCommand(host, '10.0.0.1:7200')).toBe(
-    'palisade cluster join --via 10.0.0.1:7200 --name proc4 --address 10.0.0.4:7200 --device eth0 --data /etc/palisade',
+    'palisade cluster join --via 10.0.0.1:7200 --name proc4 --address 10.0.0.4:7200 --device eth0',
   );
   expect(joinCommand({ ...host, address: '2001:db8::4' }, '[2001:db8::1]:7100')).toContain('--address [2001:db8::4]:7100 ');
 });

@@ -56,6 +56,5 @@ export function joinCommand({ name, address, device }: NewHost, via: string): st
     `--name ${name}`,
     `--address ${own}:${port}`,
     `--device ${device}`,
-    '--data /etc/palisade',
   ].join(' ');
 }

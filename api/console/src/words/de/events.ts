@@ -128,5 +128,5 @@ export const events: Words['events'] = {
   partial: 'Ein großer Teil des Logs wurde ohne Treffer durchsucht.',
   further: 'Weiter zurück suchen',
   audit: 'Um zu beweisen, wer was geändert hat, exportieren Sie das Log mit seinen Siegeln auf einem Host:',
-  auditCommand: 'palisade audit export --data /etc/palisade/data > audit.jsonl',
+  auditCommand: 'palisade audit export --data /var/lib/palisade/data > audit.jsonl',
 };

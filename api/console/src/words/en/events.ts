@@ -66,5 +66,5 @@ export const events = {
   partial: 'Much of the log was searched without a match.',
   further: 'Search further back',
   audit: 'To prove who changed what, export the log with its seals on a host:',
-  auditCommand: 'palisade audit export --data /etc/palisade/data > audit.jsonl',
+  auditCommand: 'palisade audit export --data /var/lib/palisade/data > audit.jsonl',
 };

@@ -1,0 +1,146 @@
+//! `palisade setup`: questions, joining, and moving an existing host into place.
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use palisade::config;
+
+use super::membership::issue_token;
+use super::people::ADA;
+use super::{Cluster, Host, free_address};
+use crate::support::Scratch;
+use crate::wire_cluster::binary;
+
+/// The folders of a service, below a temporary one.
+struct Machine(Scratch);
+
+impl Machine {
+    fn new() -> Self {
+        Self(Scratch::new("setup"))
+    }
+
+    fn path(&self, below: &str) -> PathBuf {
+        self.0.path().join(below)
+    }
+
+    fn ask(&self, answers: &str) -> (Option<i32>, String) {
+        let port = free_address().port().to_string();
+        self.setup(&self.path("etc/palisade.toml"), &["--console-port", &port], answers)
+    }
+
+    fn setup(&self, config: &Path, arguments: &[&str], answers: &str) -> (Option<i32>, String) {
+        let mut setup = Command::new(binary());
+        setup.arg("setup").arg("--config").arg(config).arg("--state").arg(self.path("var")).args(arguments);
+        let mut setup =
+            setup.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        // A refusal comes before the first question.
+        let _unread = setup.stdin.take().unwrap().write_all(answers.as_bytes());
+        let output = setup.wait_with_output().unwrap();
+        (output.status.code(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
+    }
+
+    /// Starts the host that was set up, as one more of these, without TLS and firewall.
+    fn start_in(&self, cluster: &mut Cluster) {
+        let configuration = self.path("etc/palisade.toml");
+        let config = config::load(&configuration).unwrap();
+        cluster.hosts.push(Host { configuration, config, log: self.path("log"), process: None });
+        let host = cluster.len() - 1;
+        cluster.configure(host, |text| {
+            text.replace("[console]", "[console]\nplain = true")
+                .replace("[firewall]", "[firewall]\nenabled = false")
+        });
+        cluster.restart(host);
+        cluster.wait_until_whole();
+    }
+}
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let mut names: Vec<_> = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
+    let (machine, address) = (Machine::new(), free_address());
+    let (code, said) = machine.ask("new\nproc1\n");
+    assert!(code == Some(2) && said.contains("the input ended"), "{said}");
+    let (code, said) = machine.ask(&"maybe\n".repeat(20));
+    assert!(code == Some(2) && said.contains("10 wrong answers"), "{said}");
+
+    let (code, said) =
+        machine.ask(&format!("maybe\n\nProc 1\nproc1\nhere\n{address}\neth99\n\noffice\n192.0.2.0/24\n"));
+    assert_eq!(code, Some(0), "{said}");
+    for wrong in ["'maybe' is not", "'Proc 1' is not", "'here' is not", "'eth99' is not", "'office' is not"] {
+        assert!(said.contains(wrong), "{wrong}: {said}");
+    }
+    assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
+    let (code, said) = machine.ask("");
+    assert!(code == Some(3) && said.contains("palisade.toml exists already"), "{said}");
+
+    let mut cluster = Cluster::make(0);
+    machine.start_in(&mut cluster);
+    assert_eq!(format!("{:?}", cluster.hosts[0].config.firewall.never_block), "{192.0.2.0/24}");
+    cluster.add_user(0, ADA);
+    assert_eq!(
+        names_in(&machine.path("var/keys")),
+        ["ca.key", "ca.pem", "host.key", "host.pem", "secrets.key"]
+    );
+    assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"], "the host writes nothing there");
+}
+
+#[test]
+fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
+    let (machine, mut cluster) = (Machine::new(), Cluster::start(1));
+    let (token, via) = (issue_token(&cluster, 0), cluster.hosts[0].config.cluster.listen);
+    let (address, nobody) = (free_address(), free_address());
+    let (code, said) =
+        machine.ask(&format!("join\nhost2\n{address}\n\n\n{nobody}\n{token}\n\n{via}\nJ1.x\n{token}\n"));
+    assert!(code == Some(0) && said.contains("host 2: "), "{said}");
+    assert!(said.contains(&format!("[{nobody}]")) && !said.contains(&token), "{said}");
+    machine.start_in(&mut cluster);
+}
+
+#[test]
+fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
+    let (machine, mut cluster) = (Machine::new(), Cluster::start(1));
+    cluster.add_user(0, ADA);
+    assert_eq!(cluster.block(0, 7), 201);
+    let (folder, config) = (cluster.folder(0), cluster.hosts[0].configuration.clone());
+    let adopt = || machine.setup(&config, &["--from", folder.to_str().unwrap()], "");
+    let (code, said) = adopt();
+    assert!(code == Some(3) && said.contains("stop the host first"), "{said}");
+
+    assert!(cluster.term(0).success());
+    let (code, said) = adopt();
+    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(names_in(&folder), ["palisade.toml"]);
+    assert_eq!(adopt().0, Some(3), "a second move changes nothing");
+    cluster.configure(0, |text| text);
+    assert_eq!(cluster.data(0), machine.path("var/data"));
+    cluster.restart(0);
+    cluster.wait_for_leader(0);
+    assert!(cluster.says(0, &["blocks"]).contains("203.0.113.7"));
+    cluster.sign_in(0, ADA, None).unwrap();
+}
+
+#[test]
+fn a_copied_folder_brings_the_files_that_it_names_and_leaves_others() {
+    let (machine, mut cluster) = (Machine::new(), Cluster::make(1));
+    let folder = cluster.folder(0);
+    cluster.configure(0, |text| text + "[outside]\nca = 'company.pem' # ours\n");
+    for name in ["company.pem", "notes.txt"] {
+        fs::copy(folder.join("ca.pem"), folder.join(name)).unwrap();
+    }
+    let (code, said) =
+        machine.setup(&machine.path("etc/palisade.toml"), &["--from", folder.to_str().unwrap()], "");
+    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(names_in(&machine.path("etc")), ["company.pem", "palisade.toml"]);
+    assert_eq!(names_in(&folder), ["notes.txt"]);
+    assert!(fs::read_to_string(machine.path("etc/palisade.toml")).unwrap().contains("'company.pem' # ours"));
+}
