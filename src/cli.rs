@@ -41,6 +41,7 @@ mod selftest;
 mod serve;
 mod settings;
 mod setup;
+mod support;
 mod table;
 mod token;
 mod user;
@@ -144,6 +145,9 @@ enum Command {
     PanicOpen(panic_open::Arguments),
     /// Check this machine: privileges, kernel features, capture, clock, disk, secret files
     Doctor(doctor::Arguments),
+    /// Open this machine to remote support for a limited time, or close it
+    #[command(subcommand)]
+    Support(support::Command),
 }
 
 /// Output format of lists.
@@ -272,6 +276,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Selftest(arguments) => selftest::run(&arguments),
         Command::PanicOpen(arguments) => panic_open::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Support(command) => support::run(&command),
     }
 }
 

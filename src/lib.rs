@@ -14,3 +14,4 @@ pub mod recover;
 pub mod runtime;
 mod secret_files;
 pub mod shared_files;
+mod support;

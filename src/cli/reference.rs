@@ -125,7 +125,11 @@ fn the_page_of_the_command_line_has_the_help_texts() {
 
 /// The commands below this one, save for clap's own `help`.
 fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|command| command.get_name() != "help")
+    command.get_subcommands().filter(|command| is_listed(command))
+}
+
+fn is_listed(command: &Command) -> bool {
+    command.get_name() != "help" && !command.is_hide_set()
 }
 
 /// A row for each command that does something itself.
@@ -143,7 +147,7 @@ fn list_commands(command: &Command, text: &mut String) {
 /// A section for each command that does something itself: its help, its usage, and a table of its
 /// arguments.
 fn write_sections(command: &mut Command, text: &mut String) {
-    for command in command.get_subcommands_mut().filter(|command| command.get_name() != "help") {
+    for command in command.get_subcommands_mut().filter(|command| is_listed(command)) {
         if !command.is_subcommand_required_set() {
             let name = command.get_bin_name().unwrap().to_owned();
             let about = command.get_long_about().or(command.get_about()).unwrap().to_string();

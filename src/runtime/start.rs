@@ -67,6 +67,7 @@ use super::tasks::host_status::StatusReporter;
 use super::tasks::members::MemberList;
 use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
+use super::tasks::support::SupportNotes;
 use super::tasks::syslog::Syslog;
 use super::tasks::webhook::Webhook;
 use super::{api_server, twin};
@@ -403,6 +404,7 @@ impl Startup<'_> {
             spared,
             signed_in: server.session_sources(),
         });
+        self.start_task(SupportNotes { host: host() });
         self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
         self.start_task(AlertTask {
             host: host(),

@@ -8,5 +8,6 @@ pub(crate) mod host_status;
 pub(crate) mod members;
 pub(crate) mod sensor_policy;
 pub(crate) mod sign_ins;
+pub(crate) mod support;
 pub(crate) mod syslog;
 pub mod webhook;

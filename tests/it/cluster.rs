@@ -20,6 +20,7 @@ mod secrets;
 mod service;
 mod sessions;
 mod setup;
+mod support_notes;
 mod tokens;
 mod twins;
 mod users;

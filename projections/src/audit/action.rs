@@ -139,6 +139,10 @@ pub(super) fn action(event: &Event) -> &'static str {
             match request.map(|request| (request.method.as_bytes(), request.route.as_bytes())) {
                 Some((b"POST", b"/session")) => "session.sign-in",
                 Some((b"GET", b"/audit/export")) => "audit.export",
+                // No requests to the API: no route has these paths.
+                Some((b"SSH", b"support/open")) => "support.open",
+                Some((b"SSH", b"support/sign-in")) => "support.sign-in",
+                Some((b"SSH", b"support/close")) => "support.close",
                 _ if 400 <= noted.status => "request.refuse",
                 _ => usual,
             }

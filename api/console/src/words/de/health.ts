@@ -125,6 +125,7 @@ export const health: Words['health'] = {
     host_status: 'Berichte an die anderen Hosts',
     alerts: 'Warnungen',
     sign_ins: 'Protokoll der Anmeldungen',
+    support: 'Protokoll der Fernwartung',
     member_list: 'Liste der Hosts',
     selftest: 'Täglicher Selbsttest',
     sensor_policy: 'Einstellungen des Sensors',

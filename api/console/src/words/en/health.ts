@@ -124,6 +124,7 @@ export const health = {
     host_status: 'Reports to the other hosts',
     alerts: 'Alerts',
     sign_ins: 'Record of sign-ins',
+    support: 'Record of remote support',
     member_list: 'List of hosts',
     selftest: 'Daily self-test',
     sensor_policy: 'Settings of the sensor',

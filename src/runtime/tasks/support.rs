@@ -1,0 +1,49 @@
+//! Background task that records in the audit log when remote support was opened, used and closed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use log_format::event::Kind;
+use projections::decide::{Caller, CommandBody};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{Next, Ran, Task};
+use crate::support::{self, Note};
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+pub(crate) struct SupportNotes {
+    pub(crate) host: Arc<HostHandle>,
+}
+
+impl Task for SupportNotes {
+    const NAME: &'static str = "support";
+
+    async fn run_once(&mut self) -> Ran {
+        let next = Next::After(LOOK_EVERY);
+        match self.submit().await {
+            Ok(()) => Ran::well(next),
+            Err(error) => Ran::badly(next, format!("remote support is not in the audit log yet: {error:#}")),
+        }
+    }
+}
+
+impl SupportNotes {
+    /// A damaged note stays and is reported, but holds up no other.
+    async fn submit(&self) -> anyhow::Result<()> {
+        let mut damaged = Ok(());
+        for file in support::waiting(&self.host.data)? {
+            let level = self.host.views().level();
+            ensure!(Kind::RequestNoted.level() <= level, "the cluster has older hosts");
+            match Note::read(&file) {
+                Ok(note) => {
+                    self.host.submit(note.id, Caller::SYSTEM, CommandBody::account(note.event())).await?;
+                    std::fs::remove_file(&file).with_context(|| format!("remove {}", file.display()))?;
+                }
+                Err(error) => damaged = Err(error),
+            }
+        }
+        damaged
+    }
+}
