@@ -2,13 +2,15 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build demo test test-long check advisories seeds bugs kills syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
 	@echo 'make test     everything that CI runs'
 	@echo 'make test-long  that, then make seeds and make bugs'
 	@echo 'make build    the binary, optimised: target/release/palisade'
+	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
+	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make check    formatting, clippy, advisories: the quick part of the tests'
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
 	@echo 'make chaos    70 pauses, partitions and losses;  make powercuts    20 machines without power, in QEMU;  make diskfull    3 full disks'
@@ -30,6 +32,15 @@ console: setup
 
 build: console
 	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked --release -p palisade
+
+deb release: build
+	scripts/setup.sh package
+	scripts/package.sh $@ target/release/palisade
+
+# Needs root. TEST_PACKAGE='--suite bookworm' passes options; `tests/package/run.py --help` lists them.
+test-package: release
+	scripts/packages.sh mmdebstrap debian-archive-keyring python3 procps openssl
+	tests/package/run.py --dist target/dist $(TEST_PACKAGE)
 
 # In its own profile-independent folder, so that the demo starts what was built from this tree.
 demo: console

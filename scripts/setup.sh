@@ -2,6 +2,7 @@
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
 #   scripts/setup.sh build    what `make demo` needs
 #   scripts/setup.sh test     that, and what `make test` needs
+#   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -10,7 +11,12 @@ say() { printf 'setup: %s\n' "$*"; }
 need_packages() { scripts/packages.sh "$@"; }
 
 need_rust() {
-    command -v cargo >/dev/null || { say "cargo is missing: install Rust (rustup) first"; exit 1; }
+    local needed found
+    needed=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+    command -v cargo >/dev/null || { say "cargo is missing: install Rust $needed or newer with rustup"; exit 1; }
+    found=$(cargo --version | cut -d' ' -f2)
+    printf '%s\n' "$needed" "$found" | sort --check=quiet --version-sort ||
+        { say "cargo $found is too old: install Rust $needed or newer with rustup"; exit 1; }
 }
 
 need_node() {
@@ -63,6 +69,14 @@ need_schemathesis() {
     "$venv/bin/pip" install --quiet --disable-pip-version-check 'schemathesis==4.32.5'
 }
 
+# Unoptimised, since that builds faster and xz does the work.
+need_cargo_deb() {
+    local root=target/tools/cargo-deb
+    [ -x "$root/bin/cargo-deb" ] && return
+    say "installing with cargo into $root: cargo-deb"
+    cargo install --quiet --locked --debug --no-default-features --root "$root" --version 3.8.0 cargo-deb
+}
+
 need_rust
 need_node
 case "${1:-build}" in
@@ -86,8 +100,12 @@ test)
     need_sipvicious
     need_schemathesis
     ;;
+package)
+    need_packages dpkg-dev xz-utils
+    need_cargo_deb
+    ;;
 *)
-    say "unknown: $1 (build or test)"
+    say "unknown: $1 (build, test or package)"
     exit 2
     ;;
 esac

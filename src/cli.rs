@@ -27,6 +27,7 @@ mod geo;
 mod host;
 mod lists;
 mod log;
+mod manual;
 mod panic_open;
 mod partition;
 mod policy;
@@ -48,7 +49,7 @@ mod user;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use log_format::event::AddressList;
 use thiserror::Error;
 
@@ -148,6 +149,10 @@ enum Command {
     /// Open this machine to remote support for a limited time, or close it
     #[command(subcommand)]
     Support(support::Command),
+    /// Print a script that completes these commands in a shell
+    Completions(manual::Completions),
+    /// Write the manual pages of these commands
+    Manual(manual::Manual),
 }
 
 /// Output format of lists.
@@ -277,6 +282,8 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::PanicOpen(arguments) => panic_open::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::Support(command) => support::run(&command),
+        Command::Completions(arguments) => manual::completions(&arguments, Arguments::command()),
+        Command::Manual(arguments) => manual::manual(&arguments, Arguments::command()),
     }
 }
 

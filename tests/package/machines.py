@@ -1,0 +1,125 @@
+"""Machines under systemd, each a root file system with namespaces of its own, on a private switch."""
+
+import os
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+from common import until
+
+HERE = Path(__file__).resolve().parent
+# Longest wait for anything, in seconds: far more than a loaded machine needs.
+PATIENCE = 600
+
+
+def wait(what, reached):
+    return until(what, reached, PATIENCE, pause=0.2)
+
+
+def run(command, stdin="", may_fail=False):
+    """Returns both outputs together."""
+    done = subprocess.run(
+        list(map(str, command)), input=stdin, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE
+    )
+    assert may_fail or done.returncode == 0, f"{shlex.join(done.args)}: exit code {done.returncode}\n{done.stdout}"
+    return done.stdout
+
+
+class Namespace:
+    """A network namespace without a name. It ends with the test, however that ends."""
+
+    def __init__(self, cleanup):
+        self.holder = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE)
+        cleanup.callback(self.holder.communicate)
+        self.path = f"/proc/{self.holder.pid}/ns/net"
+        wait("a network namespace", lambda: os.readlink(self.path) != os.readlink("/proc/self/ns/net"))
+        self.enter = ["nsenter", f"--net={self.path}"]
+        self.ip("link set lo up")
+
+    def ip(self, words):
+        run([*self.enter, "ip", *words.split()])
+
+
+class Switch(Namespace):
+    def __init__(self, cleanup):
+        super().__init__(cleanup)
+        self.cleanup = cleanup
+        self.ip("link add switch up type bridge")
+
+    def plug(self, address):
+        """A namespace whose eth0 has this address, and reaches all others directly."""
+        new = Namespace(self.cleanup)
+        port = f"port{new.holder.pid}"
+        self.ip(f"link add {port} up master switch type veth peer name eth0 netns {new.holder.pid}")
+        new.ip(f"address add {address}/24 dev eth0")
+        new.ip("link set eth0 up")
+        new.ip("route add default dev eth0")
+        return new
+
+
+def own_cgroup():
+    """The folder of this process in the second version of control groups."""
+    mount = run(["findmnt", "--noheadings", "--first-only", "--types", "cgroup2", "--output", "TARGET"]).strip()
+    lines = Path("/proc/self/cgroup").read_text().splitlines()
+    return Path(mount + next(line[3:] for line in lines if line.startswith("0::")))
+
+
+class Machine:
+    def __init__(self, name, address, base, folder, switch):
+        self.name, self.address, self.root = name, address, folder / name
+        self.network, self.process, self.init = switch.plug(address), None, None
+        self.cgroup = own_cgroup() / f"palisade-test-{os.getpid()}-{name}"
+        run(["cp", "--archive", "--reflink=auto", base, self.root])
+        (self.root / "etc/hostname").write_text(f"{name}\n")
+        switch.cleanup.callback(self.pull_the_plug)
+
+    def boot(self):
+        self.cgroup.mkdir()
+        self.process = subprocess.Popen([HERE / "boot.sh", self.root, self.cgroup, self.network.path], stdin=subprocess.DEVNULL)
+        wait(f"{self.name} boots", self.find_init)
+        wait(f"{self.name} runs systemd", lambda: self.says("systemctl is-active basic.target") == "active\n")
+
+    def find_init(self):
+        assert self.process.poll() is None, f"{self.name} has halted"
+        for child in run(["ps", "--no-headers", "-o", "pid,comm", "--ppid", self.process.pid], may_fail=True).splitlines():
+            if child.split()[1] == "systemd":
+                self.init = child.split()[0]
+        return self.init
+
+    def halt(self):
+        """In order, as before a reboot. The kernel outlives this machine, so its tables are flushed."""
+        self.says("systemctl poweroff")
+        self.process.wait(PATIENCE)
+        self.pull_the_plug()
+        run([*self.network.enter, "nft", "flush", "ruleset"])
+
+    def pull_the_plug(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+        self.process, self.init = None, None
+        if self.cgroup.exists():
+            wait(f"{self.name} has no process", lambda: "populated 0" in (self.cgroup / "cgroup.events").read_text())
+            for folder, _, _ in os.walk(self.cgroup, topdown=False):
+                os.rmdir(folder)
+
+    def command(self, script):
+        environment = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root", "USER=root", "DEBIAN_FRONTEND=noninteractive"]
+        shell = ["env", "-i", *environment, "bash", "-euo", "pipefail", "-c", f"cd\n{script}"]
+        return ["nsenter", "--all", "--target", self.init, *shell]
+
+    def sh(self, script, stdin=""):
+        """Runs commands as root; they must succeed."""
+        return run(self.command(script), stdin)
+
+    def says(self, script, stdin=""):
+        return run(self.command(script), stdin, may_fail=True)
+
+    def wait_for(self, script, text):
+        wait(f"{self.name}: `{script}` says {text!r}", lambda: text in self.says(script))
+
+    def put(self, *paths):
+        """Copies files into root's home."""
+        run(["cp", "--recursive", *paths, self.root / "root"])

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Makes a minimal Debian with systemd: tests/package/root.sh SUITE FOLDER
+# The machines of the test have no route to a mirror, so apt's cache gets what they will install.
+# Exit code 3: the mirror does not have the suite.
+set -euo pipefail
+suite=$1 root=$2
+later='libpcap0.8 nftables openssh-server openssh-client libpam-systemd man-db logrotate zsh fish'
+
+# shellcheck disable=SC2016 # A variable of apt.
+mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
+if [ -z "$mirror" ]; then
+    echo "apt knows no mirror of Debian here; run apt-get update, or set DEBIAN_MIRROR" >&2
+    exit 1
+fi
+mkdir -p "${root%/*}"
+rm -rf --one-file-system "$root.new" "$root.release"
+/usr/lib/apt/apt-helper -qq download-file "${mirror%/}/dists/$suite/InRelease" "$root.release" 2>/dev/null || exit 3
+rm "$root.release"
+
+# In a mount namespace of its own, so that an interruption leaves no mount.
+unshare --mount mmdebstrap --quiet --mode=root --variant=minbase --skip=cleanup/apt \
+    --include=systemd,systemd-sysv,dbus,iproute2,procps,curl \
+    --aptopt='APT::Install-Recommends false' --dpkgopt=force-unsafe-io \
+    --customize-hook="APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG apt-get install -qq --download-only $later" \
+    "$suite" "$root.new" "deb $mirror $suite main"
+: >"$root.new/etc/resolv.conf"
+mv "$root.new" "$root"
