@@ -13,6 +13,7 @@ mod audit;
 mod backtest;
 mod bench;
 mod capture;
+mod check;
 mod client;
 mod cluster;
 mod demo;
@@ -21,12 +22,14 @@ mod doctor;
 mod endpoints;
 mod explain;
 mod feeds;
+mod finding;
 mod geo;
 mod host;
 mod license;
 mod lists;
 mod log;
 mod mail;
+mod manual;
 mod notifications;
 mod panic_open;
 mod partition;
@@ -41,13 +44,15 @@ mod secret;
 mod selftest;
 mod serve;
 mod settings;
+mod setup;
+mod support;
 mod table;
 mod token;
 mod user;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use log_format::event::AddressList;
 use thiserror::Error;
 
@@ -57,9 +62,11 @@ use self::host::Host;
 use crate::config::ConfigError;
 use crate::provision::ProvisionError;
 
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("PALISADE_COMMIT"), ")");
+
 /// Protect VoIP hosting clusters: detect SIP attacks and block the attackers on every host
 #[derive(Parser)]
-#[command(name = "palisade", version, max_term_width = 100)]
+#[command(name = "palisade", version = VERSION, max_term_width = 100)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -69,6 +76,10 @@ struct Arguments {
 enum Command {
     /// Run three hosts on this machine, with attack traffic and the console
     Demo(demo::Arguments),
+    /// Set up this machine as a host, of a new cluster or of an existing one
+    Setup(setup::Arguments),
+    /// Check a configuration against this machine, without starting the host
+    Check(check::Arguments),
     /// Run this host
     Serve(serve::Arguments),
     /// Find attacks in capture files
@@ -149,6 +160,13 @@ enum Command {
     PanicOpen(panic_open::Arguments),
     /// Check this machine: privileges, kernel features, capture, clock, disk, secret files
     Doctor(doctor::Arguments),
+    /// Open this machine to remote support for a limited time, or close it
+    #[command(subcommand)]
+    Support(support::Command),
+    /// Print a script that completes these commands in a shell
+    Completions(manual::Completions),
+    /// Write the manual pages of these commands
+    Manual(manual::Manual),
 }
 
 /// Output format of lists.
@@ -247,6 +265,8 @@ pub fn run() -> ExitCode {
 fn dispatch(command: Command) -> Result<(), Failure> {
     match command {
         Command::Demo(arguments) => demo::run(&arguments),
+        Command::Setup(arguments) => setup::run(&arguments),
+        Command::Check(arguments) => check::run(&arguments),
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),
@@ -279,6 +299,9 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Selftest(arguments) => selftest::run(&arguments),
         Command::PanicOpen(arguments) => panic_open::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Support(command) => support::run(&command),
+        Command::Completions(arguments) => manual::completions(&arguments, Arguments::command()),
+        Command::Manual(arguments) => manual::manual(&arguments, Arguments::command()),
     }
 }
 
