@@ -50,6 +50,12 @@ pub(super) fn findings(config: &Config) -> Vec<Finding> {
     if config.geo.url.is_empty() {
         findings.push(off("geo-update", URL_IS_EMPTY));
     }
+    if config.license_url.is_none() {
+        findings.push(off(
+            "licence",
+            "a licence is optional, and comes only from a file: license.url is not set",
+        ));
+    }
     findings
 }
 

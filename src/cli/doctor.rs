@@ -70,6 +70,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
     }
     findings.extend(config.as_ref().and_then(webhook_finding));
+    findings.extend(config.as_ref().and_then(mail_finding));
     findings.extend(config.iter().flat_map(check::findings));
     report(&findings, arguments.format)
 }
@@ -105,6 +106,21 @@ fn webhook_finding(config: &Config) -> Option<Finding> {
     let is_off = answer.status == 200 && answer.body["webhook"].as_str().is_none_or(str::is_empty);
     let detail = "incidents are not posted: the setting webhook has no URL".to_owned();
     is_off.then_some(Finding { subject: "webhook", health: Health::Off, detail })
+}
+
+/// Whether the running host's cluster has a mail server that takes its mail.
+fn mail_finding(config: &Config) -> Option<Finding> {
+    let read = |path| {
+        block_on(Client::new(config).ok()?.ask("GET", path, None)).ok().filter(|read| read.status == 200)
+    };
+    let (health, detail) = match read("/outbox?per=1")?.body["mail"]["error"].as_str() {
+        _ if read("/mail/server")?.body["server"].is_null() => {
+            (Health::Off, "no mail is sent until `palisade mail set` names a server".to_owned())
+        }
+        Some(error) => (Health::Limited, format!("mails wait (`palisade mail queue`): {error}")),
+        None => (Health::Good, "a mail server is set".to_owned()),
+    };
+    Some(Finding { subject: "mail", health, detail })
 }
 
 fn secrets_finding(config: &Config) -> Finding {

@@ -163,6 +163,7 @@ fn mails_wait_for_their_server_and_their_mailbox() {
         cluster.run(0, &format!("user add {address} --role viewer"));
     }
     wait_until("the queue shows the error", || cluster.run(0, "mail queue").contains("the server says 535"));
+    assert_has(&cluster.says(0, &["doctor"]), &["mails wait (`palisade mail queue`): the server says 535"]);
     assert!(cluster.set_mail(server.ports[0], "tls", Some(PASSWORD)).status.success());
     server.wait_for(NOC, "Your Log-in Details");
     wait_until("one is given up, and one deferred", || {

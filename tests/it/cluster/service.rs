@@ -221,5 +221,7 @@ fn a_feature_without_its_address_is_off_and_says_why() {
     cluster.wait_until_whole();
     assert!(cluster.says(0, &["geo", "update"]).contains("are off: geo.url is empty"));
     let doctor = cluster.says(0, &["doctor"]);
-    assert!(doctor.contains("off      geo-update") && doctor.contains("off      webhook"), "{doctor}");
+    for feature in ["geo-update", "webhook", "mail", "licence"] {
+        assert!(doctor.contains(&format!("off      {feature}")), "{doctor}");
+    }
 }
