@@ -46,7 +46,7 @@ mod state;
 pub mod storage;
 mod supervisor;
 pub(crate) mod system;
-mod tasks;
+pub(crate) mod tasks;
 mod twin;
 
 use std::time::Duration;
