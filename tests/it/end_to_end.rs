@@ -14,6 +14,7 @@ use traffic::attackers::AttackOptions;
 use traffic::attackers::guess::{self, GuessOptions, Manner};
 use traffic::namespaces::Place;
 use traffic::phones::office::OfficeOptions;
+use traffic::registrar::RegistrarOptions;
 use traffic::stop::Stop;
 
 use crate::cluster::Request;
@@ -156,8 +157,11 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     let cluster = WireCluster::start();
     let office = IpAddr::from(Place::Office.ipv4().unwrap());
     let registrar_at = SocketAddr::new(Place::Host1.ipv4().unwrap().into(), 5060);
-    let start =
-        move || crate::traffic::Registrar::start_at(registrar_at, crate::traffic::with_accounts(100), None);
+    // Each phone is asked once a second. With more answers than that, a registrar on a busy machine
+    // loses registrations, and the phones are never all registered at once.
+    let accounts =
+        RegistrarOptions { qualify: Some(Duration::from_secs(1)), ..crate::traffic::with_accounts(100) };
+    let start = move || crate::traffic::Registrar::start_at(registrar_at, accounts, None);
     let registrar = thread_in(&cluster.network, Place::Host1, start).join().unwrap();
     let options = OfficeOptions {
         address: office,
