@@ -171,6 +171,11 @@ impl FirewallWorker {
             };
             let batch: Vec<FirewallCommand> =
                 first.into_iter().chain(self.orders.ready().take(BATCH)).collect();
+            // A plan would restore the table that `palisade panic-open` has just removed.
+            if batch.iter().any(|order| matches!(order, FirewallCommand::Plan { .. })) {
+                self.switch.next_look = Duration::ZERO;
+                self.look_at_switch();
+            }
             if self.carry_out(batch) {
                 self.stop();
                 return self.publish();
