@@ -1,4 +1,4 @@
-//! Works off one queue of the outbox: claims a message in the log, sends it, and records the result.
+//! Works off one queue of the outbox: claims a message in the log, sends it, records the result.
 
 use std::sync::Arc;
 use std::time::Duration;

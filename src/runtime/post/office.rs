@@ -45,11 +45,12 @@ pub(crate) struct PostOffice {
     tests: Semaphore,
 }
 
-/// A mail's recipient, Message-ID and date.
-struct Heading<'a> {
+/// A mail's recipient, Message-ID and date, and how long the server may take for it.
+struct Dispatch<'a> {
     to: &'a str,
     id: String,
     at: Timestamp,
+    within: Duration,
 }
 
 impl Post for PostOffice {
@@ -70,8 +71,8 @@ impl Post for PostOffice {
         async move {
             let _turn = self.tests.acquire().await;
             let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
-            let heading = Heading { to: &to, id: self.message_id(at, "test"), at };
-            let sent = self.mail(&server, heading, (&letter, TEST_TIME), &mut dialogue).await;
+            let dispatch = Dispatch { to: &to, id: self.message_id(at, "test"), at, within: TEST_TIME };
+            let sent = self.mail(&server, dispatch, &letter, &mut dialogue).await;
             Trial { dialogue, error: sent.err().map(|failed| failed.reason) }
         }
         .boxed()
@@ -107,8 +108,13 @@ impl PostOffice {
         let server = self.host.views().mail.server.clone();
         let server = server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))?;
         let id = self.message_id(message.queued_at, &message.number.to_string());
-        self.mail(&server, Heading { to, id, at: message.queued_at }, (&letter, MAIL_TIME), &mut Vec::new())
-            .await
+        self.mail(
+            &server,
+            Dispatch { to, id, at: message.queued_at, within: MAIL_TIME },
+            &letter,
+            &mut Vec::new(),
+        )
+        .await
     }
 
     /// Posts an incident to the webhook of the settings.
@@ -133,11 +139,10 @@ impl PostOffice {
     async fn mail(
         &self,
         server: &MailServer,
-        Heading { to, id, at }: Heading<'_>,
-        letter_within: (&Letter, Duration),
+        Dispatch { to, id, at, within }: Dispatch<'_>,
+        letter: &Letter,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
-        let (letter, within) = letter_within;
         let mut password = None;
         if let Some(sealed) = server.password.clone() {
             password = Some(self.open(sealed, MAIL_PASSWORD).await.map_err(Undelivered::by_server)?);

@@ -1,4 +1,4 @@
-<!-- Which notifications are mailed, to whom and when. -->
+<!-- Which notifications are mailed, where and when. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
