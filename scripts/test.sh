@@ -3,9 +3,12 @@
 set -uo pipefail
 cd "$(dirname "$0")/.."
 
+# Tests, browsers and tools keep their temporary files in one folder, which goes with the run. Some tests act as other users.
+TMPDIR=$(mktemp -d -t tests-XXXXXX) && chmod 1777 "$TMPDIR" || exit 1
+export TMPDIR
 log=$(mktemp)
 beside=$(mktemp)
-trap 'rm -f "$log" "$beside"; kill $(jobs -p) 2>/dev/null' EXIT
+trap 'kill $(jobs -p) 2>/dev/null; rm -rf --one-file-system "$TMPDIR"' EXIT
 failed_steps=0
 
 # Runs one step and keeps its output for the sum.
