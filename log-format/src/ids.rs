@@ -89,6 +89,11 @@ number!(
     OriginSequence(u64)
 );
 number!(
+    /// Counts the changes of a virtual server's host, from 1. Engines refuse orders of an earlier
+    /// epoch than they have seen.
+    Epoch(u64)
+);
+number!(
     /// A Raft term.
     Term(u64)
 );
@@ -143,6 +148,22 @@ bytes16!(
     JoinTokenId
 );
 bytes16!(
+    /// A virtual server's identity: the id of the job that made it. Names change; this stays.
+    VpsId
+);
+bytes16!(
+    /// A job's identity.
+    JobId
+);
+bytes16!(
+    /// A snapshot's name, the same on every host that has a copy of it.
+    PointId
+);
+bytes16!(
+    /// The identity of one run of a schedule.
+    RunId
+);
+bytes16!(
     /// Random bytes beside an erasable payload, so that a hash of the erased payload cannot be
     /// reversed by guessing.
     Salt
@@ -150,6 +171,14 @@ bytes16!(
 
 impl LogIndex {
     /// The position after this one.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+}
+
+impl Epoch {
+    /// The epoch after this one.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))

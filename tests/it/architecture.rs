@@ -23,10 +23,22 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("api", &["projections", "log-format"]),
     ("traffic", &["sip", "log-format"]),
     ("actuators", &["log-format", "sensors", "projections"]),
+    ("engines", &["log-format", "projections"]),
     ("node", &["log-format", "consensus", "projections"]),
     (
         "palisade",
-        &["log-format", "sip", "consensus", "sensors", "projections", "api", "traffic", "actuators", "node"],
+        &[
+            "log-format",
+            "sip",
+            "consensus",
+            "sensors",
+            "projections",
+            "api",
+            "traffic",
+            "actuators",
+            "engines",
+            "node",
+        ],
     ),
     ("simulation", &["node", "log-format", "consensus", "projections"]),
     (

@@ -1,3 +1,4 @@
 //! Plans: the wanted state of systems outside, for actuators to converge with.
 
 pub mod firewall;
+pub mod orders;

@@ -1,0 +1,256 @@
+//! The orders that a host gives to its engine service, and their answers.
+//!
+//! Every order can be repeated: one that is fulfilled already succeeds, and one that was cut off
+//! begins again. The service trusts none of the values.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{EngineKind, Mac, PoolSite, Rate, Stop, StoreKind, Survey};
+use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+/// Names a virtual server and its epoch in the log. The service keeps the highest epoch that it has
+/// seen on disk, and refuses lower ones; after [`Order::Wipe`] also the same one, except for that
+/// order itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fence {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// Its epoch.
+    pub epoch: Epoch,
+}
+
+/// What a new volume is filled with.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Contents {
+    /// A template of the catalogue.
+    Template(String),
+    /// An image at this path: an OCI layout for `lxc`, a disk or a kernel for `qemu`.
+    Image(String),
+    /// A snapshot in the same pool. The volume stays whole when the snapshot is dropped.
+    Point {
+        /// The snapshot's virtual server: the same one at a takeover, another one for a clone.
+        of: VpsId,
+        /// The snapshot.
+        point: PointId,
+    },
+}
+
+/// A password in clear, which no trace shows.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Password(pub String);
+
+impl std::fmt::Debug for Password {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("Password")
+    }
+}
+
+/// The network card of a virtual server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Card {
+    /// The host's bridge; `None`: the card leads nowhere. A bridge that the host lacks is made, and
+    /// the host gets the gateway's address on it. One that exists stays as it is.
+    pub bridge: Option<String>,
+    /// The server's address, with the prefix of its network.
+    pub address: IpNet,
+    /// The default route.
+    pub gateway: IpAddr,
+    /// The MAC address.
+    pub mac: Mac,
+}
+
+/// All that an engine needs to run a volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Definition {
+    /// The host name inside. On the host, only ids are used as names.
+    pub name: String,
+    /// The engine.
+    pub engine: EngineKind,
+    /// The pool of its volume.
+    pub pool: String,
+    /// Its memory.
+    pub memory_bytes: u64,
+    /// Whether `qemu` may emulate the processor.
+    pub may_emulate: bool,
+    /// Its network card, if it has one.
+    pub card: Option<Card>,
+}
+
+/// An order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// Answered by [`Answer::Survey`].
+    Survey,
+    /// Answered by [`Answer::Running`].
+    Observe,
+    /// Answered by [`Answer::Space`].
+    Space,
+    /// Answered by [`Answer::Usage`], within a second or two however busy the host is.
+    Inspect(VpsId),
+    /// Makes a pool, and answers with the new [`Answer::Survey`].
+    MakePool {
+        /// Its name.
+        name: String,
+        /// Its store.
+        kind: StoreKind,
+        /// Where.
+        site: PoolSite,
+    },
+    /// Makes the volume of a virtual server. One that an earlier epoch left is an error.
+    MakeVolume {
+        /// The virtual server.
+        fence: Fence,
+        /// The pool.
+        pool: String,
+        /// What it is filled with.
+        contents: Contents,
+        /// Root's password. An OCI image needs one that is not its own.
+        password: Option<Password>,
+    },
+    /// Defines a virtual server as given and starts it, unless it runs. Then announces it to its
+    /// neighbours, and answers with [`Answer::Started`].
+    Start(Fence, Definition),
+    /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and answers
+    /// SIP. Then kills it. Answered by [`Answer::Tried`].
+    Try(Fence, Definition),
+    /// Stops a virtual server, and kills it after so many seconds. Answered by [`Answer::Stopped`].
+    Stop(Fence, u32),
+    /// Changes the MAC address of a running container and announces it. Answered by
+    /// [`Answer::Started`].
+    SetMac(Fence, Mac),
+    /// Removes the definition and the volume of a virtual server, and all that a cut order left of
+    /// them. Kills it if it runs. Its snapshots stay.
+    Wipe(Fence),
+    /// Takes a read-only snapshot; a running server is frozen for that moment.
+    Snapshot(Fence, PointId),
+    /// Removes a snapshot from a pool, and what has arrived of it so far.
+    DropSnapshot {
+        /// Its virtual server.
+        vps: VpsId,
+        /// The pool.
+        pool: String,
+        /// The snapshot.
+        point: PointId,
+    },
+    /// Renews the lease of the virtual servers that another host could take over. When a lease runs
+    /// out, the service stops the server, and starts it again only under a new lease. Leases outlive
+    /// the service.
+    Lease {
+        /// How long from now.
+        millis: u64,
+        /// These get a new lease; each with the grace period of its stop.
+        renewed: Vec<(VpsId, u32)>,
+        /// These need none any more. The leases of all others run on.
+        released: Vec<VpsId>,
+    },
+}
+
+/// A virtual server that runs, as its engine shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Running {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// The MAC address that its card really has.
+    pub mac: Option<Mac>,
+}
+
+/// The size of a pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Space {
+    /// The pool.
+    pub pool: String,
+    /// All of it.
+    pub total_bytes: u64,
+    /// What is free.
+    pub free_bytes: u64,
+}
+
+/// A process of a virtual server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Process {
+    /// Its number inside.
+    pub id: u32,
+    /// Its name. Text from the virtual server.
+    pub name: String,
+    /// Thousandths of one processor.
+    pub cpu_permille: u32,
+    /// Its resident memory.
+    pub memory_bytes: u64,
+}
+
+/// What a virtual server uses.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Usage {
+    /// The size to which its volume can grow.
+    pub provisioned_bytes: u64,
+    /// The data of its volume; `None`: not counted yet.
+    pub referenced_bytes: Option<u64>,
+    /// The data that it shares with no snapshot and no clone.
+    pub exclusive_bytes: Option<u64>,
+    /// Its memory in use, while it runs.
+    pub memory_bytes: Option<u64>,
+    /// Its five busiest processes.
+    pub processes: Vec<Process>,
+    /// Set if sampling missed its deadline: the figures are this old.
+    pub stale_millis: Option<u64>,
+}
+
+/// The answer to an order that succeeded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Answer {
+    /// It is done.
+    Done,
+    /// What the service can do.
+    Survey(Survey),
+    /// The virtual servers that run.
+    Running(Vec<Running>),
+    /// The size of each pool.
+    Space(Vec<Space>),
+    /// What a virtual server uses.
+    Usage(Usage),
+    /// It runs.
+    Started(Running),
+    /// It started and stayed up.
+    Tried {
+        /// Whether it answered an OPTIONS request on port 5060.
+        answers_sip: bool,
+    },
+    /// It does not run; `None`: it did not before.
+    Stopped(Option<Stop>),
+}
+
+/// A snapshot to be copied into another pool, mostly of another host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shipment {
+    /// The job that wants it.
+    pub job: JobId,
+    /// The snapshot's virtual server.
+    pub fence: Fence,
+    /// The snapshot.
+    pub point: PointId,
+    /// The pool that has it.
+    pub from_pool: String,
+    /// The target; may be this host.
+    pub to_host: HostId,
+    /// The target's pool, of the same store.
+    pub to_pool: String,
+    /// The base that the log expects both sides to have. Another base needs a reason.
+    pub expected_base: Option<PointId>,
+    /// The highest rate in Mbps.
+    pub limit_mbps: Option<u32>,
+}
+
+/// How far a long order or a transfer has come. It is never in the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Progress {
+    /// Bytes so far.
+    pub done_bytes: u64,
+    /// Bytes in all, if they can be estimated.
+    pub total_bytes: Option<u64>,
+    /// Of a transfer: whether it has a base.
+    pub is_incremental: bool,
+    /// Of a transfer: the measurements of the last fifteen seconds.
+    pub rate: Option<Rate>,
+}

@@ -1,0 +1,70 @@
+//! The host's side of the service's socket.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use log_format::event::{Problem, ProblemCode};
+use projections::plan::orders::{Answer, Order, Progress};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+
+use crate::wire::{self, MAX_LINE, Reply, Request};
+
+/// Gives orders to the engine service of this host.
+#[derive(Debug, Clone)]
+pub struct Client {
+    directory: PathBuf,
+}
+
+impl Client {
+    /// For the service of the host with this data directory. The service's own folder stands beside
+    /// it, since the host's user must not be able to replace it.
+    pub fn beside(data: &Path) -> Self {
+        let mut directory = data.components().as_path().as_os_str().to_owned();
+        directory.push("-engines");
+        Self { directory: directory.into() }
+    }
+
+    /// The service's folder.
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Gives an order and waits for its result, without a time limit. Dropping the future cancels it.
+    pub async fn order(&self, order: Order) -> Result<Answer, Problem> {
+        self.order_with_progress(order, |_| {}).await
+    }
+
+    /// The same, with reports of its progress.
+    pub async fn order_with_progress(
+        &self,
+        order: Order,
+        report: impl FnMut(Progress),
+    ) -> Result<Answer, Problem> {
+        self.exchange(&Request::Order(order), report).await.unwrap_or_else(|error| {
+            let detail = format!("the engine service does not answer: {error}");
+            Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
+        })
+    }
+
+    async fn exchange(
+        &self,
+        request: &Request,
+        mut report: impl FnMut(Progress),
+    ) -> io::Result<Result<Answer, Problem>> {
+        let mut stream = BufReader::new(UnixStream::connect(wire::socket(&self.directory)).await?);
+        let mut line = serde_json::to_vec(request)?;
+        line.push(b'\n');
+        stream.write_all(&line).await?;
+        loop {
+            line.clear();
+            if (&mut stream).take(MAX_LINE).read_until(b'\n', &mut line).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            match serde_json::from_slice(&line)? {
+                Reply::Progress(progress) => report(progress),
+                Reply::Result(result) => return Ok(result),
+            }
+        }
+    }
+}
