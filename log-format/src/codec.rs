@@ -54,6 +54,19 @@ pub fn decode_state<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> 
     }
 }
 
+/// Encodes a command for another host, within the limit of a payload.
+pub fn encode_wish<T: Serialize>(wish: &T) -> Option<Vec<u8>> {
+    encode_state(wish).ok().filter(|bytes| bytes.len() <= MAX_PAYLOAD)
+}
+
+/// Decodes a command of another host; the whole slice must be used.
+pub fn decode_wish<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    // The decoder counts each number at its full width.
+    let configuration = bincode::config::standard().with_limit::<{ 16 * MAX_PAYLOAD }>();
+    let (wish, used) = bincode::serde::decode_from_slice(bytes, configuration).ok()?;
+    (used == bytes.len()).then_some(wish)
+}
+
 const fn state_configuration() -> bincode::config::Configuration<
     bincode::config::LittleEndian,
     bincode::config::Varint,

@@ -249,6 +249,7 @@ impl Claims<'_> {
             | Event::Account(_)
             | Event::Feed(_)
             | Event::License(_)
+            | Event::Compute(_)
             | Event::Mail(_)
             | Event::Erased(_) => {}
         }

@@ -418,7 +418,7 @@ impl Page {
                 "bool" => drop(flag(left)),
                 "u8" => drop(skip(left, 1)),
                 "u16" => drop(varint(left, 2)),
-                "u32" => drop(varint(left, 4)),
+                "u32" | "i32" => drop(varint(left, 4)),
                 "u64" => drop(varint(left, 8)),
                 name => self.take_section(name, left, seen),
             }

@@ -172,7 +172,8 @@ impl Backtest {
             | Event::Account(_)
             | Event::Mail(_)
             | Event::Feed(_)
-            | Event::License(_) => Replay::Keep,
+            | Event::License(_)
+            | Event::Compute(_) => Replay::Keep,
             Event::Erased(_) => Replay::Keep,
         }
     }
@@ -325,6 +326,7 @@ impl Penalties {
                 | Event::Mail(_)
                 | Event::Feed(_)
                 | Event::License(_)
+                | Event::Compute(_)
                 | Event::Erased(_) => continue,
             };
             if let BlockReason::Attack { rule, evidence, .. } = reason {

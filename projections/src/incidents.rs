@@ -139,6 +139,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => None,
     }
 }

@@ -184,6 +184,7 @@ impl ChapterTracker {
             | Event::Mail(_)
             | Event::Feed(_)
             | Event::License(_)
+            | Event::Compute(_)
             | Event::Erased(_) => {}
         }
     }

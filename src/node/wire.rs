@@ -128,6 +128,7 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             unblock.set_by(actor_bytes(by));
             message.set_unblock(unblock);
         }
+        CommandBody::Compute(wish) => message.set_compute(codec::encode_wish(wish).unwrap_or_default()),
         CommandBody::UnblockAddresses { networks } => {
             message.set_unblock_all(lists::unblock_all_message(networks));
         }
@@ -249,6 +250,10 @@ fn decode_body(
             (CommandBody::UnblockAddress { source, allow_seconds }, actor(unblock.get_by()))
         }
         Body::unblock_all(all) => (lists::unblock_all(&all)?, Actor::System),
+        Body::compute(wish) => (
+            CommandBody::compute(codec::decode_wish(&wish).ok_or(WireError::Field("compute"))?),
+            Actor::System,
+        ),
         Body::list(list) => (lists::list(&list)?, actor(list.get_by())),
         Body::delist(delist) => (lists::delist(&delist)?, actor(delist.get_by())),
         Body::issue_token(issue) => (membership::issue_token(&issue)?, actor(issue.get_by())),

@@ -99,6 +99,7 @@ pub(crate) fn messages<'a>(
             | Event::Mail(_)
             | Event::Feed(_)
             | Event::License(_)
+            | Event::Compute(_)
             | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),
             Event::Settings(event) => {

@@ -129,6 +129,7 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => None,
     });
     Ok(released.collect())

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::Fields;
 use super::named::named;
 
 named! {
@@ -148,6 +149,14 @@ pub struct Stop {
     pub took_millis: u64,
 }
 
+impl Stop {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("graceful", self.is_graceful);
+        out.word("grace_seconds", self.grace_seconds);
+        out.word("took_millis", self.took_millis);
+    }
+}
+
 named! {
     /// The kind of a failure.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -194,6 +203,11 @@ impl Problem {
         let plain =
             detail.trim().chars().map(|character| if character.is_control() { ' ' } else { character });
         Self { code, detail: plain.take(Self::MAX_DETAIL).collect() }
+    }
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("code", self.code.name());
+        out.string("problem", &self.detail);
     }
 }
 

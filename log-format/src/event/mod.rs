@@ -17,6 +17,7 @@ mod feed;
 mod fields;
 mod file;
 mod host;
+mod job;
 mod license;
 mod mac;
 mod mail;
@@ -24,11 +25,13 @@ mod membership;
 mod named;
 mod outbox;
 mod role;
+mod schedule;
 mod settings;
 mod table;
 mod text;
 mod transfer;
 mod user;
+mod vps;
 
 // Whole modules, so that a new event needs no line here.
 pub use access::*;
@@ -43,17 +46,20 @@ pub use feed::*;
 pub use fields::{Field, Value};
 pub use file::{FileDigest, SharedFile};
 pub use host::*;
+pub use job::*;
 pub use license::*;
 pub use mac::{Mac, NoMac};
 pub use mail::*;
 pub use membership::*;
 pub use outbox::*;
 pub use role::*;
+pub use schedule::*;
 pub use settings::*;
 pub use table::*;
 pub use text::{Text, begins_with_word};
 pub use transfer::*;
 pub use user::*;
+pub use vps::*;
 
 use fields::Fields;
 

@@ -27,6 +27,20 @@ named! {
         HostEdit = "host.edit",
         /// Add and remove hosts and authorities. A host that votes has every right.
         HostMembers = "host.members",
+        /// See virtual servers, their networks, tasks and recovery points.
+        VpsRead = "vps.read",
+        /// Start and stop virtual servers.
+        VpsOperate = "vps.operate",
+        /// Create, clone, restore, change and delete virtual servers.
+        VpsEdit = "vps.edit",
+        /// Move virtual servers, take them over, and drill that.
+        VpsTakeover = "vps.takeover",
+        /// Take a virtual server over without waiting for its host.
+        VpsTakeoverForce = "vps.takeover.force",
+        /// Add pools and networks, and use images, which are files of a host.
+        StorageEdit = "storage.edit",
+        /// Change and run replication jobs and backup jobs, and remove recovery points.
+        ReplicationEdit = "replication.edit",
         /// See the log's events.
         LogRead = "log.read",
         /// See users and their rights.

@@ -10,7 +10,7 @@ use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes a
 /// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(3);
+pub const LEVEL: Level = Level::new(4);
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -330,5 +330,54 @@ events! {
         0x0b01 Applied(LicenseApplied), schema 1, Audit, level 3;
         /// The cluster has no licence any more.
         0x0b02 Removed(LicenseRemoved), schema 1, Audit, level 3;
+    }
+    /// Virtual servers, their jobs and their copies.
+    Compute(ComputeEvent) in Box {
+        /// A host's engine service can do something else than before.
+        0x0c01 HostSurveyed(HostSurveyed), schema 1, Control, level 4;
+        /// A network was added or changed.
+        0x0c02 NetworkDefined(NetworkDefined), schema 1, Audit, level 4;
+        /// A network was removed.
+        0x0c03 NetworkRemoved(NetworkRemoved), schema 1, Audit, level 4;
+        /// A virtual server holds its name and addresses.
+        0x0c04 VpsAdded(VpsAdded), schema 1, Audit, level 4;
+        /// The settings of a virtual server changed.
+        0x0c05 VpsChanged(VpsChanged), schema 1, Audit, level 4;
+        /// A virtual server is to run, or to stand still.
+        0x0c06 VpsPowerSet(VpsPowerSet), schema 1, Audit, level 4;
+        /// A host reports the condition of its virtual server.
+        0x0c07 VpsObserved(VpsObserved), schema 1, Control, level 4;
+        /// A virtual server lives on another host.
+        0x0c08 VpsMoved(VpsMoved), schema 1, Audit, level 4;
+        /// A virtual server is gone.
+        0x0c09 VpsRemoved(VpsRemoved), schema 1, Audit, level 4;
+        /// A job began.
+        0x0c0a JobStarted(JobStarted), schema 1, Audit, level 4;
+        /// A step of a job is done.
+        0x0c0b JobStepDone(JobStepDone), schema 1, Control, level 4;
+        /// An attempt at a step failed, and another one follows.
+        0x0c0c JobStepFailed(JobStepFailed), schema 1, Control, level 4;
+        /// Another host takes a job up.
+        0x0c0d JobHandedOver(JobHandedOver), schema 1, Control, level 4;
+        /// A job is done or undone.
+        0x0c0e JobEnded(JobEnded), schema 1, Audit, level 4;
+        /// Hosts have volumes or snapshots to remove.
+        0x0c0f LeftoversNoted(LeftoversNoted), schema 1, Control, level 4;
+        /// A host has removed one of them.
+        0x0c10 LeftoverRemoved(LeftoverRemoved), schema 1, Control, level 4;
+        /// A pool holds a recovery point, a backup or a base.
+        0x0c11 PointKept(PointKept), schema 1, Control, level 4;
+        /// A dataset for backups was added or changed.
+        0x0c12 DatasetDefined(DatasetDefined), schema 1, Audit, level 4;
+        /// A dataset was removed.
+        0x0c13 DatasetRemoved(DatasetRemoved), schema 1, Audit, level 4;
+        /// A replication job or a backup job was added or changed.
+        0x0c14 ScheduleDefined(ScheduleDefined), schema 1, Audit, level 4;
+        /// One of them was removed.
+        0x0c15 ScheduleRemoved(ScheduleRemoved), schema 1, Audit, level 4;
+        /// A slot is claimed, or a run was asked for.
+        0x0c16 RunClaimed(RunClaimed), schema 1, Audit, level 4;
+        /// A link has become too slow, or is fast enough again.
+        0x0c17 LinkJudged(LinkJudged), schema 1, Control, level 4;
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Fields;
 use super::named::named;
 use crate::ids::PointId;
 
@@ -33,6 +34,15 @@ pub struct Rate {
     pub busy_millis: u64,
     /// What held it back.
     pub limiter: Limiter,
+}
+
+impl Rate {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("bytes", self.bytes);
+        out.word("millis", self.millis);
+        out.word("busy_millis", self.busy_millis);
+        out.word("limiter", self.limiter.name());
+    }
 }
 
 /// A snapshot has arrived whole at its target.

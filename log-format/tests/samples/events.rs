@@ -2,6 +2,8 @@
 
 #[path = "accounts.rs"]
 mod accounts;
+#[path = "compute.rs"]
+mod compute;
 #[path = "license.rs"]
 mod license;
 #[path = "mail.rs"]
@@ -46,6 +48,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(accounts::events());
     events.extend(license::events());
     events.extend(mail::events());
+    events.extend(compute::events());
     events
 }
 

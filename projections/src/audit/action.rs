@@ -3,8 +3,8 @@
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, DenylistEvent, Event, Kind, MailEvent, SessionEnd, UserStatus,
-    Value,
+    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, Kind, MailEvent, SessionEnd,
+    UserStatus, Value, Work,
 };
 
 use crate::address::shown;
@@ -31,10 +31,14 @@ pub(super) struct Audited {
 const HOST: &[(&str, &str)] = &[("host", "host")];
 const USER: &[(&str, &str)] = &[("email", "user")];
 const FEED: &[(&str, &str)] = &[("feed", "feed")];
+const VPS: &[(&str, &str)] = &[("vps", "vps")];
+const TASK: &[(&str, &str)] = &[("vps", "vps"), ("job", "task")];
+const SCHEDULE: &[(&str, &str)] = &[("schedule", "schedule")];
 const ADDRESS: &[(&str, &str)] = &[("source", "address"), ("network", "address")];
 const TOKENS: &[(&str, &str)] = &[("token", "token"), ("tokens", "token"), ("email", "user")];
 
 /// `None`: the kind is an observation or bookkeeping, and no action.
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) const fn audited(kind: Kind) -> Option<Audited> {
     let (action, targets): (_, &[_]) = match kind {
         Kind::AddressBlocked => ("address.block", ADDRESS),
@@ -91,6 +95,23 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::MailChosen => ("notifications.choose", USER),
         Kind::LoginMailOrdered => ("mail.send-login", USER),
         Kind::MessagesRetried => ("outbox.retry", &[]),
+        Kind::NetworkDefined => ("network.define", &[("name", "network")]),
+        Kind::NetworkRemoved => ("network.remove", &[("name", "network")]),
+        Kind::VpsAdded => ("vps.add", VPS),
+        Kind::VpsChanged => ("vps.change", VPS),
+        Kind::VpsPowerSet => ("vps.start", VPS),
+        Kind::VpsMoved => ("vps.switch-host", VPS),
+        Kind::VpsRemoved => ("vps.remove", VPS),
+        Kind::JobStarted => ("task.start", TASK),
+        Kind::JobEnded => ("task.end", TASK),
+        Kind::LeftoversNoted => ("point.remove", &[("point", "point")]),
+        Kind::DatasetDefined => ("dataset.add", &[("name", "dataset")]),
+        Kind::DatasetRemoved => ("dataset.remove", &[("name", "dataset")]),
+        Kind::ScheduleDefined => ("schedule.define", SCHEDULE),
+        Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
+        Kind::RunClaimed => ("schedule.run", SCHEDULE),
+        Kind::HostSurveyed | Kind::VpsObserved | Kind::PointKept | Kind::LinkJudged => return None,
+        Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
         Kind::RequestNoted => ("request.run", &[]),
         Kind::ChangeRequested => ("request.no-change", &[]),
         Kind::AttackObserved | Kind::StrikesCounted | Kind::NoteObserved => return None,
@@ -109,7 +130,9 @@ pub(super) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
 /// The event that names an entry's record; `None` if it has no record. Some events also follow from
 /// others, as a suspension revokes tokens and ends sessions.
 pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
-    const FOLLOWING: [Kind; 6] = [
+    const FOLLOWING: [Kind; 8] = [
+        Kind::JobEnded,
+        Kind::LeftoversNoted,
         Kind::AddressReleased,
         Kind::AddressDelisted,
         Kind::AddressAllowed,
@@ -118,6 +141,9 @@ pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
         Kind::ChangeRequested,
     ];
     let audited = events(envelope).filter(|event| audited(event.kind()).is_some());
+    // The name of a virtual server's address follows from the job that made the server.
+    let ends_job = events(envelope).any(|event| event.kind() == Kind::JobEnded);
+    let audited = audited.filter(|event| !ends_job || !matches!(event, Event::Settings(_)));
     audited.min_by_key(|event| FOLLOWING.iter().position(|kind| *kind == event.kind()))
 }
 
@@ -131,10 +157,42 @@ pub(super) fn mail(event: &Event) -> Option<&MailEvent> {
     if let Event::Mail(event) = event { Some(event) } else { None }
 }
 
+/// The partition of the virtual server that an event is about.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
+pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
+    let Event::Compute(event) = event else { return None };
+    match &**event {
+        ComputeEvent::VpsAdded(added) => Some(&added.profile.partition),
+        ComputeEvent::VpsChanged(changed) => Some(&changed.after.partition),
+        ComputeEvent::VpsPowerSet(set) => Some(&set.subject.partition),
+        ComputeEvent::VpsMoved(moved) => Some(&moved.subject.partition),
+        ComputeEvent::VpsRemoved(removed) => Some(&removed.subject.partition),
+        ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
+        ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
+        _ => None,
+    }
+}
+
+fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
+    if let ComputeEvent::JobStarted(started) = event {
+        return Some(match started.work {
+            Work::MakePool { .. } => "pool.add",
+            Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. } => "vps.add",
+            Work::Delete => "vps.delete",
+            Work::Copy { .. } => "vps.copy",
+            Work::Move { .. } => "vps.move",
+            Work::Takeover { .. } => "vps.takeover",
+            Work::Drill { .. } => "vps.drill",
+        });
+    }
+    matches!(event, ComputeEvent::VpsPowerSet(set) if !set.is_on).then_some("vps.stop")
+}
+
 /// The name of an audited event's action.
 pub(super) fn action(event: &Event) -> &'static str {
     let usual = audited(event.kind()).map_or("", |audited| audited.action);
     match (event, account(event)) {
+        (Event::Compute(event), _) => compute_action(event).unwrap_or(usual),
         (Event::Access(AccessEvent::SessionsEnded(ended)), _) if ended.cause == SessionEnd::SignedOut => {
             "session.sign-out"
         }

@@ -70,6 +70,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
             changes.extend(has_password.then(|| hidden("password")));
             changes
         }
+        None if kind == Kind::VpsChanged => differences(states.next_back(), states.next()),
         None if mail(event).is_some() => beside_user.collect(),
         None if kind == Kind::SettingsChanged => own.map(by_rule).collect(),
         None if kind == Kind::AddressReleased => {

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccountEvent, Event, HttpRequest, Kind, LoginMailOrdered, MailChosen, MailEvent, RequestNoted,
+    AccountEvent, ComputeEvent, Ending, Event, HttpRequest, JobEnded, Kind, LoginMailOrdered, MailChosen,
+    MailEvent, RequestNoted,
 };
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
-use super::action::{Target, account, action, audited, events, mail, main_event, targets};
+use super::action::{Target, account, action, audited, events, mail, main_event, partition_of_vps, targets};
 use super::change::{Change, without_keys};
 use super::values::Values;
 use super::who::{Author, Who};
@@ -97,6 +98,11 @@ impl Outcome {
     }
 
     pub(super) fn of(main: &Event) -> Self {
+        if let Event::Compute(event) = main
+            && let ComputeEvent::JobEnded(JobEnded { ending: Ending::Failed(_), .. }) = **event
+        {
+            return Self::Error;
+        }
         match (main.kind(), note(main).map(|noted| noted.status)) {
             // Outside its partitions a caller gets 404.
             (Kind::SignInsFailed | Kind::TotpFailed, _) | (_, Some(401 | 403 | 404 | 409 | 429)) => {
@@ -217,6 +223,9 @@ fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
     ) = mail(main)
     {
         return user.partitions.clone();
+    }
+    if let Some(partition) = partition_of_vps(main) {
+        return vec![partition.clone()];
     }
     let Some(event) = account(main) else {
         let is_personal = matches!(main.kind(), Kind::ChangeRequested | Kind::SessionsEnded);

@@ -8,9 +8,9 @@ use log_format::event::{
     AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
     ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
-    JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, ProtectionTested, SealWitnessed,
-    SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped,
-    Text,
+    JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, PartitionRemoved, ProtectionTested,
+    SealWitnessed, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn,
+    SpoolDropped, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -19,7 +19,7 @@ use sha2::{Digest, Sha256};
 use super::access::sessions;
 use super::cluster::{authorities, chapters, hosts, join_tokens};
 use super::protection::{denylist, endpoints, feeds, lists, release, settings};
-use super::{Caller, Model, Rejection, Times};
+use super::{Caller, Model, Refused, Rejection, Times, Wish};
 
 /// The id of commands that the cluster issues by itself. They are repeated while they are due and
 /// decided against the current state, so their ids are not remembered: under an attack they would
@@ -272,6 +272,8 @@ pub enum CommandBody {
     Account(Box<AccountEvent>),
     /// Change the settings of mail, or move a message through the outbox.
     Mail(Box<MailEvent>),
+    /// Make, change, copy or move virtual servers, or report on that.
+    Compute(Box<Wish>),
     /// Allow newer kinds of events. Only the leader does so, once all members read them.
     RaiseLevel(LevelRaised),
     /// Record that the log is ahead of the clock. Only for the leader.
@@ -300,6 +302,11 @@ impl CommandBody {
     /// The command that asks for an event about mail or the outbox.
     pub fn mail(wanted: impl Into<MailEvent>) -> Self {
         Self::Mail(Box::new(wanted.into()))
+    }
+
+    /// The command for a wish about virtual servers.
+    pub fn compute(wish: Wish) -> Self {
+        Self::Compute(Box::new(wish))
     }
 
     /// The event that the command asks for, if it names one in full. Such a command travels between
@@ -349,6 +356,7 @@ impl CommandBody {
             | Self::CutRetention { .. }
             | Self::RaiseLevel(_)
             | Self::RecordClock(_)
+            | Self::Compute(_)
             | Self::ExpireBlocks => return None,
         })
     }
@@ -400,6 +408,9 @@ impl CommandBody {
             {
                 CommandPriority::Necessary
             }
+            Self::Compute(wish) if matches!(**wish, Wish::Create(_) | Wish::Clone { .. }) => {
+                CommandPriority::Ordinary
+            }
             Self::Mail(_)
             | Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }
@@ -437,6 +448,7 @@ impl CommandBody {
             | Self::RecordSignIn(_)
             | Self::EndSessions(_)
             | Self::Account(_)
+            | Self::Compute(_)
             | Self::RaiseLevel(_)
             | Self::RecordClock(_)
             | Self::CutRetention { .. } => CommandPriority::Necessary,
@@ -535,9 +547,16 @@ impl Command {
             CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),
             CommandBody::EndSessions(ended) => sessions::end(model, self.origin.host, ended),
             CommandBody::Account(wanted) => {
-                model.accounts.decide(&model.sessions, &self.by, *wanted, now.clock)
+                let events = model.accounts.decide(&model.sessions, &self.by, *wanted.clone(), now.clock)?;
+                if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = *wanted
+                    && let Some(what) = model.compute.use_of(&partition)
+                {
+                    return Err(Refused::InUse(partition, what).into());
+                }
+                Ok(events)
             }
             CommandBody::Mail(wanted) => super::mail::decide(model, self, *wanted, now),
+            CommandBody::Compute(wish) => super::compute::decide(model, self, *wish, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
         }

@@ -25,6 +25,7 @@
 mod access;
 mod cluster;
 mod command;
+mod compute;
 mod dedupe;
 mod mail;
 mod model;
@@ -57,6 +58,7 @@ pub use command::{
     BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH, MAX_LISTED,
     MAX_UNBLOCKED, block_id,
 };
+pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
 pub use mail::{Calendar, Channel, Claim, Day, MAX_WAITING, Mail, Message, Outbox, Queue, check_address};
 pub use model::{Model, Overflows, Verdict};

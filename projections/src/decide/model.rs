@@ -24,7 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{Accounts, Licensing, LogTime, Mail, Sessions, Times};
+use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -46,6 +46,7 @@ pub struct Model {
     pub(crate) sessions: Sessions,
     pub(crate) accounts: Accounts,
     pub(crate) mail: Mail,
+    pub(crate) compute: Compute,
     pub(crate) log_time: LogTime,
     level: Level,
     applied: LogIndex,
@@ -107,7 +108,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 12;
+    pub(crate) const STATE_VERSION: u32 = 13;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -115,8 +116,9 @@ impl Model {
         self.chapters.note_entry(at);
         for Recorded { observed_at, salt: _, event } in &envelope.events {
             self.mail.evolve(event, index, at);
+            self.compute.evolve(event, envelope.command, at);
             match event {
-                Event::Mail(_) => {}
+                Event::Mail(_) | Event::Compute(_) => {}
                 // A note has no effect, and the block for an attack is an event of its own.
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
@@ -259,6 +261,11 @@ impl Model {
         self.hosts.role(host) == Some(HostRole::SensorOnly)
     }
 
+    /// The virtual servers.
+    pub fn compute(&self) -> &Compute {
+        &self.compute
+    }
+
     /// The settings in force.
     pub fn settings(&self) -> &Settings {
         &self.settings
@@ -393,6 +400,7 @@ impl Model {
             sessions,
             accounts,
             mail,
+            compute,
             log_time,
             level,
             applied,
@@ -412,6 +420,7 @@ impl Model {
         sessions.put(out);
         accounts.put(out);
         mail.put(out);
+        compute.put(out);
         log_time.put(out);
         level.put(out);
         applied.put(out);

@@ -85,7 +85,8 @@ impl<'a> Writer<'a> {
             Topic::ReplicationRecovered { server, target } => {
                 Some(self.replication([server, target], None, at))
             }
-            Topic::Incident { .. } | Topic::FirewallFailing { .. } => None,
+            Topic::Incident { ordinal } => cause(ordinal).and_then(|(_, event)| self.link(event, at)),
+            Topic::FirewallFailing { .. } => None,
         }
     }
 

@@ -293,6 +293,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             | Event::Mail(_)
             | Event::Feed(_)
             | Event::License(_)
+            | Event::Compute(_)
             | Event::Erased(_) => {}
         }
     }

@@ -61,7 +61,12 @@ fn is_about(event: &Event, asked: IpNet) -> bool {
             event.addresses.iter().any(|address| asked.contains(address))
         }
         Event::Access(AccessEvent::SessionsEnded(_) | AccessEvent::ChangeRequested(_)) => false,
-        Event::Account(_) | Event::Mail(_) | Event::Feed(_) | Event::License(_) | Event::Erased(_) => false,
+        Event::Account(_)
+        | Event::Mail(_)
+        | Event::Feed(_)
+        | Event::License(_)
+        | Event::Compute(_)
+        | Event::Erased(_) => false,
     }
 }
 
@@ -91,6 +96,7 @@ fn host_of(event: &Event) -> Option<HostId> {
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => None,
     }
 }

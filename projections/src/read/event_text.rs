@@ -35,6 +35,7 @@ impl HostsView {
             Event::Mail(event) => super::mail_text::describe(event, |attempt| self.name(attempt.host)),
             Event::Feed(event) => feed(event),
             Event::License(event) => super::license_text::describe(event),
+            Event::Compute(event) => super::compute_text::describe(event, |host| self.name(host)),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
     }

@@ -3,6 +3,7 @@
 
 mod account_text;
 mod cluster;
+mod compute_text;
 mod entries;
 mod event_text;
 mod filter;
@@ -55,7 +56,7 @@ use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Accounts, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, Times};
+use crate::decide::{Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -88,6 +89,8 @@ pub struct ReadModels {
     pub accounts: Accounts,
     /// The settings of mail, and the outbox.
     pub mail: Mail,
+    /// The virtual servers.
+    pub compute: Compute,
     log_time: LogTime,
     level: Level,
     summary: SummaryView,
@@ -97,7 +100,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 11;
+    pub(crate) const STATE_VERSION: u32 = 12;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -127,6 +130,7 @@ impl ReadModels {
         let (index, at) = (position.index, envelope.accepted_at);
         let Recorded { observed_at, salt: _, event } = recorded;
         self.mail.evolve(event, index, at);
+        self.compute.evolve(event, envelope.command, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
                 let times = (at, *observed_at);
@@ -179,7 +183,7 @@ impl ReadModels {
                 self.accounts.evolve(event, at);
                 self.sessions.evolve_account(event, index);
             }
-            Event::Mail(_) | Event::Erased(_) => {}
+            Event::Mail(_) | Event::Compute(_) | Event::Erased(_) => {}
         }
     }
 
@@ -266,6 +270,7 @@ impl ReadModels {
             sessions,
             accounts,
             mail,
+            compute,
             log_time,
             level,
             summary,
@@ -285,6 +290,7 @@ impl ReadModels {
         sessions.put(out);
         accounts.put(out);
         mail.put(out);
+        compute.put(out);
         log_time.put(out);
         level.put(out);
         summary.put(out);
@@ -308,6 +314,7 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => None,
     });
     attacks.next().map(|observed| &observed.user_agent)

@@ -329,6 +329,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => log_format::render::event_text(fact),
     }
 }

@@ -37,6 +37,7 @@ impl Batches {
             | Event::Mail(_)
             | Event::Feed(_)
             | Event::License(_)
+            | Event::Compute(_)
             | Event::Erased(_) => None,
         });
         let (sources, ids): (Vec<IpAddr>, BTreeSet<_>) = blocks.unzip();

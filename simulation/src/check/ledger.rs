@@ -236,6 +236,7 @@ fn wish_of(event: &Event) -> Option<WishNumber> {
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => {
             return None;
         }
@@ -260,6 +261,7 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
         | Event::Mail(_)
         | Event::Feed(_)
         | Event::License(_)
+        | Event::Compute(_)
         | Event::Erased(_) => None,
     }
 }

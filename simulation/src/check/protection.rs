@@ -44,6 +44,7 @@ impl Protection {
                 | Event::Mail(_)
                 | Event::Feed(_)
                 | Event::License(_)
+                | Event::Compute(_)
                 | Event::Erased(_) => {}
             }
         }

@@ -112,7 +112,7 @@ impl SecretKeyTask {
 
     fn in_use(&self) -> BTreeSet<SecretId> {
         let views = self.vault.host.views();
-        &views.accounts.secret_keys() | &views.mail.secret_keys()
+        &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &views.compute.secret_keys()
     }
 
     fn now(&self) -> Duration {

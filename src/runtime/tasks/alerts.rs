@@ -33,6 +33,9 @@ const BEFORE_USERS: &str = "it runs an older version. Until it is upgraded, user
 /// What a host of level 2 holds up.
 const BEFORE_MAIL: &str =
     "it runs an older version. Until it is upgraded, mail cannot be set up, and no licence can be applied";
+/// What a host of level 3 holds up.
+const BEFORE_SERVERS: &str =
+    "it runs an older version. Until it is upgraded, no host can have virtual servers";
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -122,6 +125,7 @@ fn held_up_by(host: &HostView) -> Option<&'static str> {
         (Kind::SignedIn, BEFORE_SESSIONS),
         (Kind::UserCreated, BEFORE_USERS),
         (Kind::MailServerSet, BEFORE_MAIL),
+        (Kind::VpsAdded, BEFORE_SERVERS),
     ];
     steps.into_iter().find(|(kind, _)| level < kind.level()).map(|(_, held_up)| held_up)
 }

@@ -65,6 +65,9 @@ pub enum Refused {
     /// The link sets no password.
     #[error("this link is unknown, used or expired; ask an administrator for a new one")]
     LinkVoid,
+    /// The state of a host or a virtual server is against it: a code, and what helps.
+    #[error("{1}")]
+    Conflict(&'static str, String),
     /// A mail cannot be sent.
     #[error("the cluster has no mail server; set one with `palisade mail set`")]
     NoMailServer,
@@ -89,6 +92,7 @@ impl Refused {
             Self::WrongPassword => "wrong_password",
             Self::WrongCode => "wrong_code",
             Self::LinkVoid => "link_void",
+            Self::Conflict(code, _) => code,
             Self::NoMailServer => "no_mail_server",
         }
     }

@@ -84,7 +84,7 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
             allow(is_allowed, "you may not end the sessions of this user")
         }
         // Their rules check, since the answer depends on the user that they concern.
-        CommandBody::Account(_) | CommandBody::Mail(_) => Ok(()),
+        CommandBody::Account(_) | CommandBody::Mail(_) | CommandBody::Compute(_) => Ok(()),
         _ => allow(rights.user.is_none(), "only a host asks for that"),
     }
 }

@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 
 use log_format::event::Privilege::{
     AuditEdit, AuditExport, AuditRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead, MailEdit,
-    PartitionEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, TokenAdmin, UserEdit, UserRead,
+    PartitionEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, StorageEdit,
+    TokenAdmin, UserEdit, UserRead, VpsEdit, VpsOperate, VpsRead, VpsTakeover, VpsTakeoverForce,
 };
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 
@@ -22,8 +23,9 @@ pub const GLOBAL_ROLES: [&str; 4] = [ADMINISTRATOR, "operator", "auditor", "view
 const MAX_ROLES: usize = 4_096;
 
 pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
-    let (view, operate) = ([SipRead, HostRead, LogRead], [SipBlock, SipLists, HostOperate]);
-    let (audit, manage) = ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin]);
+    let (view, operate) =
+        ([SipRead, HostRead, LogRead, VpsRead], [SipBlock, SipLists, HostOperate, VpsOperate]);
+    let (audit, manage) = ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, VpsEdit]);
     let role = |name: &str, groups: &[&[Privilege]]| Role {
         name: name.to_owned(),
         partition: SYSTEM.to_owned(),
@@ -52,15 +54,17 @@ pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
 
 /// Whether a read-only token keeps a privilege.
 pub(super) const fn only_reads(privilege: Privilege) -> bool {
-    matches!(privilege, SipRead | HostRead | LogRead | UserRead | AuditRead | AuditExport)
+    matches!(privilege, SipRead | HostRead | LogRead | VpsRead | UserRead | AuditRead | AuditExport)
 }
 
 /// Whether all objects of a privilege are in [`SYSTEM`].
 pub(super) const fn is_of_system(privilege: Privilege) -> bool {
     match privilege {
         SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit | HostMembers
-        | LogRead | MailEdit | PartitionEdit | AuditEdit => true,
-        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport => false,
+        | LogRead | MailEdit | PartitionEdit | AuditEdit | VpsTakeover | VpsTakeoverForce | StorageEdit
+        | ReplicationEdit => true,
+        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | VpsRead | VpsOperate
+        | VpsEdit => false,
     }
 }
 

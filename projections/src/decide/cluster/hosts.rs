@@ -126,6 +126,11 @@ impl Hosts {
         self.owners.get(&address).copied()
     }
 
+    /// The name of a host, also of a removed one.
+    pub(crate) fn name(&self, host: HostId) -> Option<&Text> {
+        self.by_id.get(&host).map(|host| &host.name)
+    }
+
     /// The role of a host, also of a removed one.
     pub(crate) fn role(&self, host: HostId) -> Option<HostRole> {
         self.by_id.get(&host).map(|host| host.role)
@@ -508,6 +513,12 @@ pub(in crate::decide) fn is_member_itself(
 /// Decides on removing a host; the last one must stay.
 pub(in crate::decide) fn remove(model: &Model, removed: HostRemoved) -> Result<Vec<Event>, Rejection> {
     let host = removed.host;
+    if let Some(vps) = model.compute.servers().find(|vps| vps.place.host == host) {
+        let name = &vps.profile.name;
+        let detail =
+            format!("the virtual server {name} lives on this host; move it, take it over or delete it first");
+        return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
+    }
     match model.hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use chrono::{DateTime, NaiveDate, SecondsFormat, Timelike};
+use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, SecondsFormat, TimeDelta, TimeZone, Timelike};
 use chrono_tz::{TZ_VARIANTS, Tz};
 use log_format::event::Notifications;
 use log_format::time::Timestamp;
@@ -40,6 +40,16 @@ impl Day {
         self.date().format("%A, %-d %B %Y").to_string()
     }
 
+    /// The number of its week, which begins on Monday.
+    pub const fn week(self) -> u32 {
+        self.0.saturating_add(3) / 7
+    }
+
+    /// The number of its month, counted through the years.
+    pub fn month(self) -> u32 {
+        self.date().year().unsigned_abs() * 12 + self.date().month0()
+    }
+
     fn date(self) -> NaiveDate {
         i32::try_from(self.0).ok().and_then(NaiveDate::from_epoch_days).unwrap_or_default()
     }
@@ -56,6 +66,9 @@ impl fmt::Display for Day {
 pub struct Calendar(Tz);
 
 impl Calendar {
+    /// The zone without an offset.
+    pub const UTC: Self = Self(Tz::UTC);
+
     /// Finds a zone by its IANA name, in any case.
     pub fn named(name: &str) -> Option<Self> {
         let in_other_case = || TZ_VARIANTS.into_iter().find(|zone| zone.name().eq_ignore_ascii_case(name));
@@ -64,7 +77,7 @@ impl Calendar {
 
     /// The zone of the settings; UTC if only a newer version knows it.
     pub fn of(notifications: &Notifications) -> Self {
-        Self::named(&notifications.time_zone).unwrap_or(Self(Tz::UTC))
+        Self::named(&notifications.time_zone).unwrap_or(Self::UTC)
     }
 
     /// Its IANA name.
@@ -82,6 +95,15 @@ impl Calendar {
         let early = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
         let mut moments = (0..2 * 96).map(|quarters| early.after(QUARTER * quarters));
         moments.find(|at| day <= self.day_of(*at)).unwrap_or(early)
+    }
+
+    /// The first moment at which the clocks show a minute of a day, or the end of the gap in which
+    /// they leave it out. No zone has left out more than a day.
+    pub fn minute_of(self, day: Day, minute: u16) -> Timestamp {
+        let midnight = day.date().and_time(NaiveTime::MIN);
+        let mut shown = (0..=1_440).map(|later| midnight + TimeDelta::minutes(i64::from(minute) + later));
+        let first = shown.find_map(|local| self.0.from_local_datetime(&local).earliest());
+        Timestamp::from_seconds(first.and_then(|at| u64::try_from(at.timestamp()).ok()).unwrap_or(0))
     }
 
     /// The last day whose summary is due, if summaries go out at this minute of the next day.

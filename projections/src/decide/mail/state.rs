@@ -99,7 +99,7 @@ impl Mail {
         is_news.then(|| Topic::TokenEnds { token: token.id, name: token.name.clone(), until, days })
     }
 
-    pub(super) fn is_notifying(&self) -> bool {
+    pub(in crate::decide) fn is_notifying(&self) -> bool {
         self.server.is_some() && self.notifications.is_enabled
     }
 

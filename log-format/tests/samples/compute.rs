@@ -1,0 +1,192 @@
+//! One event of every kind about virtual servers, and of every variant inside.
+
+use log_format::event::*;
+use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, SecretId, VpsId};
+use log_format::time::Timestamp;
+
+const VPS: VpsId = VpsId::new([0xe1; 16]);
+const JOB: JobId = JobId::new([0xe2; 16]);
+const POINT: PointId = PointId::new([0xe3; 16]);
+const RUN: RunId = RunId::new([0xe4; 16]);
+const MAC: Mac = Mac([2, 0xab, 0xcd, 0, 0, 1]);
+const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
+const STOP: Stop = Stop { is_graceful: true, grace_seconds: 60, took_millis: 4_270 };
+
+/// The events of one kind are numbered from the second on.
+pub(super) fn events() -> Vec<(String, Event)> {
+    let events = [surveys(), servers(), works(), steps(), schedules()].concat();
+    let case = |place: usize, event: &Event| match events
+        .iter()
+        .take(place)
+        .filter(|earlier| earlier.kind() == event.kind())
+        .count()
+    {
+        0 => String::new(),
+        count => format!("-{}", count + 1),
+    };
+    events.iter().enumerate().map(|(place, event)| (case(place, event), event.clone())).collect()
+}
+
+fn place(host: u64) -> Place {
+    Place { host: HostId::new(host), pool: "btrfs".to_owned() }
+}
+
+fn subject() -> Subject {
+    Subject { id: VPS, name: "pbx1".to_owned(), partition: "city-bank".to_owned() }
+}
+
+fn profile(exclusion: BackupExclusion) -> VpsProfile {
+    VpsProfile {
+        name: "pbx1".to_owned(),
+        partition: "city-bank".to_owned(),
+        engine: EngineKind::Lxc,
+        origin: "debian".to_owned(),
+        memory_bytes: 1 << 30,
+        may_emulate: false,
+        grace_seconds: 60,
+        nic: Some(Nic { network: "LAN".to_owned(), address: [10, 1, 35, 68].into(), mac: MAC }),
+        exclusion,
+        rules: OwnRules {
+            modes: vec![(Rule::NotSip, RuleMode::Enforce)],
+            bad_registrations_per_minute: Some(20),
+        },
+    }
+}
+
+fn surveys() -> Vec<Event> {
+    let lack = || Some(Lack { what: "QEMU is missing".to_owned(), remedy: "apt install qemu".to_owned() });
+    let [name, about, location] = ["debian", "Debian.", "/srv/pool"].map(str::to_owned);
+    let survey = Survey {
+        engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, lack())],
+        stores: vec![(StoreKind::Btrfs, None), (StoreKind::Zfs, None), (StoreKind::Qcow2, lack())],
+        virtualization: Virtualization::Active,
+        templates: vec![Template { name, engine: EngineKind::Lxc, about, lack: None }],
+        pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, lack: None }],
+    };
+    let results = [
+        Virtualization::Active,
+        Virtualization::CpuFlagMissing,
+        Virtualization::KvmDeviceMissing,
+        Virtualization::KvmPermissionDenied,
+        Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
+        Virtualization::KvmRunFailed(22),
+    ];
+    let surveys = results.map(|virtualization| Some(Survey { virtualization, ..survey.clone() }));
+    surveys.map(|survey| HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into()).into()
+}
+
+fn servers() -> Vec<Event> {
+    let [name, partition, bridge] = ["LAN", "system", "br0"].map(str::to_owned);
+    let (range, gateway) = ("10.1.0.0/16".parse().expect("a range"), [10, 1, 0, 1].into());
+    let observed = |condition| VpsObserved { subject: subject(), condition }.into();
+    let [never, next, always] = BackupExclusion::ALL.map(profile);
+    vec![
+        NetworkRemoved { name: name.clone() }.into(),
+        NetworkDefined { network: VpsNetwork { name, partition, range, bridge, gateway, has_decoys: true } }
+            .into(),
+        VpsAdded { vps: VPS, profile: never, place: place(1), is_on: true }.into(),
+        VpsChanged { vps: VPS, after: always, before: next, is_live: false }.into(),
+        VpsPowerSet { subject: subject(), is_on: false, grace_seconds: 60 }.into(),
+        observed(Condition::Running(Some(MAC))),
+        observed(Condition::Stopped(Some(STOP))),
+        observed(Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init"))),
+        VpsMoved { subject: subject(), to: place(2), mac_held_by: Some("pbx2".to_owned()) }.into(),
+        VpsRemoved { subject: subject() }.into(),
+    ]
+}
+
+fn works() -> Vec<Event> {
+    let password = Some(Sealed { key: SecretId::new([0xb2; 16]), bytes: vec![0xc3; 40] });
+    let pool = |site| Work::MakePool { kind: StoreKind::Btrfs, site };
+    let keeper = Keeper::Replica("offsite".to_owned());
+    let works = [
+        pool(PoolSite::Default),
+        pool(PoolSite::Loop(8 << 30)),
+        pool(PoolSite::Existing("/srv/pool".to_owned())),
+        Work::Create { source: Source::Template("debian".to_owned()), password: None, may_move: true },
+        Work::Create { source: Source::Image("/srv/pbx".to_owned()), password, may_move: false },
+        Work::Clone { original: VPS },
+        Work::Restore { of: VPS, point: POINT },
+        Work::Delete,
+        Work::Copy { run: RUN, to: place(2), keeper, limit_mbps: Some(100) },
+        Work::Move { to: place(2) },
+        Work::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
+        Work::Drill { point: POINT },
+    ];
+    let started =
+        |work| JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System };
+    works.map(|work| started(work).into()).into()
+}
+
+fn rate(limiter: Limiter) -> Rate {
+    Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter }
+}
+
+fn steps() -> Vec<Event> {
+    let sent = |limiter| {
+        let fallback = Some("the newest point is gone".to_owned());
+        Output::Sent(Transfer { base: Some(POINT), fallback, resumed_from: 1 << 20, rate: rate(limiter) })
+    };
+    let others = [Output::Done, Output::Stopped(STOP), Output::Lapsed, Output::Tried(true)];
+    let outputs = Limiter::ALL.map(sent).into_iter().chain(others);
+    let done =
+        Step::ALL.into_iter().zip(outputs).map(|(step, output)| JobStepDone { job: JOB, step, output });
+    let problem = |code| Problem::new(code, "it failed");
+    let failed =
+        ProblemCode::ALL.map(|code| JobStepFailed { job: JOB, step: Step::Send, problem: problem(code) });
+    let endings =
+        [Ending::Completed, Ending::Failed(problem(ProblemCode::NoSpace)), Ending::Cancelled(Actor::System)];
+    let ended = endings.map(|ending| JobEnded { job: JOB, subject: Some(subject()), ending }.into());
+    let leftover = |remains| Leftover { place: place(1), vps: VPS, remains };
+    let epoch = Epoch::new(2);
+    let remains = [Remains::Volume(epoch), Remains::Diverged(epoch, POINT), Remains::Snapshot(POINT)];
+    let others = [
+        JobHandedOver { job: JOB, to: place(2) }.into(),
+        LeftoversNoted { job: Some(JOB), leftovers: remains.map(leftover).into() }.into(),
+        LeftoverRemoved { leftover: leftover(Remains::Snapshot(POINT)) }.into(),
+    ];
+    done.map(Event::from).chain(failed.map(Event::from)).chain(ended).chain(others).collect()
+}
+
+fn schedules() -> Vec<Event> {
+    let name = || "offsite".to_owned();
+    let kept = |keeper| {
+        let profile = profile(BackupExclusion::Never);
+        PointKept { point: Point { vps: VPS, id: POINT, place: place(2), keeper, taken_at: AT, profile } }
+            .into()
+    };
+    let defined = |destination, selection| {
+        let schedule = Schedule {
+            name: name(),
+            destination,
+            selection,
+            is_enabled: true,
+            cycle_minutes: 240,
+            start_minute: 1_395,
+            time_zone: "Europe/Sarajevo".to_owned(),
+            limit_mbps: None,
+        };
+        ScheduleDefined { schedule }.into()
+    };
+    let claimed = |skip| {
+        RunClaimed { run: RUN, schedule: name(), slot: Some(AT), missed: 1, skip, servers: vec![VPS] }.into()
+    };
+    let retention = Retention { last: 3, daily: 7, weekly: 4, monthly: 12 };
+    vec![
+        kept(Keeper::Backup(name())),
+        kept(Keeper::Base(place(1))),
+        kept(Keeper::Diverged),
+        DatasetDefined { dataset: Dataset { name: name(), place: place(2), retention, is_checked: true } }
+            .into(),
+        DatasetRemoved { name: name() }.into(),
+        defined(Destination::Host(HostId::new(2), 2), Selection::Listed(vec![VPS])),
+        defined(Destination::Dataset(name()), Selection::All),
+        defined(Destination::Dataset(name()), Selection::Partition("city-bank".to_owned())),
+        ScheduleRemoved { schedule: name() }.into(),
+        claimed(None),
+        claimed(Some(Skip::StillRunning)),
+        claimed(Some(Skip::TooLate)),
+        LinkJudged { schedule: name(), target: "host2".to_owned(), is_slow: true, rate: rate(Limiter::Link) }
+            .into(),
+    ]
+}

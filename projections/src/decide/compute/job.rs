@@ -1,0 +1,255 @@
+//! Jobs and runs, as the log has them.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Actor, Destination, Ending, Limiter, Output, Place, Problem, Rate, Skip, Step, Subject, Transfer,
+    VpsProfile, Work,
+};
+use log_format::ids::{CommandId, Epoch, HostId, JobId, PointId, RunId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// Work of several steps. Its next step follows from this state alone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Job {
+    /// Its identity.
+    pub id: JobId,
+    /// The command that started it.
+    pub command: CommandId,
+    /// Its virtual server.
+    pub subject: Option<Subject>,
+    /// That server's settings at the start.
+    pub profile: Option<VpsProfile>,
+    /// That server's epoch during the job.
+    pub epoch: Epoch,
+    /// The place of the server, of the new pool, or of the point of a drill.
+    pub at: Place,
+    /// The work.
+    pub work: Work,
+    /// Who asked for it.
+    pub by: Actor,
+    /// Its start.
+    pub started_at: Timestamp,
+    /// The steps that are done, each with its end and what it found.
+    pub done: Vec<(Timestamp, Output)>,
+    /// The failed attempts at the next step.
+    pub failures: u8,
+    /// Why the last of them failed.
+    pub problem: Option<Problem>,
+    /// When and how it ended.
+    pub end: Option<(Timestamp, Ending)>,
+}
+
+impl Job {
+    /// All its steps. None of them starts the server for good, so an undone job has never run one.
+    pub const fn steps(&self) -> &'static [Step] {
+        use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
+        match self.work {
+            Work::MakePool { .. } => &[MakePool],
+            Work::Create { .. } | Work::Restore { .. } => &[MakeVolume],
+            Work::Clone { .. } => &[Snapshot, MakeVolume],
+            Work::Delete => &[Stop, Wipe],
+            Work::Copy { .. } => &[Snapshot, Send],
+            Work::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
+            Work::Takeover { .. } => &[Stop, MakeVolume],
+            Work::Drill { .. } => &[MakeVolume, Try],
+        }
+    }
+
+    /// The step that is due; `None` once it has ended.
+    pub fn step(&self) -> Option<Step> {
+        self.steps().get(self.done.len()).copied().filter(|_| self.end.is_none())
+    }
+
+    /// The host that does the step that is due.
+    pub fn host(&self) -> HostId {
+        match (self.work.target(), self.step()) {
+            (Some(to), Some(Step::MakeVolume)) => to.host,
+            _ => self.at.host,
+        }
+    }
+
+    /// Its virtual server.
+    pub fn vps(&self) -> Option<VpsId> {
+        self.subject.as_ref().map(|subject| subject.id)
+    }
+
+    /// The virtual server whose volume or snapshots it reads.
+    pub fn reads(&self) -> Option<VpsId> {
+        if let Work::Clone { original: of } | Work::Restore { of, .. } = self.work {
+            Some(of)
+        } else {
+            self.vps()
+        }
+    }
+
+    /// The name of its first snapshot.
+    pub const fn point(&self) -> PointId {
+        PointId::new(self.id.get())
+    }
+
+    /// The name of the snapshot of its stopped server.
+    pub fn last_point(&self) -> PointId {
+        PointId::new(self.id.get().map(|byte| !byte))
+    }
+
+    /// The identity of the isolated copy of a drill.
+    pub const fn stand_in(&self) -> VpsId {
+        VpsId::new(self.id.get())
+    }
+
+    /// The run to which it belongs.
+    pub const fn run(&self) -> Option<RunId> {
+        if let Work::Copy { run, .. } = self.work { Some(run) } else { None }
+    }
+
+    /// Whether it makes its virtual server.
+    pub const fn is_making(&self) -> bool {
+        matches!(self.work, Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. })
+    }
+
+    /// Whether it gives its virtual server another host.
+    pub const fn is_switching(&self) -> bool {
+        matches!(self.work, Work::Move { .. } | Work::Takeover { .. })
+    }
+
+    /// Whether only this job may start or stop its virtual server now.
+    pub fn holds_power(&self) -> bool {
+        let is_before_stop = matches!(self.work, Work::Move { .. }) && self.done.len() < 2;
+        self.is_making() || self.work == Work::Delete || (self.is_switching() && !is_before_stop)
+    }
+
+    /// Its transfers so far.
+    pub fn transfers(&self) -> impl Iterator<Item = &Transfer> {
+        self.done
+            .iter()
+            .filter_map(|(_, output)| if let Output::Sent(sent) = output { Some(sent) } else { None })
+    }
+
+    /// How long it took, or has taken until now.
+    pub fn duration(&self, now: Timestamp) -> Duration {
+        self.end.as_ref().map_or(now, |(at, _)| *at).since(self.started_at)
+    }
+}
+
+/// One run of a schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Run {
+    /// Its identity.
+    pub id: RunId,
+    /// The command that started it.
+    pub command: CommandId,
+    /// The time of its slot; `None`: it was asked for.
+    pub slot: Option<Timestamp>,
+    /// Slots before it that had no leader.
+    pub missed: u32,
+    /// Why it did not run.
+    pub skip: Option<Skip>,
+    /// Its destination and highest rate, as they were at its start.
+    pub settings: (Destination, Option<u32>),
+    /// Its start.
+    pub started_at: Timestamp,
+    /// The virtual servers that wait for their turn.
+    pub waiting: Vec<VpsId>,
+    /// Its jobs, in order. They are forgotten with the run, or earlier in a large cluster.
+    pub jobs: Vec<JobId>,
+    /// The sums of those that have ended.
+    pub tally: Tally,
+    /// Its end.
+    pub ended_at: Option<Timestamp>,
+}
+
+/// The sums of a run's jobs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Tally {
+    /// Those that made their point.
+    pub completed: usize,
+    /// Those that failed.
+    pub failed: usize,
+    /// Those that were cancelled.
+    pub cancelled: usize,
+    /// Their transfers together, with the limiter of the largest.
+    pub rate: Option<Rate>,
+    largest: u64,
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, job: &Job, ending: &Ending) {
+        match ending {
+            Ending::Completed => self.completed += 1,
+            Ending::Failed(_) => self.failed += 1,
+            Ending::Cancelled(_) => self.cancelled += 1,
+        }
+        for Transfer { rate, .. } in job.transfers() {
+            let none = Rate { bytes: 0, millis: 0, busy_millis: 0, limiter: Limiter::TooLittleData };
+            let sum = self.rate.get_or_insert(none);
+            sum.bytes = sum.bytes.saturating_add(rate.bytes);
+            sum.millis = sum.millis.saturating_add(rate.millis);
+            sum.busy_millis = sum.busy_millis.saturating_add(rate.busy_millis);
+            if self.largest <= rate.bytes {
+                (self.largest, sum.limiter) = (rate.bytes, rate.limiter);
+            }
+        }
+    }
+
+    pub(super) const fn ended(&self) -> usize {
+        self.completed + self.failed + self.cancelled
+    }
+}
+
+/// Where a run is in its life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunState {
+    /// It copies.
+    Running,
+    /// Every server has its point.
+    Completed,
+    /// Some have.
+    CompletedWithErrors,
+    /// None has.
+    Failed,
+    /// Its jobs were cancelled.
+    Cancelled,
+    /// It did not run.
+    Skipped,
+}
+
+impl RunState {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Completed => "completed",
+            Self::CompletedWithErrors => "completed_with_errors",
+            Self::Failed => "failed",
+            Self::Cancelled => "cancelled",
+            Self::Skipped => "skipped",
+        }
+    }
+}
+
+impl Run {
+    /// Its state.
+    pub const fn state(&self) -> RunState {
+        match self.tally {
+            _ if self.skip.is_some() => RunState::Skipped,
+            _ if self.ended_at.is_none() => RunState::Running,
+            Tally { failed: 0, cancelled: 0, .. } => RunState::Completed,
+            Tally { completed: 1.., .. } => RunState::CompletedWithErrors,
+            Tally { failed: 1.., .. } => RunState::Failed,
+            Tally { .. } => RunState::Cancelled,
+        }
+    }
+
+    /// Whether none of its jobs is at work.
+    pub const fn is_idle(&self) -> bool {
+        self.jobs.len() <= self.tally.ended()
+    }
+
+    pub(super) fn end_if_done(&mut self, at: Timestamp) {
+        if self.ended_at.is_none() && self.waiting.is_empty() && self.is_idle() {
+            self.ended_at = Some(at);
+        }
+    }
+}

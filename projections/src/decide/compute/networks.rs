@@ -1,0 +1,141 @@
+//! The rules for networks, and their decoys.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{NetworkDefined, NetworkRemoved, Privilege, VpsNetwork};
+
+use super::rules::{Decided, Rules};
+use super::state::Compute;
+use super::values::check_name;
+use crate::address::special;
+use crate::decide::Refused;
+
+/// Networks of a cluster: as many as there are VLANs.
+const MAX_NETWORKS: usize = 4_096;
+/// Bytes of the name of a network device.
+const LONGEST_BRIDGE: usize = 15;
+
+impl Compute {
+    /// The parts of networks with decoys in which there is no server, gateway or host.
+    pub fn decoys(&self, hosts: &[IpAddr]) -> Vec<IpNet> {
+        let mut taken: BTreeSet<IpAddr> = self.addresses().chain(hosts.iter().copied()).collect();
+        taken.extend(&self.retired);
+        let mut open: Vec<IpNet> = Vec::new();
+        for network in self.networks().filter(|network| network.has_decoys) {
+            taken.extend([network.gateway, network.range.network(), network.range.broadcast()]);
+            open.push(network.range);
+        }
+        let mut decoys = Vec::new();
+        // Each split lengthens a prefix, so each taken address causes at most 128 of them.
+        while let Some(range) = open.pop() {
+            if taken.range(range.network()..=range.broadcast()).next().is_none() {
+                decoys.push(range);
+            } else if let Ok(halves) = range.subnets(range.prefix_len() + 1) {
+                open.extend(halves);
+            }
+        }
+        decoys.sort();
+        decoys
+    }
+
+    /// The addresses of all virtual servers.
+    pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.servers().filter_map(|vps| Some(vps.profile.nic.as_ref()?.address))
+    }
+}
+
+/// Whether a server or a gateway may have an address of this range.
+pub(super) fn is_usable(range: IpNet, address: IpAddr) -> bool {
+    range.contains(&address) && address != range.network() && address != range.broadcast()
+}
+
+impl<'a> Rules<'a> {
+    pub(super) fn add_network(&self, network: VpsNetwork) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        let VpsNetwork { name, partition, range, bridge, gateway, has_decoys: _ } = &network;
+        check_name("name", &name.to_ascii_lowercase())?;
+        self.check_partition(partition)?;
+        if range.trunc() != *range {
+            return Err(Refused::invalid(
+                "range",
+                &range.to_string(),
+                format!("names a host; write {}", range.trunc()),
+            ));
+        }
+        if range.prefix_len() < 8
+            || range.max_prefix_len() - 2 < range.prefix_len()
+            || special(range.addr()).is_some()
+        {
+            return Err(Refused::invalid(
+                "range",
+                &range.to_string(),
+                "is no range for servers, such as 10.1.0.0/24",
+            ));
+        }
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+        let has_form =
+            bridge.starts_with(|first: char| first.is_ascii_alphabetic()) && bridge.chars().all(is_plain);
+        if !has_form || LONGEST_BRIDGE < bridge.len() {
+            let advice =
+                format!("is not the name of a bridge: up to {LONGEST_BRIDGE} letters and digits, as in br0");
+            return Err(Refused::invalid("bridge", bridge, advice));
+        }
+        if !is_usable(*range, *gateway) {
+            return Err(Refused::invalid(
+                "gateway",
+                &gateway.to_string(),
+                format!("is no address of a host in {range}"),
+            ));
+        }
+        if self.compute.network(name).is_some() {
+            return Err(Refused::Exists("network", name.clone()));
+        }
+        let overlaps = |other: &&VpsNetwork| other.range.contains(range) || range.contains(&other.range);
+        if let Some(other) = self.compute.networks().find(overlaps) {
+            let detail = format!(
+                "{range} overlaps {} of the network {}; choose another range",
+                other.range, other.name
+            );
+            return Err(Refused::Conflict("range_in_use", detail));
+        }
+        if MAX_NETWORKS <= self.compute.networks.len() {
+            return Err(Refused::Full("networks", MAX_NETWORKS));
+        }
+        Ok(vec![NetworkDefined { network }.into()])
+    }
+
+    pub(super) fn set_decoys(&self, name: &str, has_decoys: bool) -> Decided {
+        let before = self.network(name)?;
+        self.rights.need(Privilege::StorageEdit)?;
+        let network = VpsNetwork { has_decoys, ..before.clone() };
+        Ok((network != *before).then(|| NetworkDefined { network }.into()).into_iter().collect())
+    }
+
+    pub(super) fn remove_network(&self, name: &str) -> Decided {
+        let name = self.network(name)?.name.clone();
+        self.rights.need(Privilege::StorageEdit)?;
+        if self.compute.servers().any(|vps| vps.profile.nic.as_ref().is_some_and(|nic| nic.network == name)) {
+            return Err(Refused::InUse(name, "virtual servers"));
+        }
+        Ok(vec![NetworkRemoved { name }.into()])
+    }
+
+    /// A network of the caller's partitions.
+    pub(super) fn network(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
+        let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.partition));
+        network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))
+    }
+
+    pub(super) fn check_partition(&self, name: &str) -> Result<(), Refused> {
+        if self.model.accounts.has_partition(name) && self.rights.reaches(name) {
+            return Ok(());
+        }
+        Err(Refused::invalid(
+            "partition",
+            name,
+            "is not one of your partitions; `palisade partition list` shows them",
+        ))
+    }
+}

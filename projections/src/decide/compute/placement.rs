@@ -1,0 +1,189 @@
+//! Which host and pool can take a virtual server, and what the others lack.
+
+use log_format::event::{
+    EngineKind, Lack, Place, Pool, PoolSite, Privilege, Source, StoreKind, Survey, Virtualization,
+    VpsProfile, Work,
+};
+use log_format::ids::HostId;
+
+use super::rate::bytes_in_words;
+use super::rules::{Decided, Rules};
+use super::state::Compute;
+use super::values::{check_name, check_path};
+use crate::decide::Refused;
+
+/// Pools of one host.
+const MAX_POOLS: usize = 32;
+/// Below the first, btrfs makes no file system; no file system has a file of the second.
+const LOOP_BYTES: (u64, u64) = (256 << 20, 1 << 50);
+
+/// What a virtual server needs of a host.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Needs<'a> {
+    pub(super) engine: EngineKind,
+    pub(super) may_emulate: bool,
+    pub(super) pool: Option<&'a str>,
+    /// The store of its snapshots.
+    pub(super) store: Option<StoreKind>,
+    pub(super) source: Option<&'a Source>,
+}
+
+impl Needs<'_> {
+    pub(super) const fn of(profile: &VpsProfile) -> Self {
+        Self {
+            engine: profile.engine,
+            may_emulate: profile.may_emulate,
+            pool: None,
+            store: None,
+            source: None,
+        }
+    }
+}
+
+fn lack(what: &str, remedy: &str) -> Lack {
+    Lack { what: what.to_owned(), remedy: remedy.to_owned() }
+}
+
+fn no_pool(kind: StoreKind) -> Lack {
+    let options = match kind {
+        StoreKind::Btrfs => "--loop 8G",
+        StoreKind::Zfs => "--loop 8G --kind zfs",
+        StoreKind::Qcow2 => "--kind qcow2",
+    };
+    lack(&format!("it has no pool of {}", kind.name()), &format!("sudo palisade storage init {options}"))
+}
+
+impl Compute {
+    /// What a host's engine service can do, or what the host lacks to have one.
+    pub fn survey_of(&self, host: HostId) -> Result<&Survey, Lack> {
+        match self.host(host) {
+            Some(known) if known.is_answering => Ok(&known.survey),
+            Some(_) => Err(lack("its engine service does not answer", "sudo palisade storage init")),
+            None => Err(lack(
+                "its engine service, which needs root, does not run",
+                "sudo palisade storage init --loop 8G",
+            )),
+        }
+    }
+
+    /// What a host lacks to run a container.
+    pub fn lack_of(&self, host: HostId) -> Option<Lack> {
+        let needs =
+            Needs { engine: EngineKind::Lxc, may_emulate: false, pool: None, store: None, source: None };
+        self.pool_for(host, needs).err()
+    }
+
+    /// The pool that keeps snapshots of this store on a host.
+    pub(super) fn pool_of(&self, host: HostId, kind: StoreKind) -> Result<&Pool, Lack> {
+        usable(self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind), no_pool(kind))
+    }
+
+    fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, Lack> {
+        let survey = self.survey_of(host)?;
+        let engine = survey.engines.iter().find(|(engine, _)| *engine == needs.engine);
+        if let Some(lack) = engine.and_then(|(_, lack)| lack.clone()) {
+            return Err(lack);
+        }
+        if let Some(Source::Template(name)) = needs.source {
+            let found =
+                survey.templates.iter().find(|known| known.name == *name && known.engine == needs.engine);
+            let unknown = format!("it has no template {name} for {}", needs.engine.name());
+            found
+                .ok_or_else(|| lack(&unknown, "palisade template list"))?
+                .lack
+                .clone()
+                .map_or(Ok(()), Err)?;
+        }
+        let suits = |pool: &&Pool| {
+            pool.kind.engine() == needs.engine
+                && needs.store.is_none_or(|store| pool.kind == store)
+                && needs.pool.is_none_or(|name| pool.name == name)
+        };
+        let usual = if needs.engine == EngineKind::Qemu { StoreKind::Qcow2 } else { StoreKind::Btrfs };
+        let none = match needs.pool {
+            Some(name) => {
+                lack(&format!("it has no pool {name} for {}", needs.engine.name()), "palisade storage list")
+            }
+            None => no_pool(needs.store.unwrap_or(usual)),
+        };
+        usable(survey.pools.iter().filter(suits), none)
+    }
+}
+
+/// The first pool that works, or the trouble of the first one.
+fn usable<'a>(pools: impl Iterator<Item = &'a Pool>, none: Lack) -> Result<&'a Pool, Lack> {
+    let pool = pools.min_by_key(|pool| pool.lack.is_some()).ok_or(none)?;
+    pool.lack.clone().map_or(Ok(pool), Err)
+}
+
+impl Rules<'_> {
+    pub(super) fn not_ready(&self, host: HostId, lack: &Lack) -> Refused {
+        Refused::Conflict(
+            "host_not_ready",
+            format!("host {} is not ready: {lack} there", self.host_name(host)),
+        )
+    }
+
+    pub(super) fn need_active(&self, host: HostId) -> Result<(), Refused> {
+        match self.model.host_is_active(host) {
+            None => Err(Refused::NotFound("host", host.to_string())),
+            Some(true) => Ok(()),
+            Some(false) => Err(Refused::Conflict(
+                "host_inactive",
+                format!("host {} does not answer; see `palisade cluster status`", self.host_name(host)),
+            )),
+        }
+    }
+
+    /// The place for a virtual server on this host.
+    pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<Place, Refused> {
+        self.need_active(host)?;
+        let survey = self.compute.survey_of(host).map_err(|lack| self.not_ready(host, &lack))?;
+        if needs.engine == EngineKind::Qemu
+            && !needs.may_emulate
+            && survey.virtualization != Virtualization::Active
+        {
+            let (name, reason) = (self.host_name(host), &survey.virtualization);
+            return Err(Refused::Conflict(
+                "no_virtualization",
+                format!(
+                    "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is \
+                     disabled for VPSs on this host. --allow-emulation runs one without it, many times slower"
+                ),
+            ));
+        }
+        let pool = self.compute.pool_for(host, needs).map_err(|lack| self.not_ready(host, &lack))?;
+        Ok(Place { host, pool: pool.name.clone() })
+    }
+
+    /// The place on the host with the fewest virtual servers.
+    pub(super) fn place_anywhere(&self, needs: Needs<'_>) -> Option<Place> {
+        let places = self.compute.hosts.keys().filter_map(|host| self.place_on(*host, needs).ok());
+        places.min_by_key(|place| self.compute.servers().filter(|vps| vps.place.host == place.host).count())
+    }
+
+    pub(super) fn make_pool(&self, place: Place, kind: StoreKind, site: PoolSite) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        check_name("name", &place.pool)?;
+        match &site {
+            PoolSite::Loop(bytes) if !(LOOP_BYTES.0..=LOOP_BYTES.1).contains(bytes) => {
+                let advice = "is no size for a pool; use 256M or more, as in 8G";
+                return Err(Refused::invalid("loop", &bytes_in_words(*bytes), advice));
+            }
+            PoolSite::Existing(path) => check_path("path", path)?,
+            PoolSite::Default | PoolSite::Loop(_) => {}
+        }
+        self.need_active(place.host)?;
+        let survey = self.compute.survey_of(place.host).map_err(|lack| self.not_ready(place.host, &lack))?;
+        if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
+            return Err(self.not_ready(place.host, lack));
+        }
+        if self.compute.pool(&place).is_some() || self.compute.open_jobs().any(|job| job.at == place) {
+            return Err(Refused::Exists("pool", place.pool));
+        }
+        if MAX_POOLS <= survey.pools.len() {
+            return Err(Refused::Full("pools on this host", MAX_POOLS));
+        }
+        Ok(vec![self.start(None, place, Work::MakePool { kind, site })?])
+    }
+}

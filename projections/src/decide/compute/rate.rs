@@ -1,0 +1,41 @@
+//! The rate of a transfer, and what is to blame for a low one.
+
+use log_format::event::{Limiter, Rate};
+
+/// Below this rate a transfer gets a warning.
+pub const LOW_MBPS: f64 = 25.0;
+/// Above this one a slow link counts as mended; the gap keeps the mails from flapping.
+pub(super) const MENDED_MBPS: f64 = 27.5;
+
+/// Megabits a second.
+pub fn mbps(bytes: u64, millis: u64) -> f64 {
+    bytes as f64 * 8.0 / 1_000.0 / millis.max(1) as f64
+}
+
+/// What the link carried while it had something to carry.
+pub fn link_mbps(rate: &Rate) -> f64 {
+    mbps(rate.bytes, if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis })
+}
+
+/// Such as `160.42 KiB`.
+pub fn bytes_in_words(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| 1 << shift <= bytes) {
+        Some((shift, unit)) => {
+            let number = format!("{:.2}", bytes as f64 / (1_u64 << shift) as f64);
+            format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
+        }
+        None => format!("{bytes} B"),
+    }
+}
+
+/// The cause of a low rate, as a sentence.
+pub fn blame(rate: &Rate) -> String {
+    match rate.limiter {
+        Limiter::Link => format!("The link carries {:.1} Mbps.", link_mbps(rate)),
+        Limiter::Source => "The source reads slowly; the link waits for it.".to_owned(),
+        Limiter::Target => "The target writes slowly; the link waits for it.".to_owned(),
+        Limiter::Limit => "The job's own limit holds it back.".to_owned(),
+        Limiter::TooLittleData => format!("{} is too little to judge the link.", bytes_in_words(rate.bytes)),
+    }
+}

@@ -1,0 +1,142 @@
+//! Hands each command about virtual servers to its rule, and holds what all rules share.
+
+use log_format::event::{
+    Actor, Event, JobStarted, Leftover, LeftoversNoted, Place, Privilege, Subject, Work,
+};
+use log_format::ids::{HostId, JobId, VpsId};
+use log_format::time::Timestamp;
+use sha2::{Digest, Sha256};
+
+use super::state::{Compute, Vps};
+use super::wish::Wish;
+use crate::decide::access::reach::allow;
+use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rejection, Rights, Times};
+
+/// Jobs that people may have open at once.
+const MAX_OPEN_JOBS: usize = 1_024;
+
+/// The events that follow from a command, or why it is refused.
+pub(super) type Decided = Result<Vec<Event>, Refused>;
+
+/// The circumstances of a command.
+pub(super) struct Rules<'a> {
+    pub(super) model: &'a Model,
+    pub(super) compute: &'a Compute,
+    pub(super) rights: Rights,
+    pub(super) command: &'a Command,
+    pub(super) now: Times,
+}
+
+pub(in crate::decide) fn decide(
+    model: &Model,
+    command: &Command,
+    wish: Wish,
+    now: Times,
+) -> Result<Vec<Event>, Rejection> {
+    let credential = command.by.credential.as_ref();
+    let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
+    let rights = rights.transpose()?.unwrap_or_else(Rights::all);
+    let rules = Rules { model, compute: &model.compute, rights, command, now };
+    Ok(match wish {
+        Wish::Report(report) => {
+            allow(credential.is_none(), "only a host reports that").map(|()| rules.report(report))
+        }
+        Wish::MakePool { host, name, kind, site } => rules.make_pool(Place { host, pool: name }, kind, site),
+        Wish::AddNetwork(network) => rules.add_network(network),
+        Wish::SetDecoys(name, has_decoys) => rules.set_decoys(&name, has_decoys),
+        Wish::RemoveNetwork(name) => rules.remove_network(&name),
+        Wish::Create(new) => rules.create(new),
+        Wish::Clone { original, name, card, replicate, exclusion } => {
+            rules.clone_vps(original, (name, exclusion), card, replicate)
+        }
+        Wish::Restore { point, name, card } => rules.restore(point, name, card),
+        Wish::Change(vps, change) => rules.change(vps, change),
+        Wish::Start(vps) => rules.power(vps, true, None),
+        Wish::Stop(vps, grace) => rules.power(vps, false, grace),
+        Wish::Delete(vps) => rules.delete(vps),
+        Wish::Move(vps, to) => rules.move_vps(vps, to),
+        Wish::Takeover { vps, to, point, is_forced, reason } => {
+            rules.take_over(vps, (to, point), is_forced, reason)
+        }
+        Wish::Drill(vps, host) => rules.drill(vps, host),
+        Wish::Check(point) => rules.check(point),
+        Wish::RemovePoint(point) => rules.remove_point(point),
+        Wish::Cancel(job) => rules.cancel(job),
+        Wish::AddSchedule(schedule) => rules.define_schedule(schedule, true),
+        Wish::ChangeSchedule(schedule) => rules.define_schedule(schedule, false),
+        Wish::RemoveSchedule(name) => rules.remove_schedule(&name),
+        Wish::Run(name) => rules.run_now(&name),
+        Wish::AddDataset(dataset) => rules.add_dataset(dataset),
+        Wish::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
+    }?)
+}
+
+impl<'a> Rules<'a> {
+    pub(super) fn by(&self) -> Actor {
+        self.command.by.actor.clone()
+    }
+
+    /// Bytes that no other entry and no other purpose has: the time of an entry is unique.
+    pub(super) fn fresh(&self, purpose: &[u8]) -> [u8; 16] {
+        let seed = Sha256::new()
+            .chain_update(self.command.id.get())
+            .chain_update(self.now.log.nanos().to_le_bytes());
+        let mut bytes = [0; 16];
+        bytes.iter_mut().zip(seed.chain_update(purpose).finalize()).for_each(|(byte, hashed)| *byte = hashed);
+        bytes
+    }
+
+    /// A virtual server on which the caller may use a privilege.
+    pub(super) fn vps(&self, id: VpsId, privilege: Privilege) -> Result<&'a Vps, Refused> {
+        let vps = self.compute.vps(id).filter(|vps| self.rights.reaches(&vps.profile.partition));
+        let vps = vps.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        self.rights.need(privilege)?;
+        Ok(vps)
+    }
+
+    pub(super) fn host_name(&self, host: HostId) -> String {
+        self.model.hosts.name(host).map_or_else(|| host.to_string(), |name| name.visible())
+    }
+
+    /// Since when a host has not answered; `None`: it does.
+    pub(super) fn silent_since(&self, host: HostId) -> Option<Timestamp> {
+        match self.model.host_state(host) {
+            Some(HostState::Active) => None,
+            Some(HostState::Inactive { last_heard }) => Some(last_heard),
+            Some(HostState::Removed) | None => Some(Timestamp::ZERO),
+        }
+    }
+
+    /// An expired licence refuses what is new. What exists runs on, and is replicated and taken over.
+    pub(super) fn need_license(&self) -> Result<(), Refused> {
+        let license = self.model.license.current();
+        if license.is_some_and(|license| license.state(self.now.log) == LicenseState::Expired) {
+            let detail =
+                "the licence has expired, so nothing new can be added; run `palisade update-license`";
+            return Err(Refused::Conflict("license_expired", detail.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The start of the one job of this entry.
+    pub(super) fn started(&self, subject: Option<Subject>, at: Place, work: Work) -> JobStarted {
+        JobStarted { job: JobId::new(self.fresh(b"job")), subject, at, work, by: self.by() }
+    }
+
+    /// The same for a person.
+    pub(super) fn start(&self, subject: Option<Subject>, at: Place, work: Work) -> Result<Event, Refused> {
+        if MAX_OPEN_JOBS <= self.compute.open.len() {
+            return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
+        }
+        Ok(self.started(subject, at, work).into())
+    }
+
+    /// Notes leftovers. Those of a removed host are out of reach.
+    pub(super) fn note(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
+        leftovers.retain(|leftover| self.model.host_is_active(leftover.place.host).is_some());
+        leftovers.sort();
+        leftovers.dedup();
+        let noted = |some: &[Leftover]| LeftoversNoted { job, leftovers: some.to_vec() }.into();
+        leftovers.chunks(LeftoversNoted::MAX).map(noted).collect()
+    }
+}

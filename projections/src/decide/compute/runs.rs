@@ -1,0 +1,184 @@
+//! The rules for runs: each slot is claimed once, and its servers are copied one after the other.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Addressees, BackupExclusion, Destination, Ending, Event, Keeper, Limiter, LinkJudged, MessagesQueued,
+    Place, Problem, ProblemCode, RunClaimed, Skip, Text, Topic, VpsChanged, VpsProfile, Work,
+};
+use log_format::ids::RunId;
+use log_format::time::Timestamp;
+
+use super::job::{Job, Run};
+use super::rate::{LOW_MBPS, MENDED_MBPS, link_mbps, mbps};
+use super::rules::{Decided, Rules};
+use super::slots::Slots;
+use super::state::{Compute, Plan, Vps};
+use crate::decide::Refused;
+
+/// Missed slots are counted this far back.
+const COUNTED: Duration = Duration::from_secs(31 * 86_400);
+/// The shortest time between two mails about one slow link.
+const QUIET: Duration = Duration::from_secs(86_400);
+/// Exclusions that one entry ends; an entry holds 1,024 events.
+const MAX_ENDED_EXCLUSIONS: usize = 512;
+
+impl Compute {
+    /// Whether the leader should ask for what is due.
+    pub fn may_be_due(&self, now: Timestamp) -> bool {
+        let is_due =
+            |plan: &Plan| plan.open_run().is_some() || plan.next_slot().is_some_and(|slot| slot <= now);
+        !self.open.is_empty() || self.plans().any(is_due)
+    }
+}
+
+impl Plan {
+    /// The first slot that is not claimed; `None` while it is paused.
+    pub fn next_slot(&self) -> Option<Timestamp> {
+        self.schedule.is_enabled.then(|| Slots::of(&self.schedule).after(self.claimed_until).next()).flatten()
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn run_now(&self, name: &str) -> Decided {
+        let plan = self.plan(name)?;
+        if plan.open_run().is_some() {
+            return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
+        }
+        Ok(self.claim(plan, None, 0, None))
+    }
+
+    /// Does the first thing that is due.
+    pub(super) fn advance_runs(&self) -> Option<Vec<Event>> {
+        self.compute
+            .plans()
+            .find_map(|plan| self.claim_slot(plan).or_else(|| self.next_copy(plan, plan.open_run()?)))
+    }
+
+    /// Of several slots that have passed only the last one runs, and not if the next one is near.
+    fn claim_slot(&self, plan: &Plan) -> Option<Vec<Event>> {
+        let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
+        plan.next_slot().filter(|slot| *slot <= now)?;
+        let passed = slots.after(plan.claimed_until.max(now.before(COUNTED))).take_while(|slot| *slot <= now);
+        let (missed, slot) = (0..).zip(passed).last()?;
+        let is_late = slots.cycle() * 3 / 4 <= now.since(slot);
+        let skip = plan.open_run().map(|_| Skip::StillRunning).or(is_late.then_some(Skip::TooLate));
+        Some(self.claim(plan, Some(slot), missed, skip))
+    }
+
+    fn claim(&self, plan: &Plan, slot: Option<Timestamp>, missed: u32, skip: Option<Skip>) -> Vec<Event> {
+        let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
+        let keeper = keeper_of(plan, &plan.schedule.destination);
+        let newest = |vps: &&Vps| {
+            self.compute
+                .points_of(vps.id)
+                .iter()
+                .rfind(|point| point.keeper == keeper)
+                .map(|point| point.taken_at)
+        };
+        // The server with the oldest point comes first, so that a slow one starves no other.
+        let mut servers: Vec<&Vps> = selected().filter(|vps| plan.copies(vps)).collect();
+        servers.sort_by_cached_key(newest);
+        let (run, schedule) = (RunId::new(self.fresh(b"run")), plan.schedule.name.clone());
+        let servers = servers.into_iter().map(|vps| vps.id).collect();
+        let once =
+            selected().filter(|vps| !plan.is_replication() && vps.profile.exclusion == BackupExclusion::Next);
+        let included = once.take(MAX_ENDED_EXCLUSIONS).map(|vps| {
+            let after = VpsProfile { exclusion: BackupExclusion::Never, ..vps.profile.clone() };
+            VpsChanged { vps: vps.id, after, before: vps.profile.clone(), is_live: false }.into()
+        });
+        [RunClaimed { run, schedule, slot, missed, skip, servers }.into()]
+            .into_iter()
+            .chain(included)
+            .collect()
+    }
+
+    /// Starts the copy of the first waiting server that no other job changes or copies.
+    fn next_copy(&self, plan: &Plan, run: &Run) -> Option<Vec<Event>> {
+        let is_in_the_way = |job: &Job| job.run().is_some() || job.holds_power() || job.is_switching();
+        let is_free =
+            |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
+        let waiting = run.is_idle().then_some(&run.waiting)?;
+        let vps = waiting.iter().filter_map(|id| self.compute.vps(*id)).find(is_free)?;
+        let (destination, limit_mbps) = &run.settings;
+        let (to, problem) = self.target_of(vps, destination)?;
+        let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
+        let problem = problem.or(silent.map(|host| self.inactive(host)));
+        let work =
+            Work::Copy { run: run.id, to, keeper: keeper_of(plan, destination), limit_mbps: *limit_mbps };
+        let started = self.started(Some(vps.subject()), vps.place.clone(), work);
+        let job = self.compute.job_of(&started, self.command.id, self.now.log);
+        let end = problem.map(|problem| self.end(&job, Ending::Failed(problem)));
+        Some([started.into()].into_iter().chain(end.into_iter().flatten()).collect())
+    }
+
+    /// The pool for a copy, and why the copy cannot even begin.
+    fn target_of(&self, vps: &Vps, destination: &Destination) -> Option<(Place, Option<Problem>)> {
+        let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
+        Some(match (destination, kind) {
+            (Destination::Host(host, _), Some(kind)) if *host != vps.place.host => {
+                match self.compute.pool_of(*host, kind) {
+                    Ok(pool) => (Place { host: *host, pool: pool.name.clone() }, None),
+                    Err(lack) => (vps.place.clone(), missing(self.not_ready(*host, &lack).to_string())),
+                }
+            }
+            (Destination::Host(..), _) => {
+                (vps.place.clone(), missing("the server has left its pool".to_owned()))
+            }
+            (Destination::Dataset(name), kind) => {
+                let place = self.compute.dataset(name)?.place.clone();
+                let other = self.compute.pool(&place).map(|pool| pool.kind) != kind;
+                let detail =
+                    format!("the dataset {name} is of another store than the pool {}", vps.place.pool);
+                (place, other.then(|| missing(detail)).flatten())
+            }
+        })
+    }
+
+    /// Adds the mails about a copy: when it begins to fail, when it works again, and about its link.
+    pub(super) fn tell_of_copy(&self, job: &Job, ending: &Ending, events: &mut Vec<Event>) {
+        let (Some((plan, run)), Some(subject)) =
+            (job.run().and_then(|run| self.compute.run(run)), &job.subject)
+        else {
+            return;
+        };
+        let target = match &run.settings.0 {
+            Destination::Host(host, _) => self.host_name(*host),
+            Destination::Dataset(name) => format!("the dataset {name}"),
+        };
+        let text = |text: &str| Text::new(text.as_bytes());
+        let (server, to) = (text(&subject.name), text(&target));
+        let mut topics: Vec<Topic> = match (ending, plan.failing.contains(&subject.id)) {
+            (Ending::Failed(problem), false) => {
+                vec![Topic::ReplicationFailed { server, target: to, reason: text(&problem.detail) }]
+            }
+            (Ending::Completed, true) => vec![Topic::ReplicationRecovered { server, target: to }],
+            _ => Vec::new(),
+        };
+        if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
+            let is_slow = rate.limiter == Limiter::Link && link_mbps(&rate) < LOW_MBPS;
+            let is_news = match plan.is_slow {
+                true => MENDED_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
+                false => is_slow && QUIET <= self.now.log.since(plan.slow_at),
+            };
+            if is_news {
+                // The end of a copy that has sent something follows the event of its last step.
+                topics.push(Topic::Incident { ordinal: u16::try_from(events.len() + 1).unwrap_or(u16::MAX) });
+                events
+                    .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());
+            }
+        }
+        let recipients = &self.model.mail.notifications.recipients;
+        if !topics.is_empty() && self.model.mail.is_notifying() && !recipients.is_empty() {
+            events.push(MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into());
+        }
+    }
+}
+
+fn keeper_of(plan: &Plan, destination: &Destination) -> Keeper {
+    match destination {
+        Destination::Host(..) => Keeper::Replica(plan.schedule.name.clone()),
+        Destination::Dataset(name) => Keeper::Backup(name.clone()),
+    }
+}

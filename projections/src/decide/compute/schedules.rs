@@ -1,0 +1,165 @@
+//! The rules for replication jobs, backup jobs and datasets.
+
+use log_format::event::{
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Ending, Keeper, Point, Privilege, Retention,
+    Schedule, ScheduleDefined, ScheduleRemoved, Selection,
+};
+
+use super::endings::snapshot;
+use super::rules::{Decided, Rules};
+use super::slots::CYCLES;
+use super::state::Plan;
+use super::values::{check_name, within};
+use crate::decide::{Calendar, Refused};
+
+/// Schedules of a cluster, and as many datasets.
+const MAX_SCHEDULES: usize = 256;
+/// Recovery points of one job and server; also each count of a dataset.
+const MAX_KEPT: u32 = 64;
+
+impl<'a> Rules<'a> {
+    /// A schedule copies servers of any partition.
+    fn need_replication(&self) -> Result<(), Refused> {
+        self.rights.need(Privilege::ReplicationEdit)
+    }
+
+    pub(super) fn plan(&self, name: &str) -> Result<&'a Plan, Refused> {
+        self.need_replication()?;
+        self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))
+    }
+
+    pub(super) fn define_schedule(&self, mut schedule: Schedule, is_new: bool) -> Decided {
+        self.need_replication()?;
+        check_name("name", &schedule.name)?;
+        let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
+        if is_new {
+            self.need_license()?;
+            if self.compute.plan(&schedule.name).is_some() {
+                return Err(Refused::Exists("job", schedule.name));
+            }
+            if MAX_SCHEDULES <= self.compute.plans.len() {
+                return Err(Refused::Full("jobs", MAX_SCHEDULES));
+            }
+        }
+        if !CYCLES.contains(&schedule.cycle_minutes) {
+            let minutes = schedule.cycle_minutes;
+            let shown =
+                if minutes.is_multiple_of(60) { format!("{}h", minutes / 60) } else { format!("{minutes}m") };
+            let advice = "is no cycle; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
+            return Err(Refused::invalid("every", &shown, advice));
+        }
+        within("at", schedule.start_minute.into(), 0, 1_439)?;
+        schedule.limit_mbps.map(|limit| within("limit_mbps", limit, 1, 1_000_000)).transpose()?;
+        let advice = "is not a time zone; use a name such as Europe/Sarajevo";
+        let calendar = Calendar::named(&schedule.time_zone);
+        calendar
+            .ok_or_else(|| Refused::invalid("time_zone", &schedule.time_zone, advice))?
+            .name()
+            .clone_into(&mut schedule.time_zone);
+        self.check_destination(&schedule.destination, before.map(|before| &before.destination))?;
+        match &mut schedule.selection {
+            Selection::All => {}
+            Selection::Partition(partition) => self.check_partition(partition)?,
+            Selection::Listed(servers) => {
+                servers.sort();
+                servers.dedup();
+                servers.iter().try_for_each(|id| self.vps(*id, Privilege::VpsRead).map(drop))?;
+            }
+        }
+        Ok((before != Some(&schedule)).then(|| ScheduleDefined { schedule }.into()).into_iter().collect())
+    }
+
+    fn check_destination(
+        &self,
+        destination: &Destination,
+        before: Option<&Destination>,
+    ) -> Result<(), Refused> {
+        match (destination, before) {
+            (Destination::Host(host, keep), None) => {
+                within("keep", (*keep).into(), 1, MAX_KEPT)?;
+                self.model
+                    .host_is_active(*host)
+                    .ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
+                self.compute.survey_of(*host).map(drop).map_err(|lack| self.not_ready(*host, &lack))
+            }
+            (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
+                within("keep", (*keep).into(), 1, MAX_KEPT).map(drop)
+            }
+            (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
+                let advice = "is no dataset; `palisade backup dataset list` shows them";
+                self.compute.dataset(name).map(drop).ok_or_else(|| Refused::invalid("dataset", name, advice))
+            }
+            _ => Err(Refused::Conflict("target_fixed", "a job keeps its target; add another job".to_owned())),
+        }
+    }
+
+    pub(super) fn remove_schedule(&self, name: &str) -> Decided {
+        let plan = self.plan(name)?;
+        let is_own = |point: &&Point| matches!(&point.keeper, Keeper::Replica(job) if job == name);
+        let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
+        events.extend(self.drop_with_bases(name, self.compute.points().filter(is_own).collect())?);
+        let run = plan.open_run().map(|run| run.id);
+        let at_work = self.compute.open_jobs().filter(|job| run.is_some() && job.run() == run);
+        events.extend(at_work.flat_map(|job| self.end(job, Ending::Cancelled(self.by()))));
+        Ok(events)
+    }
+
+    /// Drops points, and the snapshots that their sources keep for them.
+    fn drop_with_bases(&self, owner: &str, points: Vec<&Point>) -> Decided {
+        if points.iter().any(|point| self.is_held(point)) {
+            return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
+        }
+        let with_bases = points.into_iter().flat_map(|point| {
+            let is_base = |base: &&Point| matches!(&base.keeper, Keeper::Base(of) if *of == point.place);
+            self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
+        });
+        Ok(self.note(None, with_bases.map(snapshot).collect()))
+    }
+
+    pub(super) fn add_dataset(&self, dataset: Dataset) -> Decided {
+        self.need_replication()?;
+        check_name("name", &dataset.name)?;
+        let Retention { last, daily, weekly, monthly } = dataset.retention;
+        for (field, count) in
+            [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
+        {
+            within(field, count.into(), 0, MAX_KEPT)?;
+        }
+        let host = dataset.place.host;
+        self.need_active(host)?;
+        self.compute.survey_of(host).map_err(|lack| self.not_ready(host, &lack))?;
+        if self.compute.pool(&dataset.place).is_none() {
+            let advice =
+                format!("is no pool of host {}; `palisade storage list` shows them", self.host_name(host));
+            return Err(Refused::invalid("pool", &dataset.place.pool, advice));
+        }
+        if self.compute.dataset(&dataset.name).is_some() {
+            return Err(Refused::Exists("dataset", dataset.name));
+        }
+        if MAX_SCHEDULES <= self.compute.datasets.len() {
+            return Err(Refused::Full("datasets", MAX_SCHEDULES));
+        }
+        Ok(vec![DatasetDefined { dataset }.into()])
+    }
+
+    pub(super) fn remove_dataset(&self, name: &str, with_backups: bool) -> Decided {
+        self.need_replication()?;
+        self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
+        let destination = Destination::Dataset(name.to_owned());
+        let uses = |plan: &Plan| {
+            plan.schedule.destination == destination
+                || plan.open_run().is_some_and(|run| run.settings.0 == destination)
+        };
+        if self.compute.plans().any(uses) {
+            return Err(Refused::InUse(name.to_owned(), "backup jobs"));
+        }
+        let keeper = Keeper::Backup(name.to_owned());
+        let backups: Vec<_> = self.compute.points().filter(|point| point.keeper == keeper).collect();
+        if !backups.is_empty() && !with_backups {
+            let detail = format!("the dataset {name} has backups; --with-backups removes them too");
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
+        Ok([vec![DatasetRemoved { name: name.to_owned() }.into()], self.drop_with_bases(name, backups)?]
+            .concat())
+    }
+}

@@ -1,0 +1,283 @@
+//! The rules for the life of a virtual server on one host.
+
+use log_format::event::{
+    Actor, BackupExclusion, Ending, EndpointNamed, EngineKind, Event, Keeper, Nic, OwnRules, Place, Point,
+    Privilege, ScheduleDefined, Selection, Source, Subject, Text, VpsAdded, VpsChanged, VpsPowerSet,
+    VpsProfile, Work,
+};
+use log_format::ids::{PointId, VpsId};
+
+use super::job::Job;
+use super::placement::Needs;
+use super::rules::{Decided, Rules};
+use super::state::{Vps, VpsState};
+use super::values::{
+    DEFAULT_GRACE, DEFAULT_MEMORY, check_name, check_path, checked_grace, checked_memory, checked_rules,
+};
+use super::wish::{CardWish, NewVps, VpsChange};
+use crate::decide::{Refused, SYSTEM};
+
+/// Virtual servers of a cluster: the ids of all fit into the event of one run.
+pub(super) const MAX_SERVERS: usize = 3_000;
+
+impl<'a> Rules<'a> {
+    pub(super) fn create(&self, new: NewVps) -> Decided {
+        self.rights.need(Privilege::VpsEdit)?;
+        self.check_new_name(&new.name)?;
+        let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
+        let usual = own.filter(|_| !self.rights.reaches(SYSTEM)).unwrap_or(SYSTEM);
+        let partition = new.partition.clone().unwrap_or_else(|| usual.to_owned());
+        self.check_partition(&partition)?;
+        let engine = new.engine.unwrap_or(EngineKind::Lxc);
+        let origin = self.checked_source(&new, engine)?;
+        let profile = VpsProfile {
+            nic: self.card(new.card, &partition, None)?,
+            name: new.name,
+            partition,
+            engine,
+            origin,
+            memory_bytes: checked_memory(new.memory_bytes.unwrap_or(DEFAULT_MEMORY))?,
+            may_emulate: new.may_emulate,
+            grace_seconds: checked_grace(new.grace_seconds.unwrap_or(DEFAULT_GRACE))?,
+            exclusion: BackupExclusion::Never,
+            rules: OwnRules::default(),
+        };
+        let needs = Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::of(&profile) };
+        // An image is a file of one host.
+        let may_move = new.host.is_none() && new.pool.is_none() && matches!(new.source, Source::Template(_));
+        let place = self
+            .place_on(new.host.unwrap_or(self.command.origin.host), needs)
+            .or_else(|refused| may_move.then(|| self.place_anywhere(needs)).flatten().ok_or(refused))?;
+        self.add(
+            profile,
+            place,
+            new.is_on,
+            Work::Create { source: new.source, password: new.password, may_move },
+        )
+    }
+
+    fn checked_source(&self, new: &NewVps, engine: EngineKind) -> Result<String, Refused> {
+        match &new.source {
+            Source::Template(name) => check_name("template", name).map(|()| name.clone()),
+            Source::Image(path) => {
+                self.rights.need(Privilege::StorageEdit)?;
+                check_path("image", path)?;
+                if engine == EngineKind::Lxc && new.password.is_none() {
+                    let advice =
+                        "needs a new password for root, since its own is public; use --root-password-stdin";
+                    return Err(Refused::invalid("image", path, advice));
+                }
+                Ok(path.clone())
+            }
+        }
+    }
+
+    pub(super) fn clone_vps(
+        &self,
+        original: VpsId,
+        (name, exclusion): (String, BackupExclusion),
+        card: CardWish,
+        replicate: Option<String>,
+    ) -> Decided {
+        let original = self.vps(original, Privilege::VpsEdit)?;
+        self.check_new_name(&name)?;
+        self.need_free(original, |job| job.holds_power() || job.is_switching())?;
+        self.place_on(
+            original.place.host,
+            Needs { pool: Some(&original.place.pool), ..Needs::of(&original.profile) },
+        )?;
+        let usual = original.profile.nic.as_ref().map(|nic| nic.network.as_str());
+        let nic = self.card(card, &original.profile.partition, usual)?;
+        let profile = VpsProfile { name, nic, exclusion, ..original.profile.clone() };
+        let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
+        let mut events =
+            self.add(profile, original.place.clone(), true, Work::Clone { original: original.id })?;
+        if let Some(name) = replicate {
+            events.extend(self.include(&name, &clone)?);
+        }
+        Ok(events)
+    }
+
+    /// Adds a server to a replication job, unless that has it anyway.
+    fn include(&self, name: &str, vps: &Vps) -> Result<Option<Event>, Refused> {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
+        let advice = "is no replication job; `palisade replication list` shows them";
+        let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
+        let mut schedule = plan.schedule.clone();
+        match &mut schedule.selection {
+            _ if plan.selects(vps) => return Ok(None),
+            Selection::Listed(servers) => servers.push(vps.id),
+            Selection::All | Selection::Partition(_) => {
+                return Err(Refused::invalid(
+                    "replicate",
+                    name,
+                    "is for another partition; choose another job",
+                ));
+            }
+        }
+        Ok(Some(ScheduleDefined { schedule }.into()))
+    }
+
+    pub(super) fn restore(&self, point: PointId, name: Option<String>, card: Option<CardWish>) -> Decided {
+        let point = self.point(point)?;
+        self.rights.need(Privilege::VpsEdit)?;
+        let name = name.unwrap_or_else(|| point.profile.name.clone());
+        self.check_name_is_free(&name)?;
+        self.place_on(
+            point.place.host,
+            Needs { pool: Some(&point.place.pool), ..Needs::of(&point.profile) },
+        )?;
+        let nic = card.map(|card| self.restored_card(&point.profile, card)).transpose()?.flatten();
+        let profile = VpsProfile { name, nic, ..point.profile.clone() };
+        self.add(profile, point.place.clone(), true, Work::Restore { of: point.vps, point: point.id })
+    }
+
+    /// A restored server gets its old address and MAC address where they are free.
+    fn restored_card(&self, old: &VpsProfile, mut wish: CardWish) -> Result<Option<Nic>, Refused> {
+        if let Some(nic) = &old.nic
+            && let Some(network) = self.compute.network(&nic.network)
+            && wish.network.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(&nic.network))
+        {
+            wish.address = wish.address.or(self.check_address(network, nic.address).ok());
+            wish.mac = wish.mac.or(self.check_mac(nic.mac, None).ok());
+        }
+        self.card(wish, &old.partition, old.nic.as_ref().map(|nic| nic.network.as_str()))
+    }
+
+    /// A point of the caller's partitions; of two copies, not the one that is only a base.
+    pub(super) fn point(&self, id: PointId) -> Result<&'a Point, Refused> {
+        let copies = self
+            .compute
+            .points()
+            .filter(|point| point.id == id && self.rights.reaches(&point.profile.partition));
+        let point = copies.min_by_key(|point| matches!(point.keeper, Keeper::Base(_)));
+        point.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))
+    }
+
+    fn check_new_name(&self, name: &str) -> Result<(), Refused> {
+        self.need_license()?;
+        self.check_name_is_free(name)
+    }
+
+    fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
+        check_name("name", name)?;
+        self.compute.named(name).map_or(Ok(()), |_| Err(Refused::Exists("virtual server", name.to_owned())))
+    }
+
+    fn new_id(&self) -> VpsId {
+        VpsId::new(self.fresh(b"vps"))
+    }
+
+    fn add(&self, profile: VpsProfile, place: Place, is_on: bool, work: Work) -> Decided {
+        if MAX_SERVERS <= self.compute.servers.len() {
+            return Err(Refused::Full("virtual servers", MAX_SERVERS));
+        }
+        let subject =
+            Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
+        let added = VpsAdded { vps: subject.id, profile, place: place.clone(), is_on };
+        Ok(vec![added.into(), self.start(Some(subject), place, work)?])
+    }
+
+    pub(super) fn change(&self, id: VpsId, change: VpsChange) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
+        if let Some(name) = change.name.filter(|name| *name != before.name) {
+            self.check_name_is_free(&name)?;
+            after.name = name;
+        }
+        if let Some(mac) = change.mac {
+            let no_card = || {
+                Refused::invalid("mac", &mac.to_string(), "needs a network card, and this server has none")
+            };
+            after.nic.as_mut().ok_or_else(no_card)?.mac = self.check_mac(mac, Some(id))?;
+        }
+        after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
+        after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
+        after.exclusion = change.exclusion.unwrap_or(before.exclusion);
+        if let Some(rules) = change.rules {
+            // A verdict blocks its source for the whole cluster.
+            self.rights.need(Privilege::SettingsEdit)?;
+            after.rules = checked_rules(rules)?;
+        }
+        let is_running = self.compute.state_of(vps) == VpsState::Running;
+        let is_live =
+            change.is_live && change.mac.is_some() && is_running && before.engine == EngineKind::Lxc;
+        if after == before && !is_live {
+            return Ok(Vec::new());
+        }
+        let named = name_endpoint(&after).filter(|_| after.name != before.name);
+        Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())
+    }
+
+    pub(super) fn power(&self, id: VpsId, is_on: bool, grace: Option<u32>) -> Decided {
+        let vps = self.vps(id, Privilege::VpsOperate)?;
+        let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
+        let state = self.compute.state_of(vps);
+        if state == VpsState::Deleting {
+            self.need_free(vps, Job::holds_power)?;
+        }
+        let is_so = state == if is_on { VpsState::Running } else { VpsState::Stopped };
+        Ok((!is_so)
+            .then(|| VpsPowerSet { subject: vps.subject(), is_on, grace_seconds }.into())
+            .into_iter()
+            .collect())
+    }
+
+    pub(super) fn delete(&self, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let mut events = self.make_way(vps, |job| job.run().is_some())?;
+        events.push(self.start(Some(vps.subject()), vps.place.clone(), Work::Delete)?);
+        Ok(events)
+    }
+
+    /// The open jobs that use a server's volume.
+    fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
+        let uses_volume = move |job: &&Job| match job.work {
+            Work::Drill { .. } => false,
+            Work::Clone { original } if original == vps => true,
+            Work::MakePool { .. }
+            | Work::Create { .. }
+            | Work::Clone { .. }
+            | Work::Restore { .. }
+            | Work::Delete
+            | Work::Copy { .. }
+            | Work::Move { .. }
+            | Work::Takeover { .. } => job.vps() == Some(vps),
+        };
+        self.compute.open_jobs().filter(uses_volume)
+    }
+
+    /// Refuses while a job of this sort is at work on a server.
+    fn need_free(&self, vps: &Vps, is_in_the_way: impl Fn(&Job) -> bool) -> Result<(), Refused> {
+        let own = |job: &&Job| is_in_the_way(job) && job.vps() == Some(vps.id);
+        self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(busy(vps, job)))
+    }
+
+    /// Cancels the jobs on a server that give way, and refuses if there are others.
+    pub(super) fn make_way(&self, vps: &Vps, gives_way: impl Fn(&Job) -> bool) -> Decided {
+        if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
+            return Err(busy(vps, job));
+        }
+        Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, Ending::Cancelled(self.by()))).collect())
+    }
+}
+
+fn busy(vps: &Vps, job: &Job) -> Refused {
+    let (name, work, id) = (&vps.profile.name, job.work.name(), job.id.to_string());
+    let id = id.get(..8).unwrap_or_default();
+    Refused::Conflict(
+        "vps_busy",
+        format!("{name} is busy with the task {id} ({work}); wait for it, or see `palisade tasks`"),
+    )
+}
+
+/// Attacks on a server show its name, as those on any named telephone system.
+pub(super) fn name_endpoint(profile: &VpsProfile) -> Option<Event> {
+    let customer = if profile.partition == SYSTEM { "" } else { &profile.partition };
+    let [name, customer] = [&profile.name, customer].map(|text| Text::new(text.as_bytes()));
+    Some(
+        EndpointNamed { network: profile.nic.as_ref()?.address.into(), name, customer, by: Actor::System }
+            .into(),
+    )
+}

@@ -1,0 +1,76 @@
+//! The times at which a schedule runs. They follow the clock on the wall: a slot in the hour that
+//! spring leaves out runs when that gap ends, and one in the hour that autumn repeats runs once.
+
+use std::time::Duration;
+
+use log_format::event::Schedule;
+use log_format::time::Timestamp;
+
+use crate::decide::{Calendar, Day};
+
+/// The cycles in minutes. Each divides a day.
+pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440];
+const MINUTES_A_DAY: u16 = 1_440;
+
+/// The slots of a schedule.
+#[derive(Debug, Clone, Copy)]
+pub struct Slots {
+    calendar: Calendar,
+    cycle: u16,
+    start: u16,
+}
+
+impl Slots {
+    /// UTC serves if only a newer version knows the zone.
+    pub fn of(schedule: &Schedule) -> Self {
+        let calendar = Calendar::named(&schedule.time_zone).unwrap_or(Calendar::UTC);
+        Self { calendar, cycle: schedule.cycle_minutes.max(1), start: schedule.start_minute }
+    }
+
+    /// The slots strictly after a time, in order, without end.
+    pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
+        let minutes = move || (self.start % self.cycle..MINUTES_A_DAY).step_by(self.cycle.into());
+        let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
+        let all = days.flat_map(move |day| minutes().map(move |minute| self.calendar.minute_of(day, minute)));
+        // The slots of a gap fall on one moment, and become one.
+        let mut last = time;
+        all.filter(move |slot| {
+            last < *slot && {
+                last = *slot;
+                true
+            }
+        })
+    }
+
+    /// The cycle.
+    pub fn cycle(self) -> Duration {
+        Duration::from_secs(u64::from(self.cycle) * 60)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slots_follow_the_wall_clock_through_daylight_saving() {
+        let (sarajevo, new_york) = ("Europe/Sarajevo", "America/New_York");
+        for (zone, cycle, start, after, expected) in [
+            (sarajevo, 1_440, 150, "2026-03-28T12:00", "03-29T01:00 03-30T00:30"),
+            (sarajevo, 1_440, 150, "2026-10-24T12:00", "10-25T00:30 10-26T01:30"),
+            (sarajevo, 120, 30, "2026-03-28T23:00", "03-28T23:30 03-29T01:00 03-29T02:30 03-29T04:30"),
+            (sarajevo, 240, 1_395, "2026-10-24T22:00", "10-25T02:15 10-25T06:15 10-25T10:15 10-25T14:15"),
+            (sarajevo, 240, 1_395, "2026-10-25T18:15", "10-25T22:15 10-26T02:15"),
+            (sarajevo, 60, 0, "2026-03-28T23:30", "03-29T00:00 03-29T01:00 03-29T02:00"),
+            (new_york, 1_440, 150, "2026-03-07T12:00", "03-08T07:00 03-09T06:30"),
+            (new_york, 1_440, 90, "2026-10-31T12:00", "11-01T05:30 11-02T06:30"),
+            (new_york, 1_440, 90, "2026-11-01T06:10", "11-02T06:30"),
+        ] {
+            let slots = Slots { calendar: Calendar::named(zone).unwrap(), cycle, start };
+            let time = |text: &str| Timestamp::parse(&format!("{text}:00Z")).unwrap();
+            let expected: Vec<_> = expected.split(' ').map(|slot| time(&format!("2026-{slot}"))).collect();
+            let found: Vec<_> = slots.after(time(after)).take(expected.len()).collect();
+            assert_eq!(found, expected, "{zone} after {after}");
+        }
+    }
+}

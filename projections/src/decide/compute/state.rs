@@ -1,0 +1,363 @@
+//! The state of virtual servers and their jobs: the same for decisions and for reading.
+
+mod fold;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::codec;
+use log_format::event::{
+    BackupExclusion, Condition, Dataset, Destination, Keeper, Leftover, Mac, Place, Point, Pool, Remains,
+    Schedule, Selection, Stop, Subject, Survey, VpsNetwork, VpsProfile, Work,
+};
+use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, SecretId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::job::{Job, Run};
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// A host that has, or had, an engine service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EngineHost {
+    /// What the service could do when it last answered.
+    pub survey: Survey,
+    /// Whether it answers.
+    pub is_answering: bool,
+    /// How long its replicated servers run on without a majority.
+    pub lease_seconds: u32,
+}
+
+/// A virtual server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Vps {
+    /// Its identity.
+    pub id: VpsId,
+    /// Its settings.
+    pub profile: VpsProfile,
+    /// Where it lives: its host is its only owner.
+    pub place: Place,
+    /// Its epoch.
+    pub epoch: Epoch,
+    /// Where it lived before.
+    pub former_place: Option<Place>,
+    /// When it was added.
+    pub created_at: Timestamp,
+    /// Whether it is to run.
+    pub is_on: bool,
+    /// The grace period of the stop that was asked for last.
+    pub stop_grace: u32,
+    /// The longest grace period that its host may still follow.
+    pub longest_grace: u32,
+    /// Whether its MAC address is changed while it runs.
+    pub is_mac_live: bool,
+    /// Counts the orders to its host.
+    pub turn: u64,
+    /// Whether its host has answered the last of them.
+    pub is_settled: bool,
+    /// What its host reported last, and since when that holds.
+    pub condition: (Condition, Timestamp),
+    /// How it was stopped last.
+    pub last_stop: Option<Stop>,
+    /// When a drill last passed.
+    pub drilled_at: Option<Timestamp>,
+}
+
+impl Vps {
+    /// How events name it.
+    pub fn subject(&self) -> Subject {
+        Subject { id: self.id, name: self.profile.name.clone(), partition: self.profile.partition.clone() }
+    }
+}
+
+/// Where a virtual server is in its life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VpsState {
+    /// A job makes it.
+    Creating,
+    /// It is to run, and does not yet.
+    Starting,
+    /// It runs.
+    Running,
+    /// It has its grace period.
+    Stopping,
+    /// It stands still.
+    Stopped,
+    /// Its engine refused the last order.
+    Failed,
+    /// It gets another host.
+    Moving,
+    /// A job removes it.
+    Deleting,
+}
+
+impl VpsState {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Creating => "creating",
+            Self::Starting => "starting",
+            Self::Running => "running",
+            Self::Stopping => "stopping",
+            Self::Stopped => "stopped",
+            Self::Failed => "failed",
+            Self::Moving => "moving",
+            Self::Deleting => "deleting",
+        }
+    }
+}
+
+/// A schedule with its runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// Its settings.
+    pub schedule: Schedule,
+    /// No slot up to this time can be claimed any more.
+    pub claimed_until: Timestamp,
+    /// Its last runs, the oldest first.
+    pub runs: VecDeque<Run>,
+    /// The servers whose last copy failed.
+    pub failing: BTreeSet<VpsId>,
+    /// Whether its link is too slow.
+    pub is_slow: bool,
+    /// When that was last found.
+    pub slow_at: Timestamp,
+}
+
+impl Plan {
+    /// The run that has not ended.
+    pub fn open_run(&self) -> Option<&Run> {
+        self.runs.iter().rfind(|run| run.ended_at.is_none())
+    }
+
+    /// Whether it makes recovery points, and no backups.
+    pub const fn is_replication(&self) -> bool {
+        matches!(self.schedule.destination, Destination::Host(..))
+    }
+
+    /// Whether a virtual server is among those that it selects.
+    pub fn selects(&self, vps: &Vps) -> bool {
+        match &self.schedule.selection {
+            Selection::All => true,
+            Selection::Partition(partition) => *partition == vps.profile.partition,
+            Selection::Listed(servers) => servers.contains(&vps.id),
+        }
+    }
+
+    /// Whether its next run copies a virtual server.
+    pub fn copies(&self, vps: &Vps) -> bool {
+        self.selects(vps)
+            && match self.schedule.destination {
+                Destination::Host(host, _) => host != vps.place.host,
+                Destination::Dataset(_) => vps.profile.exclusion == BackupExclusion::Never,
+            }
+    }
+
+    /// The age up to which a recovery point is good: two cycles, and the hour that autumn adds.
+    pub fn goal(&self) -> Duration {
+        Duration::from_secs(u64::from(self.schedule.cycle_minutes) * 120 + 3_600)
+    }
+}
+
+/// Virtual servers and all that belongs to them.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Compute {
+    pub(super) hosts: BTreeMap<HostId, EngineHost>,
+    pub(super) networks: BTreeMap<String, VpsNetwork>,
+    pub(super) servers: BTreeMap<VpsId, Vps>,
+    pub(super) jobs: BTreeMap<JobId, Job>,
+    /// The jobs that have not ended, in the order of their start.
+    pub(super) open: Vec<JobId>,
+    /// The others, in the order of their end.
+    pub(super) ended: VecDeque<JobId>,
+    /// Each with the job that left it.
+    pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
+    /// For each server, also a deleted one, the oldest first.
+    pub(super) points: BTreeMap<VpsId, Vec<Point>>,
+    pub(super) datasets: BTreeMap<String, Dataset>,
+    pub(super) plans: BTreeMap<String, Plan>,
+    /// Addresses of deleted servers. Their phones still call, so they are no decoys.
+    pub(super) retired: VecDeque<IpAddr>,
+    /// Counts the events folded.
+    revision: u64,
+}
+
+impl Compute {
+    /// Changes with every change of this state.
+    pub const fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// The engine service of a host.
+    pub fn host(&self, host: HostId) -> Option<&EngineHost> {
+        self.hosts.get(&host)
+    }
+
+    /// A pool.
+    pub fn pool(&self, place: &Place) -> Option<&Pool> {
+        self.host(place.host)?.survey.pools.iter().find(|pool| pool.name == place.pool)
+    }
+
+    /// Every network, in order of name.
+    pub fn networks(&self) -> impl Iterator<Item = &VpsNetwork> {
+        self.networks.values()
+    }
+
+    /// A network, by its name in any case.
+    pub fn network(&self, name: &str) -> Option<&VpsNetwork> {
+        self.networks.get(&name.to_ascii_lowercase())
+    }
+
+    /// Every virtual server, in order of id.
+    pub fn servers(&self) -> impl Iterator<Item = &Vps> {
+        self.servers.values()
+    }
+
+    /// A virtual server.
+    pub fn vps(&self, id: VpsId) -> Option<&Vps> {
+        self.servers.get(&id)
+    }
+
+    /// A virtual server, by its name.
+    pub fn named(&self, name: &str) -> Option<&Vps> {
+        self.servers().find(|vps| vps.profile.name == name)
+    }
+
+    /// The virtual server that has a MAC address.
+    pub fn holder_of(&self, mac: Mac) -> Option<&Vps> {
+        self.servers().find(|vps| {
+            vps.profile.nic.as_ref().is_some_and(|nic| nic.mac == mac)
+                || vps.condition.0 == Condition::Running(Some(mac))
+        })
+    }
+
+    /// The state of a virtual server, as its host last reported it.
+    pub fn state_of(&self, vps: &Vps) -> VpsState {
+        let mut own = self.open_jobs().filter(|job| job.vps() == Some(vps.id));
+        let job = own.rfind(|job| job.holds_power() || job.is_switching());
+        match (job, &vps.condition.0) {
+            (Some(job), _) if job.is_making() => VpsState::Creating,
+            (Some(job), _) if job.is_switching() => VpsState::Moving,
+            (Some(_), _) => VpsState::Deleting,
+            (None, Condition::Failed(_)) if vps.is_settled => VpsState::Failed,
+            (None, Condition::Running(_)) if vps.is_on => VpsState::Running,
+            (None, Condition::Stopped(_)) if !vps.is_on && vps.is_settled => VpsState::Stopped,
+            (None, _) if vps.is_on => VpsState::Starting,
+            (None, _) => VpsState::Stopping,
+        }
+    }
+
+    /// A job.
+    pub fn job(&self, id: JobId) -> Option<&Job> {
+        self.jobs.get(&id)
+    }
+
+    /// The jobs that have not ended, in the order of their start.
+    pub fn open_jobs(&self) -> impl DoubleEndedIterator<Item = &Job> {
+        self.open.iter().filter_map(|id| self.job(*id))
+    }
+
+    /// The open jobs and then the others, each the newest first.
+    pub fn jobs(&self) -> impl Iterator<Item = &Job> {
+        self.open_jobs().rev().chain(self.ended.iter().rev().filter_map(|id| self.job(*id)))
+    }
+
+    /// What hosts have to remove, each with the job that left it.
+    pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<JobId>)> {
+        self.leftovers.iter().map(|(leftover, job)| (leftover, *job))
+    }
+
+    /// The host that has to remove an old volume of a job's server before the job can go on.
+    pub fn awaited_by(&self, job: &Job) -> Option<HostId> {
+        let (vps, to) = (job.vps()?, job.work.target()?.host);
+        let is_in_the_way = |leftover: &Leftover| {
+            (leftover.vps, leftover.place.host) == (vps, to)
+                && !matches!(leftover.remains, Remains::Snapshot(_))
+        };
+        self.leftovers.keys().any(is_in_the_way).then_some(to)
+    }
+
+    /// The snapshots of a virtual server in all pools, the oldest first.
+    pub fn points_of(&self, vps: VpsId) -> &[Point] {
+        self.points.get(&vps).map_or(&[], Vec::as_slice)
+    }
+
+    /// All snapshots.
+    pub fn points(&self) -> impl Iterator<Item = &Point> {
+        self.points.values().flatten()
+    }
+
+    /// A snapshot in one pool.
+    pub fn point(&self, vps: VpsId, id: PointId, place: &Place) -> Option<&Point> {
+        self.points_of(vps).iter().find(|point| point.id == id && point.place == *place)
+    }
+
+    /// The recovery points from which another host can take a server over, the oldest first.
+    pub fn replicas<'a>(&'a self, vps: &'a Vps) -> impl DoubleEndedIterator<Item = &'a Point> {
+        let is_elsewhere = |point: &&Point| point.place.host != vps.place.host;
+        self.points_of(vps.id)
+            .iter()
+            .filter(|point| matches!(point.keeper, Keeper::Replica(_)))
+            .filter(is_elsewhere)
+    }
+
+    /// Whether another host could take a server over, now or after the job that is at work. Such a
+    /// server runs only under a lease.
+    pub fn is_leased(&self, vps: &Vps) -> bool {
+        let is_replicating = |job: &Job| {
+            job.vps() == Some(vps.id)
+                && matches!(job.work, Work::Copy { keeper: Keeper::Replica(_), .. } | Work::Takeover { .. })
+        };
+        self.replicas(vps).next().is_some() || self.open_jobs().any(is_replicating)
+    }
+
+    /// Every dataset, in order of name.
+    pub fn datasets(&self) -> impl Iterator<Item = &Dataset> {
+        self.datasets.values()
+    }
+
+    /// A dataset.
+    pub fn dataset(&self, name: &str) -> Option<&Dataset> {
+        self.datasets.get(name)
+    }
+
+    /// Every schedule, in order of name.
+    pub fn plans(&self) -> impl Iterator<Item = &Plan> {
+        self.plans.values()
+    }
+
+    /// A schedule.
+    pub fn plan(&self, name: &str) -> Option<&Plan> {
+        self.plans.get(name)
+    }
+
+    /// A run, with its schedule.
+    pub fn run(&self, id: RunId) -> Option<(&Plan, &Run)> {
+        self.plans().find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
+    }
+
+    /// The keys of the passwords that open jobs need.
+    pub fn secret_keys(&self) -> BTreeSet<SecretId> {
+        let key = |job: &Job| {
+            if let Work::Create { password: Some(sealed), .. } = &job.work { Some(sealed.key) } else { None }
+        };
+        self.open_jobs().filter_map(key).collect()
+    }
+
+    /// What a partition still has of all this.
+    pub(in crate::decide) fn use_of(&self, partition: &str) -> Option<&'static str> {
+        let uses = [
+            ("virtual servers", self.servers().any(|vps| vps.profile.partition == partition)),
+            ("networks", self.networks().any(|network| network.partition == partition)),
+            ("backups", self.points().any(|point| point.profile.partition == partition)),
+        ];
+        uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))
+    }
+}
+
+impl Canonical for Compute {
+    fn put(&self, out: &mut CanonicalHasher) {
+        codec::encode_state(self).ok().put(out);
+    }
+}

@@ -1,0 +1,310 @@
+//! Folds events into the state of virtual servers. It follows them, and decides nothing.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use log_format::event::{
+    ComputeEvent, Condition, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobStarted, LeftoversNoted,
+    Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsObserved, Work,
+};
+use log_format::ids::{CommandId, Epoch, HostId, RunId, VpsId};
+use log_format::time::Timestamp;
+
+use super::{Compute, EngineHost, Plan, Vps};
+use crate::decide::compute::job::{Job, Run, Tally};
+
+/// Ended jobs that are remembered. The log has all of them.
+const MAX_ENDED_JOBS: usize = 5_000;
+/// Runs that each schedule remembers.
+const MAX_RUNS: usize = 50;
+/// Addresses of deleted servers that are remembered.
+const MAX_RETIRED: usize = 4_096;
+
+impl Compute {
+    /// Folds one event of the entry of this command and time.
+    pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
+        if let Event::Compute(event) = event {
+            self.revision += 1;
+            self.evolve_own(event, command, at);
+        } else if let Event::Host(HostEvent::Removed(removed)) = event {
+            self.revision += 1;
+            self.forget_host(removed.host);
+        }
+    }
+
+    fn evolve_own(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
+        match event {
+            ComputeEvent::HostSurveyed(surveyed) => self.survey(surveyed),
+            ComputeEvent::NetworkDefined(defined) => {
+                self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
+            }
+            ComputeEvent::NetworkRemoved(removed) => {
+                drop(self.networks.remove(&removed.name.to_ascii_lowercase()))
+            }
+            ComputeEvent::VpsAdded(added) => self.add(added, at),
+            ComputeEvent::VpsChanged(changed) => self.change(changed),
+            ComputeEvent::VpsPowerSet(set) => self.order(set.subject.id, |vps| {
+                (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
+                vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
+            }),
+            ComputeEvent::VpsObserved(observed) => self.observe(observed, at),
+            ComputeEvent::VpsMoved(moved) => self.order(moved.subject.id, |vps| {
+                vps.former_place = Some(std::mem::replace(&mut vps.place, moved.to.clone()));
+                vps.condition = (Condition::Stopped(None), at);
+            }),
+            ComputeEvent::VpsRemoved(removed) => self.remove(removed.subject.id, at),
+            ComputeEvent::JobStarted(started) => self.start(started, command, at),
+            ComputeEvent::JobStepDone(done) => {
+                if let Some(job) = self.jobs.get_mut(&done.job) {
+                    job.done.push((at, done.output.clone()));
+                    (job.failures, job.problem) = (0, None);
+                }
+            }
+            ComputeEvent::JobStepFailed(failed) => {
+                if let Some(job) = self.jobs.get_mut(&failed.job) {
+                    (job.failures, job.problem) =
+                        (job.failures.saturating_add(1), Some(failed.problem.clone()));
+                }
+            }
+            ComputeEvent::JobHandedOver(handed) => {
+                let Some(job) = self.jobs.get_mut(&handed.job) else { return };
+                (job.at, job.epoch, job.failures) = (handed.to.clone(), job.epoch.next(), 0);
+                if let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id)) {
+                    (vps.place, vps.epoch) = (job.at.clone(), job.epoch);
+                }
+            }
+            ComputeEvent::JobEnded(ended) => self.end(ended, at),
+            ComputeEvent::LeftoversNoted(noted) => self.note(noted),
+            ComputeEvent::LeftoverRemoved(removed) => drop(self.leftovers.remove(&removed.leftover)),
+            ComputeEvent::PointKept(kept) => {
+                self.points.entry(kept.point.vps).or_default().push(kept.point.clone())
+            }
+            ComputeEvent::DatasetDefined(defined) => {
+                self.datasets.insert(defined.dataset.name.clone(), defined.dataset.clone());
+            }
+            ComputeEvent::DatasetRemoved(removed) => drop(self.datasets.remove(&removed.name)),
+            ComputeEvent::ScheduleDefined(defined) => self.define(&defined.schedule, at),
+            ComputeEvent::ScheduleRemoved(removed) => drop(self.plans.remove(&removed.schedule)),
+            ComputeEvent::RunClaimed(claimed) => self.claim(claimed, command, at),
+            ComputeEvent::LinkJudged(judged) => {
+                if let Some(plan) = self.plans.get_mut(&judged.schedule) {
+                    plan.is_slow = judged.is_slow;
+                    plan.slow_at = if judged.is_slow { at } else { plan.slow_at };
+                }
+            }
+        }
+    }
+
+    fn forget_host(&mut self, host: HostId) {
+        if let Some(known) = self.hosts.get_mut(&host) {
+            known.is_answering = false;
+        }
+        self.leftovers.retain(|leftover, _| leftover.place.host != host);
+        self.points.retain(|_, points| {
+            points.retain(|point| point.place.host != host);
+            !points.is_empty()
+        });
+    }
+
+    fn survey(&mut self, HostSurveyed { host, survey, lease_seconds }: &HostSurveyed) {
+        if let Some(survey) = survey.clone() {
+            self.hosts
+                .insert(*host, EngineHost { survey, is_answering: true, lease_seconds: *lease_seconds });
+        } else if let Some(known) = self.hosts.get_mut(host) {
+            known.is_answering = false;
+        }
+    }
+
+    fn add(&mut self, VpsAdded { vps: id, profile, place, is_on }: &VpsAdded, at: Timestamp) {
+        let vps = Vps {
+            id: *id,
+            profile: profile.clone(),
+            place: place.clone(),
+            epoch: Epoch::new(1),
+            former_place: None,
+            created_at: at,
+            is_on: *is_on,
+            stop_grace: profile.grace_seconds,
+            longest_grace: profile.grace_seconds,
+            is_mac_live: false,
+            turn: 0,
+            is_settled: !is_on,
+            condition: (Condition::Stopped(None), at),
+            last_stop: None,
+            drilled_at: None,
+        };
+        self.retired.retain(|address| profile.nic.as_ref().is_none_or(|nic| nic.address != *address));
+        self.servers.insert(*id, vps);
+    }
+
+    fn change(&mut self, VpsChanged { vps: id, after, before, is_live }: &VpsChanged) {
+        if let Some(vps) = self.servers.get_mut(id) {
+            vps.profile = after.clone();
+            vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
+            vps.is_mac_live &= after.nic == before.nic;
+        }
+        if *is_live {
+            self.order(*id, |vps| vps.is_mac_live = true);
+        }
+    }
+
+    /// Changes what a server's host has to do, and waits for its report.
+    fn order(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
+        if let Some(vps) = self.servers.get_mut(&id) {
+            change(vps);
+            (vps.turn, vps.is_settled) = (vps.turn + 1, false);
+        }
+    }
+
+    fn observe(&mut self, VpsObserved { subject, condition }: &VpsObserved, at: Timestamp) {
+        let Some(vps) = self.servers.get_mut(&subject.id) else { return };
+        let is_same = std::mem::discriminant(&vps.condition.0) == std::mem::discriminant(condition);
+        vps.condition = (condition.clone(), if is_same { vps.condition.1 } else { at });
+        (vps.is_settled, vps.is_mac_live) = (true, false);
+        if let Condition::Stopped(stop) = condition {
+            (vps.last_stop, vps.longest_grace) = (stop.or(vps.last_stop), vps.profile.grace_seconds);
+        }
+    }
+
+    fn remove(&mut self, id: VpsId, at: Timestamp) {
+        self.retired.extend(self.servers.remove(&id).and_then(|vps| vps.profile.nic).map(|nic| nic.address));
+        self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED));
+        for plan in self.plans.values_mut() {
+            if let Selection::Listed(servers) = &mut plan.schedule.selection {
+                servers.retain(|listed| *listed != id);
+            }
+            plan.failing.remove(&id);
+            for run in &mut plan.runs {
+                run.waiting.retain(|waiting| *waiting != id);
+                run.end_if_done(at);
+            }
+        }
+    }
+
+    fn start(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
+        let job = self.job_of(started, command, at);
+        if let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id)) {
+            vps.epoch = job.epoch;
+        }
+        if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
+            run.waiting.retain(|waiting| Some(*waiting) != job.vps());
+            run.jobs.push(job.id);
+        }
+        self.open.push(job.id);
+        self.jobs.insert(job.id, job);
+    }
+
+    /// A job before its first step.
+    pub(in crate::decide::compute) fn job_of(
+        &self,
+        started: &JobStarted,
+        command: CommandId,
+        at: Timestamp,
+    ) -> Job {
+        let JobStarted { job: id, subject, at: place, work, by } = started.clone();
+        let vps = subject.as_ref().and_then(|subject| self.vps(subject.id));
+        let job = Job {
+            id,
+            command,
+            profile: vps.map(|vps| vps.profile.clone()),
+            epoch: vps.map_or(Epoch::new(1), |vps| vps.epoch),
+            subject,
+            at: place,
+            work,
+            by,
+            started_at: at,
+            done: Vec::new(),
+            failures: 0,
+            problem: None,
+            end: None,
+        };
+        if job.is_switching() { Job { epoch: job.epoch.next(), ..job } } else { job }
+    }
+
+    fn end(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
+        let Some(job) = self.jobs.get_mut(id) else { return };
+        job.end = Some((at, ending.clone()));
+        let job = job.clone();
+        self.open.retain(|open| open != id);
+        self.ended.push_back(*id);
+        for forgotten in self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_JOBS)) {
+            self.jobs.remove(&forgotten);
+        }
+        let Some(vps) = job.vps() else { return };
+        if job.is_switching() {
+            // The job's own epoch ends with its leftovers, on the host that does not get the server.
+            self.order(vps, |vps| vps.epoch = vps.epoch.next());
+        }
+        if let (Work::Drill { .. }, Ending::Completed, Some(vps)) =
+            (&job.work, ending, self.servers.get_mut(&vps))
+        {
+            vps.drilled_at = Some(at);
+        }
+        if let Some((failing, run)) = job.run().and_then(|run| self.run_mut(run)) {
+            run.tally.add(&job, ending);
+            run.end_if_done(at);
+            match ending {
+                Ending::Completed => drop(failing.remove(&vps)),
+                Ending::Failed(_) => drop(failing.insert(vps)),
+                Ending::Cancelled(_) => {}
+            }
+        }
+    }
+
+    /// A run, with the failing servers of its schedule.
+    fn run_mut(&mut self, id: RunId) -> Option<(&mut BTreeSet<VpsId>, &mut Run)> {
+        let mut plans = self.plans.values_mut();
+        plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
+    }
+
+    fn note(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted) {
+        for leftover in leftovers {
+            if let (Remains::Snapshot(id), Some(points)) =
+                (leftover.remains, self.points.get_mut(&leftover.vps))
+            {
+                points.retain(|point| point.id != id || point.place != leftover.place);
+                if points.is_empty() {
+                    self.points.remove(&leftover.vps);
+                }
+            }
+            self.leftovers.insert(leftover.clone(), *job);
+        }
+    }
+
+    fn define(&mut self, schedule: &Schedule, at: Timestamp) {
+        let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| Plan {
+            schedule: schedule.clone(),
+            claimed_until: at,
+            runs: VecDeque::new(),
+            failing: BTreeSet::new(),
+            is_slow: false,
+            slow_at: Timestamp::ZERO,
+        });
+        (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
+    }
+
+    fn claim(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
+        let RunClaimed { run: id, schedule, slot, missed, skip, servers } = claimed.clone();
+        let Some(plan) = self.plans.get_mut(&schedule) else { return };
+        plan.claimed_until = plan.claimed_until.max(slot.unwrap_or(Timestamp::ZERO));
+        let mut run = Run {
+            id,
+            command,
+            slot,
+            missed,
+            skip,
+            settings: (plan.schedule.destination.clone(), plan.schedule.limit_mbps),
+            started_at: at,
+            waiting: servers,
+            jobs: Vec::new(),
+            tally: Tally::default(),
+            ended_at: None,
+        };
+        run.end_if_done(at);
+        plan.runs.push_back(run);
+        if MAX_RUNS < plan.runs.len()
+            && let Some(oldest) = plan.runs.iter().position(|run| run.ended_at.is_some())
+        {
+            plan.runs.remove(oldest);
+        }
+    }
+}

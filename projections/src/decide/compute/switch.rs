@@ -1,0 +1,130 @@
+//! The rules that give a virtual server another host, or try whether one could run it.
+
+use log_format::event::{Keeper, Point, Privilege, Subject, Work};
+use log_format::ids::{HostId, PointId, VpsId};
+
+use super::endings::snapshot;
+use super::job::Job;
+use super::placement::Needs;
+use super::rules::{Decided, Rules};
+use super::state::Vps;
+use crate::decide::Refused;
+use crate::decide::access::values::check_text;
+
+impl<'a> Rules<'a> {
+    pub(super) fn move_vps(&self, id: VpsId, to: Option<HostId>) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        let former = vps.former_place.as_ref();
+        let to = to.or(former.map(|place| place.host)).ok_or_else(|| {
+            let detail = format!("{} has never had another host; use `palisade vps move`", vps.profile.name);
+            Refused::Conflict("never_moved", detail)
+        })?;
+        self.need_another_host(vps, to)?;
+        self.need_active(vps.place.host)?;
+        // The pool that has snapshots of it needs the least data.
+        let mut known = self.compute.points_of(id).iter().rev().map(|point| &point.place).chain(former);
+        let pool = known.find(|place| place.host == to).map(|place| place.pool.as_str());
+        let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let to = self.place_on(to, Needs { store, pool, ..Needs::of(&vps.profile) })?;
+        let mut events = self.make_way(vps, |job| job.run().is_some())?;
+        events.push(self.start(Some(vps.subject()), vps.place.clone(), Work::Move { to })?);
+        Ok(events)
+    }
+
+    pub(super) fn take_over(
+        &self,
+        id: VpsId,
+        (to, point): (HostId, Option<PointId>),
+        is_forced: bool,
+        reason: String,
+    ) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        check_text("reason", &reason)?;
+        if is_forced {
+            self.rights.need(Privilege::VpsTakeoverForce)?;
+        }
+        self.need_another_host(vps, to)?;
+        let point = self.replica(vps, to, point)?;
+        let to = self.place_on(to, Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) })?;
+        // A host that answers stops the server itself, which is safe whatever its operator believes.
+        let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
+        // A takeover that waits for a lease can be forced afterwards.
+        let gives_way = |job: &Job| match job.work {
+            Work::Takeover { .. } => is_forced,
+            Work::Clone { original } => original == id,
+            Work::Copy { .. } | Work::Move { .. } => true,
+            Work::MakePool { .. }
+            | Work::Create { .. }
+            | Work::Restore { .. }
+            | Work::Delete
+            | Work::Drill { .. } => false,
+        };
+        let mut events = self.make_way(vps, gives_way)?;
+        let work = Work::Takeover { to, point: point.id, is_forced, reason };
+        events.push(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        Ok(events)
+    }
+
+    fn need_another_host(&self, vps: &Vps, to: HostId) -> Result<(), Refused> {
+        let advice = format!("is the host of {} already; choose another one", vps.profile.name);
+        if to == vps.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
+    }
+
+    /// A recovery point on a host; `None`: the newest.
+    fn replica(&self, vps: &'a Vps, host: HostId, id: Option<PointId>) -> Result<&'a Point, Refused> {
+        let mut there = self.compute.replicas(vps).filter(|point| point.place.host == host);
+        there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
+            let (host, name) = (self.host_name(host), &vps.profile.name);
+            let which = if id.is_some() { "no such" } else { "no" };
+            let detail =
+                format!("host {host} has {which} recovery point of {name}; see `palisade vps points {name}`");
+            Refused::Conflict("no_recovery_point", detail)
+        })
+    }
+
+    pub(super) fn drill(&self, id: VpsId, host: HostId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        self.try_point(self.replica(vps, host, None)?)
+    }
+
+    pub(super) fn check(&self, point: PointId) -> Decided {
+        let point = self.point(point)?;
+        self.rights.need(Privilege::VpsEdit)?;
+        self.try_point(point)
+    }
+
+    pub(super) fn try_point(&self, point: &Point) -> Decided {
+        let needs = Needs { pool: Some(&point.place.pool), ..Needs::of(&point.profile) };
+        let place = self.place_on(point.place.host, needs)?;
+        let profile = self.compute.vps(point.vps).map_or(&point.profile, |vps| &vps.profile);
+        let subject =
+            Subject { id: point.vps, name: profile.name.clone(), partition: profile.partition.clone() };
+        Ok(vec![self.start(Some(subject), place, Work::Drill { point: point.id })?])
+    }
+
+    pub(super) fn remove_point(&self, id: PointId) -> Decided {
+        let point = self.point(id)?;
+        self.rights.need(Privilege::ReplicationEdit)?;
+        if self.is_held(point) {
+            return Err(Refused::InUse(id.to_string(), "tasks at work"));
+        }
+        let copies = self.compute.points_of(point.vps).iter().filter(|copy| copy.id == id);
+        Ok(self.note(None, copies.map(snapshot).collect()))
+    }
+
+    /// Whether an open job makes a volume from this snapshot.
+    pub(super) fn is_held(&self, held: &Point) -> bool {
+        let uses = |job: &Job| match job.work {
+            Work::Takeover { point, .. } | Work::Restore { point, .. } | Work::Drill { point } => {
+                point == held.id
+            }
+            Work::MakePool { .. }
+            | Work::Create { .. }
+            | Work::Clone { .. }
+            | Work::Delete
+            | Work::Copy { .. }
+            | Work::Move { .. } => false,
+        };
+        !matches!(held.keeper, Keeper::Base(_)) && self.compute.open_jobs().any(uses)
+    }
+}

@@ -1,0 +1,68 @@
+//! The forms and limits of names and numbers.
+
+use log_format::event::OwnRules;
+
+use super::rate::bytes_in_words;
+use crate::decide::Refused;
+
+/// Seconds that a virtual server gets to stop by itself.
+pub const DEFAULT_GRACE: u32 = 60;
+/// The longest such time.
+pub const MAX_GRACE: u32 = 600;
+/// Memory of a server, unless it is chosen.
+pub(super) const DEFAULT_MEMORY: u64 = 512 << 20;
+/// Below the first, no init starts; no host has the second.
+const MEMORY: (u64, u64) = (16 << 20, 16 << 40);
+/// Bytes of a name.
+const LONGEST_NAME: usize = 31;
+/// Bytes of a path.
+const LONGEST_PATH: usize = 255;
+
+/// Names become host names, and parts of URLs.
+pub(super) fn check_name(field: &'static str, name: &str) -> Result<(), Refused> {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+    let has_form = name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || next == '-');
+    if has_form && name.len() <= LONGEST_NAME {
+        return Ok(());
+    }
+    let advice = format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in pbx-1");
+    Err(Refused::invalid(field, name, advice))
+}
+
+pub(super) fn check_path(field: &'static str, path: &str) -> Result<(), Refused> {
+    if !path.is_empty() && path.len() <= LONGEST_PATH && !path.contains(char::is_control) {
+        return Ok(());
+    }
+    Err(Refused::invalid(
+        field,
+        path,
+        format!("is not a path of up to {LONGEST_PATH} bytes, such as /srv/pbx"),
+    ))
+}
+
+pub(super) fn checked_memory(bytes: u64) -> Result<u64, Refused> {
+    let advice = "is no size for memory; use 16M to 16T, as in 512M";
+    let is_within = (MEMORY.0..=MEMORY.1).contains(&bytes);
+    if is_within { Ok(bytes) } else { Err(Refused::invalid("memory", &bytes_in_words(bytes), advice)) }
+}
+
+pub(super) fn checked_grace(seconds: u32) -> Result<u32, Refused> {
+    within("grace", seconds, 0, MAX_GRACE)
+}
+
+pub(super) fn within(field: &'static str, number: u32, least: u32, most: u32) -> Result<u32, Refused> {
+    if (least..=most).contains(&number) {
+        return Ok(number);
+    }
+    Err(Refused::invalid(field, &number.to_string(), format!("is out of range; use {least} to {most}")))
+}
+
+/// Sorts the modes; of two for one rule the later counts.
+pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
+    rules.modes.reverse();
+    rules.modes.sort_by_key(|(rule, _)| *rule as usize);
+    rules.modes.dedup_by_key(|(rule, _)| *rule);
+    let limit = rules.bad_registrations_per_minute;
+    limit.map(|limit| within("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
+    Ok(rules)
+}

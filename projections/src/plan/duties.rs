@@ -1,0 +1,293 @@
+//! What a host has to do so that its engines match the log. After a crash the same state gives the
+//! same duties, and each of them can be repeated.
+
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::event::{
+    Condition, Leftover, Nic, Output, Problem, ProblemCode, Remains, Sealed, Source, Step, VpsProfile, Work,
+};
+use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+
+use super::orders::{Answer, Card, Contents, Definition, Fence, Order, Running, Shipment};
+use crate::decide::{Compute, Job, Plan, Report, Run, Vps};
+
+/// Beyond lease and grace period: for the kill, and for clocks of different speed.
+const MARGIN: Duration = Duration::from_secs(10);
+/// Seconds before the second, third and fourth attempt at a step.
+const RETRY_SOON: [u64; 3] = [2, 5, 10];
+/// The same for a scheduled copy, for which no person waits.
+const RETRY_LATER: [u64; 3] = [30, 120, 300];
+
+/// Names a duty. One that is at work is dropped once its name is no longer among the duties.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Name {
+    /// An attempt at a step of a job, after so many failed ones.
+    Step(JobId, Step, u8),
+    /// The state of a virtual server. It is never dropped, since its answer tells how a stop went.
+    Power(VpsId),
+    /// A leftover.
+    Clear(Leftover),
+}
+
+/// How a duty is done.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// By an order. The secret is root's password for [`Order::MakeVolume`].
+    Order(Order, Option<Sealed>),
+    /// By [`Order::Start`], once a majority has confirmed this state and the lease is renewed.
+    StartLeased(Order),
+    /// By two orders, the second whatever the first answers.
+    Both(Order, Order),
+    /// By a transfer, once the lease is renewed.
+    Ship(Shipment),
+    /// By telling this.
+    Tell(Report),
+}
+
+/// Something that a host has to do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Duty {
+    /// Its name.
+    pub name: Name,
+    /// How long to wait before it, by the host's own clock.
+    pub after: Duration,
+    /// How it is done.
+    pub action: Action,
+    /// Of [`Name::Power`]: the turn that it follows.
+    pub turn: u64,
+}
+
+impl Duty {
+    fn new(name: Name, action: Action) -> Self {
+        Self { name, after: Duration::ZERO, action, turn: 0 }
+    }
+
+    /// The report on the answer to its last order; `None`: the duty is tried again later.
+    pub fn report(&self, answer: Result<Answer, Problem>) -> Option<Report> {
+        match &self.name {
+            Name::Step(..) => self.report_step(answer.map(|answer| {
+                if let Answer::Stopped(Some(stop)) = answer {
+                    Output::Stopped(stop)
+                } else if let Answer::Tried { answers_sip } = answer {
+                    Output::Tried(answers_sip)
+                } else {
+                    Output::Done
+                }
+            })),
+            Name::Power(vps) => {
+                let condition = match answer {
+                    Ok(Answer::Started(running)) => Condition::Running(running.mac),
+                    Ok(Answer::Stopped(stop)) => Condition::Stopped(stop),
+                    Err(problem) if problem.code != ProblemCode::EnginesUnreachable => {
+                        Condition::Failed(problem)
+                    }
+                    Ok(_) | Err(_) => return None,
+                };
+                Some(Report::Condition { vps: *vps, turn: self.turn, condition })
+            }
+            Name::Clear(leftover) => {
+                let is_absent = |problem: &Problem| {
+                    problem.code == ProblemCode::Missing && matches!(leftover.remains, Remains::Diverged(..))
+                };
+                let is_cleared = answer.as_ref().err().is_none_or(is_absent);
+                is_cleared.then(|| Report::Cleared { leftover: leftover.clone(), is_kept: answer.is_ok() })
+            }
+        }
+    }
+
+    /// The report on the result of a step.
+    pub fn report_step(&self, result: Result<Output, Problem>) -> Option<Report> {
+        let Name::Step(job, step, failures) = self.name else { return None };
+        Some(Report::Step { job, step, failures, result })
+    }
+}
+
+/// The duties of a host whose engines run these servers; `None`: that is not known.
+pub fn duties(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<Duty> {
+    let steps = compute.open_jobs().filter_map(|job| step(compute, job, host));
+    let own = compute.servers().filter(|vps| vps.place.host == host);
+    let powers = own.filter_map(|vps| power(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
+    let own = compute.leftovers().filter(|(leftover, _)| leftover.place.host == host);
+    steps.chain(powers).chain(own.filter_map(|(leftover, _)| clear(compute, leftover))).collect()
+}
+
+/// The leases that a host renews once a majority has confirmed this state.
+pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> Order {
+    let is_taken = |vps: &Vps| {
+        compute.open_jobs().any(|job| job.vps() == Some(vps.id) && matches!(job.work, Work::Takeover { .. }))
+    };
+    let own = compute.servers().filter(|vps| vps.place.host == host && !is_taken(vps));
+    let (leased, free): (Vec<_>, Vec<_>) = own.partition(|vps| compute.is_leased(vps));
+    Order::Lease {
+        millis: u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX),
+        renewed: leased.into_iter().map(|vps| (vps.id, vps.profile.grace_seconds)).collect(),
+        released: free.into_iter().map(|vps| vps.id).collect(),
+    }
+}
+
+/// How long a takeover waits for a silent host until the server is surely stopped.
+pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
+    let lease = compute.host(vps.place.host).map_or(0, |host| host.lease_seconds);
+    Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + MARGIN
+}
+
+/// The transfer that a job wants now. A target accepts no other.
+pub fn shipment(compute: &Compute, job: &Job) -> Option<Shipment> {
+    let (vps, to) = (job.vps()?, job.work.target().filter(|_| compute.awaited_by(job).is_none())?);
+    let (point, expected_base) = if job.step()? == Step::LastSend {
+        (job.last_point(), Some(job.point()))
+    } else {
+        let mut there = compute.points_of(vps).iter().filter(|point| point.place == *to);
+        let common = there.rfind(|point| compute.point(vps, point.id, &job.at).is_some());
+        (job.step().filter(|step| *step == Step::Send).map(|_| job.point())?, common.map(|point| point.id))
+    };
+    Some(Shipment {
+        job: job.id,
+        fence: Fence { vps, epoch: job.epoch },
+        point,
+        from_pool: job.at.pool.clone(),
+        to_host: to.host,
+        to_pool: to.pool.clone(),
+        expected_base,
+        limit_mbps: if let Work::Copy { limit_mbps, .. } = job.work { limit_mbps } else { None },
+    })
+}
+
+fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
+    let step = job.step().filter(|_| compute.awaited_by(job).is_none())?;
+    let name = Name::Step(job.id, step, job.failures);
+    if let Work::Takeover { to, is_forced, .. } = &job.work
+        && (step, to.host, job.failures) == (Step::Stop, host, 0)
+    {
+        let after = if *is_forced { Duration::ZERO } else { lapse(compute, compute.vps(job.vps()?)?) };
+        let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
+        return Some(Duty { after, ..Duty::new(name, Action::Tell(lapsed)) });
+    }
+    let action = (job.host() == host).then(|| action(compute, job, step))??;
+    let is_scheduled = |(plan, run): (&Plan, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
+    let is_patient = job.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
+    let pauses = if is_patient { RETRY_LATER } else { RETRY_SOON };
+    let pause = job.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)));
+    Some(Duty { after: Duration::from_secs(pause.copied().unwrap_or(0)), ..Duty::new(name, action) })
+}
+
+fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
+    let fence = || Some(Fence { vps: job.vps()?, epoch: job.epoch });
+    let order = match (step, &job.work) {
+        (Step::MakePool, Work::MakePool { kind, site }) => {
+            Order::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
+        }
+        (Step::Snapshot, Work::Clone { original }) => {
+            Order::Snapshot(Fence { vps: *original, epoch: compute.vps(*original)?.epoch }, job.point())
+        }
+        (Step::Snapshot, _) => Order::Snapshot(fence()?, job.point()),
+        (Step::LastSnapshot, _) => Order::Snapshot(fence()?, job.last_point()),
+        (Step::Send | Step::LastSend, _) => return shipment(compute, job).map(Action::Ship),
+        (Step::Stop, _) => Order::Stop(fence()?, compute.vps(job.vps()?)?.profile.grace_seconds),
+        (Step::Wipe, _) => Order::Wipe(fence()?),
+        (Step::MakeVolume, _) => return make_volume(job),
+        (Step::Try, Work::Drill { point }) => {
+            let profile = &compute.point(job.vps()?, *point, &job.at)?.profile;
+            let mut definition = definition(compute, profile, &job.at.pool);
+            definition.card.iter_mut().for_each(|card| card.bridge = None);
+            Order::Try(stand_in(job), definition)
+        }
+        (Step::MakePool | Step::Try, _) => return None,
+    };
+    Some(Action::Order(order, None))
+}
+
+const fn stand_in(job: &Job) -> Fence {
+    Fence { vps: job.stand_in(), epoch: Epoch::new(1) }
+}
+
+fn make_volume(job: &Job) -> Option<Action> {
+    let (fence, of) = (Fence { vps: job.vps()?, epoch: job.epoch }, job.reads()?);
+    let from = |point: PointId| Contents::Point { of, point };
+    let (fence, contents, secret) = match &job.work {
+        Work::Create { source: Source::Template(name), password, .. } => {
+            (fence, Contents::Template(name.clone()), password.clone())
+        }
+        Work::Create { source: Source::Image(path), password, .. } => {
+            (fence, Contents::Image(path.clone()), password.clone())
+        }
+        Work::Clone { .. } => (fence, from(job.point()), None),
+        Work::Move { .. } => (fence, from(job.last_point()), None),
+        Work::Restore { point, .. } | Work::Takeover { point, .. } => (fence, from(*point), None),
+        Work::Drill { point } => (stand_in(job), from(*point), None),
+        Work::MakePool { .. } | Work::Delete | Work::Copy { .. } => return None,
+    };
+    let pool = job.work.target().unwrap_or(&job.at).pool.clone();
+    Some(Action::Order(Order::MakeVolume { fence, pool, contents, password: None }, secret))
+}
+
+fn definition(compute: &Compute, profile: &VpsProfile, pool: &str) -> Definition {
+    let card = |Nic { network, address, mac }: &Nic| {
+        let network = compute.network(network)?;
+        let address = IpNet::new(*address, network.range.prefix_len()).ok()?;
+        Some(Card { bridge: Some(network.bridge.clone()), address, gateway: network.gateway, mac: *mac })
+    };
+    Definition {
+        name: profile.name.clone(),
+        engine: profile.engine,
+        pool: pool.to_owned(),
+        memory_bytes: profile.memory_bytes,
+        may_emulate: profile.may_emulate,
+        card: profile.nic.as_ref().and_then(card),
+    }
+}
+
+fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Duty> {
+    let mut jobs = compute.open_jobs().filter(|job| job.vps() == Some(vps.id));
+    if jobs.any(Job::holds_power) {
+        return None;
+    }
+    let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
+    let tell = |condition| Action::Tell(Report::Condition { vps: vps.id, turn: vps.turn, condition });
+    let action = match (vps.is_on, running, &vps.profile.nic) {
+        (true, Some(_), Some(nic)) if vps.is_mac_live => Action::Order(Order::SetMac(fence, nic.mac), None),
+        (true, Some(running), _) if vps.is_settled && *known == Condition::Running(running.mac) => {
+            return None;
+        }
+        (true, Some(running), _) => tell(Condition::Running(running.mac)),
+        // It ended by itself, or its lease ran out. That is written down before it starts again.
+        (true, None, _) if matches!(known, Condition::Running(_)) => tell(Condition::Stopped(None)),
+        (true, None, _) => {
+            let start = Order::Start(fence, definition(compute, &vps.profile, &vps.place.pool));
+            // During a move this state may be old, and the server at its new host.
+            let is_moving = compute.open_jobs().any(|job| job.vps() == Some(vps.id) && job.is_switching());
+            if is_moving || compute.is_leased(vps) {
+                Action::StartLeased(start)
+            } else {
+                Action::Order(start, None)
+            }
+        }
+        (false, None, _) if vps.is_settled && matches!(known, Condition::Stopped(_)) => return None,
+        (false, ..) => Action::Order(Order::Stop(fence, vps.stop_grace), None),
+    };
+    Some(Duty { turn: vps.turn, ..Duty::new(Name::Power(vps.id), action) })
+}
+
+fn clear(compute: &Compute, leftover: &Leftover) -> Option<Duty> {
+    let Leftover { place, vps, remains } = leftover.clone();
+    let action = match remains {
+        Remains::Volume(epoch) => Action::Order(Order::Wipe(Fence { vps, epoch }), None),
+        // Its successor may run, so it gets no grace.
+        Remains::Diverged(epoch, point) => {
+            Action::Both(Order::Stop(Fence { vps, epoch }, 0), Order::Snapshot(Fence { vps, epoch }, point))
+        }
+        Remains::Snapshot(point) => {
+            // A transfer may have it as its base, and a volume may be made from it.
+            let uses = |job: &Job| {
+                job.reads() == Some(vps)
+                    && matches!(job.step(), Some(Step::Send | Step::LastSend | Step::MakeVolume))
+            };
+            if compute.open_jobs().any(uses) {
+                return None;
+            }
+            Action::Order(Order::DropSnapshot { vps, pool: place.pool, point }, None)
+        }
+    };
+    Some(Duty::new(Name::Clear(leftover.clone()), action))
+}

@@ -1,0 +1,180 @@
+//! Describes an event about virtual servers in one plain sentence.
+
+use log_format::event::{
+    ComputeEvent, Condition, Ending, JobEnded, JobStarted, RunClaimed, Stop, Subject, VpsChanged, Work,
+};
+use log_format::ids::{HostId, JobId};
+
+use super::account_text::named;
+use super::event_text::{counted, did};
+use crate::decide::link_mbps;
+
+/// `host` names a host.
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
+pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) -> String {
+    match event {
+        ComputeEvent::HostSurveyed(surveyed) => match &surveyed.survey {
+            Some(survey) => {
+                let pools = counted(survey.pools.len() as u64, "pool");
+                format!("The engine service of {} answers, with {pools}.", host(surveyed.host))
+            }
+            None => format!("The engine service of {} does not answer.", host(surveyed.host)),
+        },
+        ComputeEvent::NetworkDefined(defined) => {
+            let with = if defined.network.has_decoys { "with" } else { "without" };
+            format!(
+                "The network {} is {}, {with} decoys.",
+                named(&defined.network.name),
+                defined.network.range
+            )
+        }
+        ComputeEvent::NetworkRemoved(removed) => format!("The network {} was removed.", named(&removed.name)),
+        ComputeEvent::VpsAdded(added) => {
+            format!(
+                "The virtual server {} was added on {}.",
+                named(&added.profile.name),
+                host(added.place.host)
+            )
+        }
+        ComputeEvent::VpsChanged(changed) => change(changed),
+        ComputeEvent::VpsPowerSet(set) if set.is_on => format!("{} is to run.", server(&set.subject)),
+        ComputeEvent::VpsPowerSet(set) => {
+            format!("{} is to stop within {} s.", server(&set.subject), set.grace_seconds)
+        }
+        ComputeEvent::VpsObserved(observed) => {
+            format!("{} {}.", server(&observed.subject), condition(&observed.condition))
+        }
+        ComputeEvent::VpsMoved(moved) => {
+            let held = moved
+                .mac_held_by
+                .as_ref()
+                .map(|holder| format!(", with a new MAC address: {} has the old one", named(holder)));
+            format!(
+                "{} lives on {}{}.",
+                server(&moved.subject),
+                host(moved.to.host),
+                held.unwrap_or_default()
+            )
+        }
+        ComputeEvent::VpsRemoved(removed) => format!("{} is gone.", server(&removed.subject)),
+        ComputeEvent::JobStarted(started) => start(started, host),
+        ComputeEvent::JobStepDone(done) => {
+            format!("{} has done the step {}.", task(done.job), done.step.name())
+        }
+        ComputeEvent::JobStepFailed(failed) => {
+            format!(
+                "{} tries the step {} again: {}.",
+                task(failed.job),
+                failed.step.name(),
+                named(&failed.problem.detail)
+            )
+        }
+        ComputeEvent::JobHandedOver(handed) => {
+            format!("{} goes on at {}.", task(handed.job), host(handed.to.host))
+        }
+        ComputeEvent::JobEnded(JobEnded { job, ending, .. }) => match ending {
+            Ending::Completed => format!("{} is done.", task(*job)),
+            Ending::Failed(problem) => {
+                format!("{} failed and is undone: {}.", task(*job), named(&problem.detail))
+            }
+            Ending::Cancelled(by) => did(by, &format!("cancelled the {}", task(*job).to_lowercase())),
+        },
+        ComputeEvent::LeftoversNoted(noted) => {
+            format!("Hosts have to remove {}.", counted(noted.leftovers.len() as u64, "leftover"))
+        }
+        ComputeEvent::LeftoverRemoved(removed) => {
+            format!("A leftover was removed from {}.", host(removed.leftover.place.host))
+        }
+        ComputeEvent::PointKept(kept) => {
+            let (name, keeper) = (named(&kept.point.profile.name), kept.point.keeper.name());
+            format!("A snapshot of {name} is kept on {} as {keeper}.", host(kept.point.place.host))
+        }
+        ComputeEvent::DatasetDefined(defined) => {
+            format!(
+                "The dataset {} is on {}.",
+                named(&defined.dataset.name),
+                host(defined.dataset.place.host)
+            )
+        }
+        ComputeEvent::DatasetRemoved(removed) => format!("The dataset {} was removed.", named(&removed.name)),
+        ComputeEvent::ScheduleDefined(defined) => {
+            match (named(&defined.schedule.name), defined.schedule.is_enabled) {
+                (name, true) => format!(
+                    "The job {name} runs every {}.",
+                    counted(defined.schedule.cycle_minutes.into(), "minute")
+                ),
+                (name, false) => format!("The job {name} is paused."),
+            }
+        }
+        ComputeEvent::ScheduleRemoved(removed) => {
+            format!("The job {} was removed.", named(&removed.schedule))
+        }
+        ComputeEvent::RunClaimed(claimed) => run(claimed),
+        ComputeEvent::LinkJudged(judged) => {
+            let verdict = if judged.is_slow { "too slow" } else { "fast enough again" };
+            format!(
+                "The link of the job {} is {verdict}: {:.1} Mbps.",
+                named(&judged.schedule),
+                link_mbps(&judged.rate)
+            )
+        }
+    }
+}
+
+fn server(subject: &Subject) -> String {
+    format!("The virtual server {}", named(&subject.name))
+}
+
+fn task(job: JobId) -> String {
+    format!("Task {:.8}", job.to_string())
+}
+
+fn change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
+    let what = match &after.nic {
+        _ if after.name != before.name => format!("is now called {}", named(&after.name)),
+        Some(nic) if after.nic != before.nic => format!("gets the MAC address {}", nic.mac),
+        Some(_) | None => "was changed".to_owned(),
+    };
+    format!("The virtual server {} {what}.", named(&before.name))
+}
+
+fn condition(condition: &Condition) -> String {
+    match condition {
+        Condition::Running(Some(mac)) => format!("runs with the MAC address {mac}"),
+        Condition::Running(None) => "runs".to_owned(),
+        Condition::Stopped(None) => "stands still".to_owned(),
+        Condition::Stopped(Some(Stop { is_graceful: true, took_millis, .. })) => {
+            format!("stopped gracefully in {took_millis} ms")
+        }
+        Condition::Stopped(Some(stop)) => format!("was killed after {} s", stop.grace_seconds),
+        Condition::Failed(problem) => format!("failed: {}", named(&problem.detail)),
+    }
+}
+
+fn start(JobStarted { job, subject, at, work, by }: &JobStarted, host: impl Fn(HostId) -> String) -> String {
+    let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
+    let what = match work {
+        Work::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
+        Work::Create { .. } => format!("create {name}"),
+        Work::Clone { .. } => format!("make the clone {name}"),
+        Work::Restore { .. } => format!("restore {name}"),
+        Work::Delete => format!("delete {name}"),
+        Work::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
+        Work::Move { to } => format!("move {name} to {}", host(to.host)),
+        Work::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
+        Work::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
+        Work::Drill { .. } => format!("start a copy of {name} in isolation"),
+    };
+    did(by, &format!("started {} to {what}", task(*job).to_lowercase()))
+}
+
+fn run(RunClaimed { schedule, skip, servers, .. }: &RunClaimed) -> String {
+    match skip {
+        Some(skip) => format!("The job {} skips a run: {}.", named(schedule), skip.name().replace('_', " ")),
+        None => format!(
+            "The job {} runs for {}.",
+            named(schedule),
+            counted(servers.len() as u64, "virtual server")
+        ),
+    }
+}
