@@ -4,6 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 
 mod client;
+pub mod stores;
 mod wire;
 
 pub use client::Client;

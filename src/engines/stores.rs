@@ -1,0 +1,91 @@
+//! Stores keep the bytes of virtual servers. They know nothing of engines, epochs or the log.
+//!
+//! A pool holds for each virtual server at most one volume and any number of snapshots. A volume is
+//! a folder. It begins as a draft and counts only once it is finished. No volume depends on a
+//! snapshot, and no snapshot on another one: each can be removed at any time.
+//!
+//! Every call blocks, can be repeated, and may run beside any other. The caller makes sure that only
+//! one call at a time changes the volume of one virtual server. The tests are in `tests/stores`.
+
+mod btrfs;
+mod files;
+mod loop_file;
+mod pools;
+pub(crate) mod program;
+mod qcow2;
+mod work;
+mod zfs;
+
+use std::path::{Path, PathBuf};
+
+use log_format::event::{Problem, StoreKind};
+use log_format::ids::{PointId, VpsId};
+
+pub use pools::Pools;
+pub use work::Work;
+
+/// The disk in a volume of the store `qcow2`. Other files beside it are plain and small, and there
+/// are no folders.
+pub const DISK: &str = "disk.qcow2";
+
+/// Makes a new qcow2 file at this path that holds the disk of a running machine at one instant.
+pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
+
+/// What a volume uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct VolumeSize {
+    /// The size to which it can grow.
+    pub provisioned_bytes: u64,
+    /// Its data; `None`: not counted yet.
+    pub referenced_bytes: Option<u64>,
+    /// The data that it shares with no snapshot and no clone.
+    pub exclusive_bytes: Option<u64>,
+}
+
+/// The size of a pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Room {
+    /// All of it.
+    pub total_bytes: u64,
+    /// What is free.
+    pub free_bytes: u64,
+}
+
+/// One pool.
+pub trait VolumeStore: Send + Sync {
+    /// Its store.
+    fn kind(&self) -> StoreKind;
+
+    /// Its size.
+    fn room(&self) -> Result<Room, Problem>;
+
+    /// The folder of the finished volume, if there is one. It is mounted.
+    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
+
+    /// Begins a volume in place of an earlier draft, and returns the folder to fill: an empty one, or
+    /// a writable copy of a snapshot. A finished volume is an error. What a snapshot holds may come
+    /// from another host: follow no link in it.
+    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem>;
+
+    /// Writes the draft to the disk and makes it the volume. Its folder may change.
+    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem>;
+
+    /// Removes the volume and the draft. The snapshots stay.
+    fn wipe(&self, vps: VpsId) -> Result<(), Problem>;
+
+    /// Takes a snapshot of the volume, unless it exists. Only `qcow2` calls `running`, and needs it
+    /// while the machine runs.
+    fn snapshot(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        running: Option<CopyDisk<'_>>,
+        work: &Work,
+    ) -> Result<(), Problem>;
+
+    /// Removes a snapshot and what has arrived of it. It cannot be received afterwards.
+    fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem>;
+
+    /// What the volume uses. Counting may take long on a busy disk.
+    fn size(&self, vps: VpsId, work: &Work) -> Result<VolumeSize, Problem>;
+}

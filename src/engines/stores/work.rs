@@ -1,0 +1,41 @@
+//! The link between a long, blocking call and its caller.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use log_format::event::{Problem, ProblemCode};
+use projections::plan::orders::Progress;
+
+/// Carries progress out of a blocking call, and the wish to cancel into it. Clones share both.
+#[derive(Clone, Default)]
+pub struct Work {
+    is_cancelled: Arc<AtomicBool>,
+    report: Option<Arc<dyn Fn(Progress) + Send + Sync>>,
+}
+
+impl Work {
+    /// With a receiver of progress, which must not block.
+    pub fn new(report: impl Fn(Progress) + Send + Sync + 'static) -> Self {
+        Self { is_cancelled: Arc::default(), report: Some(Arc::new(report)) }
+    }
+
+    /// Makes the call fail soon, and kills the program that it waits for.
+    pub fn cancel(&self) {
+        self.is_cancelled.store(true, Ordering::Relaxed);
+    }
+
+    /// Fails once the call is cancelled.
+    pub fn check(&self) -> Result<(), Problem> {
+        if self.is_cancelled.load(Ordering::Relaxed) {
+            return Err(Problem::new(ProblemCode::EngineFailed, "the order was cancelled"));
+        }
+        Ok(())
+    }
+
+    /// Reports how far the call has come.
+    pub fn report(&self, done_bytes: u64, total_bytes: Option<u64>) {
+        if let Some(report) = &self.report {
+            report(Progress { done_bytes, total_bytes, ..Progress::default() });
+        }
+    }
+}
