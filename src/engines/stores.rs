@@ -9,19 +9,25 @@
 
 mod btrfs;
 mod files;
-mod loop_file;
+mod inbox;
 mod pools;
 pub(crate) mod program;
 mod qcow2;
+mod tree;
+mod turns;
 mod work;
 mod zfs;
 
+use std::io::{BufRead, Write};
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
+pub(crate) use files::{failed, patient};
+pub use inbox::Inbox;
 pub use pools::Pools;
+pub(crate) use tree::no_snapshot;
 pub use work::Work;
 
 /// The disk in a volume of the store `qcow2`. Other files beside it are plain and small, and there
@@ -49,6 +55,35 @@ pub struct Room {
     pub total_bytes: u64,
     /// What is free.
     pub free_bytes: u64,
+}
+
+/// The identity of a snapshot's contents: equal on all copies, and different after any change.
+pub type Guid = [u8; 16];
+
+/// A finished snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Snapshot {
+    /// Its name.
+    pub point: PointId,
+    /// Its identity.
+    pub guid: Guid,
+}
+
+/// What a stream carries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cargo {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// The snapshot.
+    pub snapshot: Snapshot,
+    /// The snapshot to which the stream is the difference.
+    pub base: Option<Snapshot>,
+}
+
+/// A stream that arrives. It ends only where its sender ended it; a cut is an error.
+pub trait Incoming: BufRead {
+    /// Succeeds if the whole stream was read and may be committed.
+    fn approve(&mut self) -> Result<(), Problem>;
 }
 
 /// One pool.
@@ -84,8 +119,40 @@ pub trait VolumeStore: Send + Sync {
     ) -> Result<(), Problem>;
 
     /// Removes a snapshot and what has arrived of it. It cannot be received afterwards.
-    fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem>;
+    fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+        self.inbox().close(vps, point)?;
+        self.remove_snapshot(vps, point)
+    }
 
     /// What the volume uses. Counting may take long on a busy disk.
     fn size(&self, vps: VpsId, work: &Work) -> Result<VolumeSize, Problem>;
+
+    /// The snapshots of a virtual server, in the order in which they came into the pool.
+    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
+
+    /// The snapshots that can be the base of a stream of this one, the best first.
+    fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
+        let all = self.snapshots(vps)?;
+        let older = all.iter().take_while(|other| other.point != point).count();
+        Ok(all.iter().take(older).rev().chain(all.iter().skip(older + 1)).copied().collect())
+    }
+
+    /// About how many bytes a stream has.
+    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem>;
+
+    /// Writes a stream.
+    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem>;
+
+    /// Reads a stream, which may be hostile, and keeps its snapshot only if it is approved. The
+    /// caller holds the snapshot's turn in the inbox.
+    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem>;
+
+    /// The store's part of [`Self::drop_snapshot`].
+    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem>;
+
+    /// Removes what killed transfers left, and snapshots whose removal had to wait.
+    fn sweep(&self) -> Result<(), Problem>;
+
+    /// What the pool knows of snapshots that are on their way.
+    fn inbox(&self) -> &Inbox;
 }

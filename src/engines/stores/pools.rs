@@ -1,18 +1,237 @@
-//! The pools of this host.
-//!
-//! The body follows with the first store; the signatures stay:
-//!
-//! ```text
-//! Pools::open(folder: &Path) -> Result<Pools, Problem>     the service's folder; mounts what it can
-//! pools.make(name: &str, kind: StoreKind, site: &PoolSite, work: &Work) -> Result<(), Problem>
-//! pools.get(name: &str) -> Result<Arc<dyn VolumeStore>, Problem>
-//! pools.usable() -> Vec<(String, Arc<dyn VolumeStore>)>
-//! pools.find_volume(vps: VpsId) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem>
-//! pools.survey() -> Vec<Pool>
-//! Pools::stores() -> Vec<(StoreKind, Option<Lack>)>
-//! pools.space() -> Vec<Space>
-//! pools.sweep()                                            hourly; `open` does it too
-//! program::command(name) -> Command                        dies with the thread that starts it
-//! program::run(&mut Command, &Work) -> Result<String, Problem>
-//! program::is_installed(name) -> bool
-//! ```
+//! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
+
+mod site;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use log_format::event::{Lack, Pool, PoolSite, Problem, ProblemCode, StoreKind};
+use log_format::ids::VpsId;
+use projections::plan::orders::Space;
+use serde::{Deserialize, Serialize};
+
+use self::site::Site;
+use super::files::{self, failed};
+use super::program::{command, is_installed, run};
+use super::{VolumeStore, Work};
+
+const MAX_POOLS: usize = 16;
+const MAX_NAME: usize = 31;
+const LIST: &str = "pools.json";
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Record {
+    name: String,
+    kind: StoreKind,
+    site: PoolSite,
+    /// Unset while its place is prepared.
+    is_made: bool,
+}
+
+/// The pools of a service. One that cannot be opened is tried again whenever it is needed.
+pub struct Pools {
+    folder: PathBuf,
+    records: Mutex<Vec<Record>>,
+    opened: Mutex<BTreeMap<String, Arc<dyn VolumeStore>>>,
+    /// Held while a pool is made or opened.
+    changing: Mutex<()>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Pools {
+    /// Opens the pools of the service with this folder, and sweeps them.
+    pub fn open(folder: &Path) -> Result<Self, Problem> {
+        files::make_folder(&folder.join("pools"))?;
+        let folder = folder.canonicalize().map_err(failed("find the service's folder"))?;
+        let records = match files::read_or_empty(&folder.join(LIST))?.as_slice() {
+            [] => Vec::new(),
+            text => serde_json::from_slice(text)
+                .map_err(std::io::Error::from)
+                .map_err(failed("read pools.json"))?,
+        };
+        let pools = Self {
+            folder,
+            records: Mutex::new(records),
+            opened: Mutex::default(),
+            changing: Mutex::default(),
+        };
+        pools.sweep();
+        Ok(pools)
+    }
+
+    /// Every store, with what the host lacks for it.
+    pub fn stores() -> Vec<(StoreKind, Option<Lack>)> {
+        [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, lack(kind))).into()
+    }
+
+    /// Makes a pool, unless this very one exists.
+    pub fn make(&self, name: &str, kind: StoreKind, site: &PoolSite, work: &Work) -> Result<(), Problem> {
+        let _changing = lock(&self.changing);
+        let record = Record { name: name.to_owned(), kind, site: site.clone(), is_made: false };
+        let mut others = lock(&self.records).clone();
+        let earlier = others.iter().position(|other| other.name == name).map(|place| others.remove(place));
+        match earlier {
+            Some(earlier) if earlier.is_made && (earlier.kind, &earlier.site) == (kind, site) => {
+                return Ok(());
+            }
+            Some(earlier) if earlier.is_made => {
+                return Err(Problem::new(
+                    ProblemCode::Invalid,
+                    format!("this host has a pool {name} already"),
+                ));
+            }
+            // It was checked before the attempt that was cut, and may not be empty any more.
+            Some(earlier) if earlier == record => {}
+            Some(earlier) => self.check(&record, &others).and_then(|()| self.site(&earlier).clear())?,
+            None => self.check(&record, &others)?,
+        }
+        self.save([others.as_slice(), std::slice::from_ref(&record)].concat())?;
+        let site = self.site(&record);
+        match site.prepare(work).and_then(|()| site.open()) {
+            Ok(store) => {
+                lock(&self.opened).insert(name.to_owned(), store);
+                self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())
+            }
+            // A place that existed may hold the pool's own folder now, so its record stays.
+            Err(problem) if matches!(record.site, PoolSite::Existing(_)) => Err(problem),
+            Err(problem) => site.clear().and_then(|()| self.save(others)).and(Err(problem)),
+        }
+    }
+
+    /// A pool by its name.
+    pub fn get(&self, name: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
+        let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
+        let record = self.made().into_iter().find(|record| record.name == name);
+        let record = record
+            .ok_or_else(|| missing(format!("this host has no pool {name:?}; run `palisade storage init`")))?;
+        self.store(&record).map_err(|lack| missing(lack.to_string()))
+    }
+
+    /// The pools that can be used now, with their names.
+    pub fn usable(&self) -> Vec<(String, Arc<dyn VolumeStore>)> {
+        self.made()
+            .into_iter()
+            .filter_map(|record| Some((record.name.clone(), self.store(&record).ok()?)))
+            .collect()
+    }
+
+    /// The usable pool that has the volume of a virtual server, and its folder.
+    #[expect(clippy::type_complexity, reason = "a pair")]
+    pub fn find_volume(&self, vps: VpsId) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem> {
+        for (_, store) in self.usable() {
+            if let Some(folder) = store.volume(vps)? {
+                return Ok(Some((store, folder)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// All pools, in the order of their creation.
+    pub fn survey(&self) -> Vec<Pool> {
+        let describe = |record: Record| Pool {
+            location: self.site(&record).location(),
+            lack: self.store(&record).err(),
+            kind: record.kind,
+            name: record.name,
+        };
+        self.made().into_iter().map(describe).collect()
+    }
+
+    /// The size of each usable pool.
+    pub fn space(&self) -> Vec<Space> {
+        let measure = |(pool, store): (String, Arc<dyn VolumeStore>)| {
+            let room = store.room().ok()?;
+            Some(Space { pool, total_bytes: room.total_bytes, free_bytes: room.free_bytes })
+        };
+        self.usable().into_iter().filter_map(measure).collect()
+    }
+
+    /// Removes what killed transfers left. Call it every hour.
+    pub fn sweep(&self) {
+        for (pool, store) in self.usable() {
+            if let Err(problem) = store.sweep() {
+                tracing::warn!(%pool, %problem, "cannot sweep a pool");
+            }
+        }
+    }
+
+    fn made(&self) -> Vec<Record> {
+        lock(&self.records).iter().filter(|record| record.is_made).cloned().collect()
+    }
+
+    fn site<'a>(&self, record: &'a Record) -> Site<'a> {
+        Site { record, records: self.folder.join("pools").join(&record.name) }
+    }
+
+    fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, Lack> {
+        let opened = || lock(&self.opened).get(&record.name).cloned();
+        if let Some(store) = opened() {
+            return Ok(store);
+        }
+        let _changing = lock(&self.changing);
+        if let Some(store) = opened() {
+            return Ok(store);
+        }
+        lack(record.kind).map_or(Ok(()), Err)?;
+        let site = self.site(record);
+        let store = site.open().map_err(|problem| Lack {
+            what: format!("pool {} does not open: {problem}", record.name),
+            remedy: match (record.kind, &record.site) {
+                (StoreKind::Zfs, PoolSite::Existing(_)) => "zpool import -a".to_owned(),
+                (_, PoolSite::Existing(_)) => "mount -a".to_owned(),
+                (_, PoolSite::Default | PoolSite::Loop(_)) => "journalctl --dmesg".to_owned(),
+            },
+        })?;
+        lock(&self.opened).insert(record.name.clone(), Arc::clone(&store));
+        Ok(store)
+    }
+
+    fn check(&self, record: &Record, others: &[Record]) -> Result<(), Problem> {
+        let name = &record.name;
+        let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+        if !is_plain || name.starts_with('-') || !(1..=MAX_NAME).contains(&name.len()) {
+            let detail =
+                format!("{name:?} is no name for a pool; use up to 31 of a-z, 0-9 and -, such as fast-1");
+            return Err(Problem::new(ProblemCode::Invalid, detail));
+        }
+        if MAX_POOLS <= others.len() {
+            return Err(Problem::new(ProblemCode::Invalid, format!("a host has at most {MAX_POOLS} pools")));
+        }
+        if let Some(lack) = lack(record.kind) {
+            return Err(Problem::new(ProblemCode::Missing, lack));
+        }
+        let places = others.iter().map(|other| self.site(other).location());
+        let taken: Vec<_> = places.chain([self.folder.display().to_string()]).collect();
+        self.site(record).check(&self.folder, &taken)
+    }
+
+    fn save(&self, records: Vec<Record>) -> Result<(), Problem> {
+        let text =
+            serde_json::to_vec(&records).map_err(std::io::Error::from).map_err(failed("write pools.json"))?;
+        files::replace(&self.folder.join(LIST), &text)?;
+        *lock(&self.records) = records;
+        Ok(())
+    }
+}
+
+fn lack(kind: StoreKind) -> Option<Lack> {
+    let (what, remedy) = match kind {
+        StoreKind::Btrfs if !is_installed("btrfs") => {
+            ("the tools of btrfs are not installed", "apt-get install btrfs-progs")
+        }
+        StoreKind::Qcow2 if !is_installed("qemu-img") => {
+            ("qemu-img is not installed", "apt-get install qemu-utils")
+        }
+        StoreKind::Zfs if !is_installed("zfs") => ("ZFS is not installed", "apt-get install zfsutils-linux"),
+        StoreKind::Zfs if run(command("zpool").arg("list"), &Work::default()).is_err() => (
+            "ZFS does not run",
+            if is_installed("zfs-fuse") { "systemctl start zfs-fuse" } else { "modprobe zfs" },
+        ),
+        StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 => return None,
+    };
+    Some(Lack { what: what.to_owned(), remedy: remedy.to_owned() })
+}

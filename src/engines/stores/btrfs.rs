@@ -1,0 +1,240 @@
+//! The store `btrfs`: volumes and snapshots are subvolumes.
+
+mod stream;
+
+use std::fs::File;
+use std::io::{self, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use log_format::event::{Problem, ProblemCode, StoreKind};
+use log_format::ids::{PointId, VpsId};
+
+use super::files::{self, failed};
+use super::program::{self, command, run};
+use super::tree::{Tree, bad_stream, no_volume};
+use super::{Cargo, CopyDisk, Guid, Inbox, Incoming, Room, Snapshot, VolumeSize, VolumeStore, Work};
+
+/// The number by which `statfs` names btrfs.
+const MAGIC: u32 = 0x9123_683e;
+/// Receives into the subvolume `$1`, and reaches nothing else: not by a path, a link or a device.
+const CONFINED: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
+
+pub(super) struct Btrfs {
+    tree: Tree,
+}
+
+/// What `btrfs subvolume show` says.
+struct Subvolume {
+    number: u64,
+    own: Guid,
+    received: Option<Guid>,
+    is_read_only: bool,
+}
+
+/// Whether a folder is on btrfs.
+pub(super) fn holds(folder: &Path) -> bool {
+    rustix::fs::statfs(folder).is_ok_and(|found| found.f_type as u32 == MAGIC)
+}
+
+impl Btrfs {
+    pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
+        Ok(Self { tree: Tree::open(home, records, delete)? })
+    }
+
+    fn send_command(&self, cargo: &Cargo, options: &[&str]) -> Result<Command, Problem> {
+        let mut send = command("btrfs");
+        send.args(["send", "-q"]).args(options);
+        if let Some(base) = cargo.base {
+            send.arg("-p").arg(self.tree.existing_point((cargo.vps, base.point))?);
+        }
+        send.arg(self.tree.existing_point((cargo.vps, cargo.snapshot.point))?);
+        Ok(send)
+    }
+
+    /// The receiver gets a copy of the base, so it needs nothing outside its folder, and the base
+    /// can be dropped meanwhile.
+    fn copy_base(&self, cargo: &Cargo, folder: &Path, work: &Work) -> Result<Option<Guid>, Problem> {
+        let Some(base) = cargo.base else { return Ok(None) };
+        let copy = folder.join("base");
+        freeze(&self.tree.existing_point((cargo.vps, base.point))?, &copy, work)?;
+        Ok(Some(show(&copy)?.own))
+    }
+}
+
+impl VolumeStore for Btrfs {
+    fn kind(&self) -> StoreKind {
+        StoreKind::Btrfs
+    }
+
+    fn room(&self) -> Result<Room, Problem> {
+        files::room(&self.tree.home)
+    }
+
+    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
+        Ok(self.tree.volume(vps))
+    }
+
+    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem> {
+        let draft = self.tree.clear_draft(vps)?;
+        match from {
+            Some(key) => run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), work)?,
+            None => run(subvolume("create").arg(&draft), work)?,
+        };
+        Ok(draft)
+    }
+
+    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+        self.tree.finish(vps, |draft| {
+            let synced = File::open(draft).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
+            synced.map_err(failed("write the volume to the disk"))
+        })
+    }
+
+    fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
+        self.tree.wipe(vps)
+    }
+
+    fn snapshot(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        _: Option<CopyDisk<'_>>,
+        work: &Work,
+    ) -> Result<(), Problem> {
+        let _turn = self.inbox().turns().wait((vps, point), work)?;
+        let path = self.tree.point((vps, point));
+        if path.exists() {
+            return Ok(());
+        }
+        freeze(&self.tree.volume(vps).ok_or_else(|| no_volume(vps))?, &path, work)
+    }
+
+    fn size(&self, vps: VpsId, work: &Work) -> Result<VolumeSize, Problem> {
+        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+        // Counting fails when a file vanishes under it, which is no fault of the volume.
+        let table = run(command("btrfs").args(["filesystem", "du", "-s", "--raw"]).arg(volume), work);
+        let table = table.unwrap_or_default();
+        let mut figures =
+            table.lines().nth(1).unwrap_or_default().split_whitespace().map(|word| word.parse().ok());
+        let (referenced_bytes, exclusive_bytes) = (figures.next().flatten(), figures.next().flatten());
+        Ok(VolumeSize { provisioned_bytes: self.room()?.total_bytes, referenced_bytes, exclusive_bytes })
+    }
+
+    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
+        let mut found = Vec::new();
+        for point in self.tree.points(vps)? {
+            let path = self.tree.point((vps, point));
+            match show(&path) {
+                Ok(shown) if shown.is_read_only => {
+                    found.push((shown.number, Snapshot { point, guid: shown.received.unwrap_or(shown.own) }));
+                }
+                Err(problem) if path.exists() => return Err(problem),
+                // It was made writable by hand, or dropped just now.
+                Ok(_) | Err(_) => {}
+            }
+        }
+        found.sort_by_key(|(number, _)| *number);
+        Ok(found.into_iter().map(|(_, snapshot)| snapshot).collect())
+    }
+
+    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
+        let mut send = self.send_command(cargo, &["--no-data"])?;
+        let result =
+            program::read_from(&mut send, work, |pipe| stream::weigh(&mut BufReader::new(pipe), work));
+        self.tree.collect();
+        result
+    }
+
+    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+        let result = program::pour(&mut self.send_command(cargo, &[])?, out, work);
+        self.tree.collect();
+        result
+    }
+
+    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+        let key = (cargo.vps, cargo.snapshot.point);
+        self.tree.quarantine(key, |folder| {
+            run(subvolume("create").arg(folder), work)?;
+            let base_copy = self.copy_base(cargo, folder, work)?;
+            let mut receive = command("unshare");
+            receive.args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED, "sh"]).arg(folder);
+            program::write_to(&mut receive, work, |pipe| stream::pass(input, pipe, cargo, base_copy))?;
+            let arrived = folder.join(stream::NAME);
+            if show(&arrived)?.received != Some(cargo.snapshot.guid) {
+                return Err(bad_stream("it holds another snapshot than was announced"));
+            }
+            input.approve()?;
+            // A read-only subvolume cannot be moved. Its snapshot has the same identity.
+            freeze(&arrived, &self.tree.point(key), work)
+        })
+    }
+
+    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+        self.tree.remove_point((vps, point))
+    }
+
+    fn sweep(&self) -> Result<(), Problem> {
+        self.tree.sweep()
+    }
+
+    fn inbox(&self) -> &Inbox {
+        &self.tree.inbox
+    }
+}
+
+fn subvolume(verb: &str) -> Command {
+    let mut btrfs = command("btrfs");
+    btrfs.args(["subvolume", verb]);
+    btrfs
+}
+
+/// Takes a read-only snapshot. It is on the disk when this returns.
+fn freeze(from: &Path, to: &Path, work: &Work) -> Result<(), Problem> {
+    run(subvolume("snapshot").arg("-r").arg(from).arg(to), work).map(drop)
+}
+
+/// Deletes a subvolume, and those in it: a container can make its own.
+fn delete(path: &Path) -> Result<(), Problem> {
+    let work = Work::default();
+    if !path.exists() || run(subvolume("delete").arg(path), &work).is_ok() {
+        return Ok(());
+    }
+    let mut find = command("find");
+    find.arg(path).args([
+        "-depth",
+        "-type",
+        "d",
+        "-inum",
+        "256",
+        "-exec",
+        "btrfs",
+        "subvolume",
+        "delete",
+        "{}",
+        "+",
+    ]);
+    run(&mut find, &work).map(drop)
+}
+
+fn show(path: &Path) -> Result<Subvolume, Problem> {
+    let text = run(subvolume("show").arg(path), &Work::default())?;
+    let field = |name: &str| text.lines().find_map(|line| line.trim().strip_prefix(name)).map(str::trim);
+    let uuid = |name| u128::from_str_radix(&field(name)?.replace('-', ""), 16).ok().map(u128::to_be_bytes);
+    let shown = || {
+        Some(Subvolume {
+            number: field("Subvolume ID:")?.parse().ok()?,
+            own: uuid("UUID:")?,
+            received: uuid("Received UUID:"),
+            is_read_only: field("Flags:")?.contains("readonly"),
+        })
+    };
+    shown().ok_or_else(|| {
+        Problem::new(ProblemCode::EngineFailed, format!("btrfs describes no subvolume: {text}"))
+    })
+}
+
+/// A refusal, as it passes through a reader or a writer.
+fn refuse(what: &str) -> io::Error {
+    io::Error::other(bad_stream(what))
+}

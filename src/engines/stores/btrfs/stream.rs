@@ -1,0 +1,238 @@
+//! Reads the commands of `btrfs send`, version 1.
+//!
+//! A command has a length (4 bytes), a number (2) and a checksum (4), then attributes, each with a
+//! number (2) and a length (2). Only commands that name another subvolume are looked into.
+
+use std::io::{self, BufRead, BufWriter, Read, Write};
+
+use super::refuse;
+use crate::stores::{Cargo, Guid, Work};
+
+/// The name of the subvolume that a stream makes, whatever its sender called it.
+pub(super) const NAME: &str = "snapshot";
+
+const START: &[u8; 17] = b"btrfs-stream\0\x01\0\0\0";
+const MAX_COMMAND: u32 = 64 << 10;
+const HEAD_BYTES: u64 = 10;
+/// Small commands are gathered up to this size; data passes without a copy.
+const GATHERED_BYTES: usize = 16 << 10;
+
+const SUBVOLUME: u16 = 1;
+const SNAPSHOT: u16 = 2;
+const CLONE: u16 = 16;
+const END: u16 = 21;
+const UPDATE_EXTENT: u16 = 22;
+
+const UUID: u16 = 1;
+const SIZE: u16 = 4;
+const PATH: u16 = 15;
+const CLONE_UUID: u16 = 20;
+const CLONE_PATH: u16 = 22;
+
+struct Head {
+    bytes: [u8; 10],
+    length: u32,
+    number: u16,
+}
+
+type Attributes = Vec<(u16, Vec<u8>)>;
+
+/// The size of a stream, from one that was made with `--no-data`.
+pub(super) fn weigh(input: &mut dyn BufRead, work: &Work) -> io::Result<u64> {
+    // A program that failed has written nothing, and its own error says more.
+    if input.fill_buf()?.is_empty() {
+        return Ok(0);
+    }
+    start(input)?;
+    let mut bytes = START.len() as u64;
+    while !input.fill_buf()?.is_empty() {
+        let head = head(input)?;
+        let attributes = attributes(input, &head)?;
+        let size = attributes.iter().find(|(number, _)| (head.number, *number) == (UPDATE_EXTENT, SIZE));
+        let data =
+            size.and_then(|(_, value)| value.first_chunk()).map_or(0, |size| u64::from_le_bytes(*size));
+        bytes += HEAD_BYTES + u64::from(head.length) + data;
+        work.report(0, Some(bytes));
+    }
+    Ok(bytes)
+}
+
+/// Passes on the stream of one snapshot, with `base_copy` in place of its base. Refuses a stream
+/// that names any other subvolume.
+pub(super) fn pass(
+    input: &mut dyn BufRead,
+    out: &mut dyn Write,
+    cargo: &Cargo,
+    base_copy: Option<Guid>,
+) -> io::Result<()> {
+    let mut out = BufWriter::with_capacity(GATHERED_BYTES, out);
+    start(input)?;
+    out.write_all(START)?;
+    let mut expected = Some(if cargo.base.is_some() { SNAPSHOT } else { SUBVOLUME });
+    loop {
+        let head = head(input)?;
+        let is_opening = matches!(head.number, SUBVOLUME | SNAPSHOT);
+        if expected.take() != is_opening.then_some(head.number) {
+            return Err(refuse("it does not hold exactly one snapshot"));
+        }
+        if is_opening || head.number == CLONE {
+            let mut attributes = attributes(input, &head)?;
+            for (number, value) in &mut attributes {
+                adapt((head.number, *number), value, cargo, base_copy)?;
+            }
+            out.write_all(&encode(head.number, &attributes))?;
+        } else {
+            out.write_all(&head.bytes)?;
+            copy(input, &mut out, head.length as usize)?;
+        }
+        if head.number == END {
+            return out.flush();
+        }
+    }
+}
+
+fn adapt(place: (u16, u16), value: &mut Vec<u8>, cargo: &Cargo, base_copy: Option<Guid>) -> io::Result<()> {
+    let is_own = *value == cargo.snapshot.guid;
+    match place {
+        (SUBVOLUME | SNAPSHOT, PATH) => *value = NAME.into(),
+        (SUBVOLUME | SNAPSHOT, UUID) if !is_own => {
+            return Err(refuse("it holds another snapshot than was announced"));
+        }
+        (CLONE, CLONE_UUID) if is_own => {}
+        (_, CLONE_UUID) => {
+            let copy = base_copy.filter(|_| cargo.base.is_some_and(|base| *value == base.guid));
+            *value = copy.ok_or_else(|| refuse("it builds on another snapshot than was announced"))?.into();
+        }
+        (_, CLONE_PATH) => {
+            let mut parts = value.split(|byte| matches!(byte, b'/' | 0));
+            if parts.any(|part| matches!(part, b"" | b"..")) {
+                return Err(refuse("it copies from outside its snapshot"));
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+fn start(input: &mut dyn BufRead) -> io::Result<()> {
+    let mut start = [0; START.len()];
+    input.read_exact(&mut start)?;
+    if start == *START { Ok(()) } else { Err(refuse("it is not from `btrfs send`")) }
+}
+
+fn head(input: &mut dyn BufRead) -> io::Result<Head> {
+    let mut bytes = [0; 10];
+    input.read_exact(&mut bytes)?;
+    let [a, b, c, d, low, high, ..] = bytes;
+    let length = u32::from_le_bytes([a, b, c, d]);
+    if MAX_COMMAND < length {
+        return Err(refuse("a command is too long"));
+    }
+    Ok(Head { bytes, length, number: u16::from_le_bytes([low, high]) })
+}
+
+fn attributes(input: &mut dyn BufRead, head: &Head) -> io::Result<Attributes> {
+    let mut body = input.take(head.length.into());
+    let mut attributes = Vec::new();
+    while 0 < body.limit() {
+        let mut start = [0; 4];
+        body.read_exact(&mut start)?;
+        let [a, b, c, d] = start;
+        let mut value = vec![0; u16::from_le_bytes([c, d]).into()];
+        body.read_exact(&mut value)?;
+        attributes.push((u16::from_le_bytes([a, b]), value));
+    }
+    Ok(attributes)
+}
+
+fn encode(number: u16, attributes: &Attributes) -> Vec<u8> {
+    let mut body = Vec::new();
+    for (number, value) in attributes {
+        body.extend([number.to_le_bytes(), (value.len() as u16).to_le_bytes()].as_flattened());
+        body.extend(value);
+    }
+    let with = |sum: u32| {
+        [&(body.len() as u32).to_le_bytes()[..], &number.to_le_bytes(), &sum.to_le_bytes(), &body].concat()
+    };
+    // btrfs neither starts from all ones nor inverts the result.
+    with(!crc32c::crc32c_append(!0, &with(0)))
+}
+
+fn copy(input: &mut dyn BufRead, out: &mut dyn Write, mut length: usize) -> io::Result<()> {
+    while 0 < length {
+        let ready = input.fill_buf()?;
+        let piece = ready.get(..length).unwrap_or(ready);
+        if piece.is_empty() {
+            return Err(refuse("it ends within a command"));
+        }
+        out.write_all(piece)?;
+        let count = piece.len();
+        input.consume(count);
+        length -= count;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use log_format::ids::{PointId, VpsId};
+
+    use super::*;
+    use crate::stores::Snapshot;
+
+    const OWN: Guid = [1; 16];
+    const BASE: Guid = [2; 16];
+    const COPY: Guid = [3; 16];
+
+    fn opening(name: &str, own: Guid, base: Guid) -> Vec<u8> {
+        encode(SNAPSHOT, &vec![(PATH, name.into()), (UUID, own.into()), (CLONE_UUID, base.into())])
+    }
+
+    fn clone(from: Guid, path: &str) -> Vec<u8> {
+        encode(CLONE, &vec![(PATH, "a".into()), (CLONE_UUID, from.into()), (CLONE_PATH, path.into())])
+    }
+
+    fn whole(commands: &[Vec<u8>]) -> Vec<u8> {
+        [START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
+    }
+
+    fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {
+        let snapshot = |guid| Snapshot { point: PointId::new(guid), guid };
+        let cargo = Cargo { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) };
+        let mut out = Vec::new();
+        pass(&mut &*stream, &mut out, &cargo, Some(COPY)).map(|()| out)
+    }
+
+    #[test]
+    fn the_name_and_the_base_are_replaced() {
+        let sent = whole(&[opening("../x", OWN, BASE), clone(BASE, "b/c"), clone(OWN, "d")]);
+        assert_eq!(
+            passed(&sent).unwrap(),
+            whole(&[opening(NAME, OWN, COPY), clone(COPY, "b/c"), clone(OWN, "d")])
+        );
+    }
+
+    #[test]
+    fn a_stream_that_reaches_beyond_its_snapshot_is_refused() {
+        let good = || opening("x", OWN, BASE);
+        for (commands, reason) in [
+            (vec![], "exactly one"),
+            (vec![good(), good()], "exactly one"),
+            (vec![opening("x", BASE, BASE)], "holds another"),
+            (vec![opening("x", OWN, COPY)], "builds on another"),
+            (vec![good(), clone([9; 16], "b")], "builds on another"),
+            (vec![good(), clone(BASE, "b/../../c")], "from outside"),
+            (vec![good(), clone(OWN, "/c")], "from outside"),
+            (vec![good(), vec![0xff; 10]], "too long"),
+        ] {
+            let error = passed(&whole(&commands)).unwrap_err().to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+
+    #[test]
+    fn no_prefix_of_a_stream_passes() {
+        let sent = whole(&[opening("x", OWN, BASE), clone(BASE, "b")]);
+        assert!((0..sent.len()).all(|length| passed(&sent[..length]).is_err()));
+    }
+}

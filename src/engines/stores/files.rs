@@ -1,0 +1,121 @@
+//! Files and descriptors, with errors that say what was being done.
+
+use std::fmt::Display;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::Path;
+
+use log_format::event::{Problem, ProblemCode};
+use rustix::event::{PollFd, PollFlags, Timespec};
+
+use super::{Room, Work};
+
+/// How soon a waiting call notices that it was cancelled.
+const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
+
+/// Turns an error into a problem. One that only passed through a reader or a writer stays as it was.
+pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
+    move |error| match error.downcast::<Problem>() {
+        Ok(problem) => problem,
+        Err(error) if error.kind() == ErrorKind::StorageFull => {
+            Problem::new(ProblemCode::NoSpace, format!("cannot {doing}: {error}"))
+        }
+        Err(error) => Problem::new(ProblemCode::EngineFailed, format!("cannot {doing}: {error}")),
+    }
+}
+
+/// Waits a moment for a descriptor, and says whether it is ready.
+pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
+    rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&GLANCE)).is_ok_and(|ready| 0 < ready)
+}
+
+/// Repeats a call on a descriptor that never blocks, until it succeeds or the work is cancelled.
+pub(crate) fn patient<T>(
+    descriptor: impl AsFd,
+    wanted: PollFlags,
+    work: &Work,
+    mut call: impl FnMut() -> io::Result<T>,
+) -> io::Result<T> {
+    loop {
+        work.check().map_err(io::Error::other)?;
+        match call() {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => drop(glance(&descriptor, wanted)),
+            result => return result,
+        }
+    }
+}
+
+/// Makes a folder that only root can enter: volumes hold set-user-id programs of strangers.
+pub(super) fn make_folder(path: &Path) -> Result<(), Problem> {
+    let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
+    made.map_err(failed(format_args!("make {}", path.display())))
+}
+
+/// Removes a file or a folder with all in it, if it is there.
+pub(super) fn remove(path: &Path) -> Result<(), Problem> {
+    let is_folder = fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
+    match if is_folder { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        result => result.map_err(failed(format_args!("remove {}", path.display()))),
+    }
+}
+
+/// Renames, and writes the new name to the disk.
+pub(super) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
+    let renamed = fs::rename(from, to).and_then(|()| File::open(to.parent().unwrap_or(to))?.sync_all());
+    renamed.map_err(failed(format_args!("rename {}", from.display())))
+}
+
+/// Replaces a file, so that a crash leaves the old or the new contents.
+pub(super) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
+    let new = path.with_extension("new");
+    let written =
+        File::create(&new).and_then(|mut file| file.write_all(contents).and_then(|()| file.sync_all()));
+    written.map_err(failed(format_args!("write {}", new.display())))?;
+    rename(&new, path)
+}
+
+/// The contents of a file; none if it is not there.
+pub(super) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        result => result.map_err(failed(format_args!("read {}", path.display()))),
+    }
+}
+
+/// The names in a folder, sorted.
+pub(super) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
+    let listed: io::Result<Vec<String>> = fs::read_dir(folder).and_then(|entries| {
+        entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+    });
+    let mut names = listed.map_err(failed(format_args!("list {}", folder.display())))?;
+    names.sort();
+    Ok(names)
+}
+
+/// Whether a file system is mounted on this folder.
+pub(super) fn is_mounted(folder: &Path) -> bool {
+    let device = |path: &Path| fs::metadata(path).map(|found| found.dev()).ok();
+    device(folder).is_some_and(|own| Some(own) != folder.parent().and_then(device))
+}
+
+/// The size of the file system of a folder.
+pub(super) fn room(folder: &Path) -> Result<Room, Problem> {
+    let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
+    let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
+    Ok(Room { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })
+}
+
+/// The bytes that a file takes on its disk.
+pub(super) fn allocated(path: &Path) -> u64 {
+    fs::symlink_metadata(path).map_or(0, |found| found.blocks() * 512)
+}
+
+/// Sixteen random bytes.
+pub(super) fn random() -> Result<[u8; 16], Problem> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| Problem::new(ProblemCode::EngineFailed, error))?;
+    Ok(bytes)
+}

@@ -1,0 +1,110 @@
+//! Snapshots on their way into a pool: the bytes that have arrived, and which are not wanted any more.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{PointId, VpsId};
+
+use super::turns::{Turn, Turns};
+use super::{Work, files};
+
+/// How many dropped snapshots a pool remembers. A late transfer is minutes late, not thousands of
+/// snapshots.
+const MAX_DROPPED: usize = 4_096;
+/// How long the bytes of a cut transfer wait for the next attempt.
+const SPOOL_LIFE: Duration = Duration::from_secs(7 * 86_400);
+
+/// A snapshot in a pool.
+pub(super) type Key = (VpsId, PointId);
+
+/// The name of a snapshot's file or folder.
+pub(super) fn name_of((vps, point): Key) -> String {
+    format!("{vps}-{point}")
+}
+
+/// The reverse of [`name_of`].
+pub(super) fn key_of(name: &str) -> Option<Key> {
+    let (vps, point) = name.split_once('-')?;
+    VpsId::parse(vps).zip(PointId::parse(point))
+}
+
+/// The part of receiving that all stores share.
+pub struct Inbox {
+    spools: PathBuf,
+    /// Hashes of the last dropped snapshots. The file is outside the pool, which may be full.
+    dropped: Mutex<PathBuf>,
+    turns: Turns<Key>,
+}
+
+impl Inbox {
+    pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
+        let spools = home.join("spools");
+        files::make_folder(&spools)?;
+        Ok(Self { spools, dropped: Mutex::new(records.join("dropped")), turns: Turns::new() })
+    }
+
+    /// The right to receive a snapshot. An earlier attempt, whose sender has given up, is cancelled.
+    pub(crate) fn admit(&self, vps: VpsId, point: PointId, work: &Work) -> Result<Turn<'_, Key>, Problem> {
+        let turn = self.turns.seize((vps, point), work)?;
+        let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
+        if dropped.as_chunks().0.contains(&mark((vps, point))) {
+            let detail =
+                format!("recovery point {point} was removed from the target, and is not taken again");
+            return Err(Problem::new(ProblemCode::Invalid, detail));
+        }
+        Ok(turn)
+    }
+
+    /// The file with the bytes that have arrived of a snapshot.
+    pub(crate) fn spool(&self, vps: VpsId, point: PointId) -> PathBuf {
+        self.spools.join(name_of((vps, point)))
+    }
+
+    /// Refuses a snapshot from now on, ends its transfer and removes its spool.
+    pub(super) fn close(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+        self.remember(mark((vps, point)))?;
+        let _turn = self.turns.seize((vps, point), &Work::default())?;
+        files::remove(&self.spool(vps, point))
+    }
+
+    pub(super) const fn turns(&self) -> &Turns<Key> {
+        &self.turns
+    }
+
+    /// Removes spools for which no attempt came.
+    pub(super) fn sweep(&self) -> Result<(), Problem> {
+        for name in files::names(&self.spools)? {
+            let Some(_turn) = key_of(&name).and_then(|key| self.turns.if_free(key)) else { continue };
+            let path = self.spools.join(name);
+            let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
+            if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| SPOOL_LIFE < age) {
+                files::remove(&path)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn remember(&self, mark: [u8; 16]) -> Result<(), Problem> {
+        let path = self.dropped.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut marks = files::read_or_empty(&path)?.as_chunks().0.to_vec();
+        if marks.contains(&mark) {
+            return Ok(());
+        }
+        marks.insert(0, mark);
+        marks.truncate(MAX_DROPPED);
+        match files::replace(&path, marks.as_flattened()) {
+            // Dropping snapshots is what mends a full disk.
+            Err(problem) if problem.code == ProblemCode::NoSpace => Ok(()),
+            result => result,
+        }
+    }
+}
+
+fn mark(key: Key) -> [u8; 16] {
+    let mut mark = [0; 16];
+    blake3::Hasher::new().update(name_of(key).as_bytes()).finalize_xof().fill(&mut mark);
+    mark
+}

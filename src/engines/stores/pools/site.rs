@@ -1,0 +1,224 @@
+//! Where a pool lives: checks the wish of the host's process, prepares the place, and mounts it.
+
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind};
+
+use super::Record;
+use crate::stores::btrfs::{self, Btrfs};
+use crate::stores::files::{self, failed};
+use crate::stores::program::{command, run};
+use crate::stores::qcow2::Qcow2;
+use crate::stores::zfs::{self, Zfs};
+use crate::stores::{VolumeStore, Work};
+
+/// The smallest loop file in which every store works.
+const MIN_LOOP_BYTES: u64 = 128 << 20;
+const MAX_LOOP_BYTES: u64 = 1 << 46;
+const MAX_SITE: usize = 160;
+/// Programs read what appears in these folders, so no pool goes there.
+const SYSTEM: &[&str] =
+    &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
+/// The loop file, in the pool's own folder.
+const IMAGE: &str = "pool.img";
+/// The folder or dataset that a pool makes for itself in a place that existed.
+const HOME: &str = "palisade";
+
+fn invalid(detail: impl std::fmt::Display) -> Problem {
+    Problem::new(ProblemCode::Invalid, detail)
+}
+
+/// A pool and its own folder in the service's.
+pub(super) struct Site<'a> {
+    pub(super) record: &'a Record,
+    pub(super) records: PathBuf,
+}
+
+impl Site<'_> {
+    /// The pool's folder, file or dataset, for people.
+    pub(super) fn location(&self) -> String {
+        match &self.record.site {
+            PoolSite::Default => self.home().display().to_string(),
+            PoolSite::Loop(_) => self.records.join(IMAGE).display().to_string(),
+            PoolSite::Existing(place) => place.clone(),
+        }
+    }
+
+    /// Refuses a place that does not suit. `taken` are the places of the service and its pools.
+    pub(super) fn check(&self, service: &Path, taken: &[String]) -> Result<(), Problem> {
+        let kind = self.record.kind;
+        let folder = match (&self.record.site, kind) {
+            (PoolSite::Loop(bytes), _) if (MIN_LOOP_BYTES..=MAX_LOOP_BYTES).contains(bytes) => return Ok(()),
+            (PoolSite::Loop(bytes), _) => {
+                return Err(invalid(format!(
+                    "a pool cannot have {bytes} bytes; give 128M to 64T, such as 8G"
+                )));
+            }
+            (PoolSite::Default, StoreKind::Zfs) => {
+                return Err(invalid("a pool of ZFS needs a dataset, or a file of its own: add `--loop 8G`"));
+            }
+            (PoolSite::Existing(dataset), StoreKind::Zfs) => return self.check_dataset(dataset, taken),
+            (PoolSite::Existing(folder), _) => check_folder(folder, taken).map(|()| Path::new(folder))?,
+            (PoolSite::Default, _) => service,
+        };
+        if kind == StoreKind::Btrfs && !btrfs::holds(folder) {
+            let folder = folder.display();
+            return Err(invalid(format!("{folder} is not on btrfs; for a pool in a file, add `--loop 8G`")));
+        }
+        Ok(())
+    }
+
+    /// Prepares the place. It holds nothing yet but what an earlier attempt left.
+    pub(super) fn prepare(&self, work: &Work) -> Result<(), Problem> {
+        files::make_folder(&self.records)?;
+        if let PoolSite::Loop(bytes) = self.record.site {
+            self.clear()?;
+            files::make_folder(&self.records)?;
+            let image = self.records.join(IMAGE);
+            let made = File::create(&image).and_then(|file| file.set_len(bytes));
+            made.map_err(failed(format_args!("make {}", image.display())))?;
+            let zpool = self.zpool();
+            let (program, arguments) = match self.record.kind {
+                StoreKind::Btrfs => ("mkfs.btrfs", vec!["-q"]),
+                StoreKind::Qcow2 => ("mkfs.ext4", vec!["-q", "-m", "0"]),
+                StoreKind::Zfs => ("zpool", vec!["create", "-o", "cachefile=none", "-m", "none", &zpool]),
+            };
+            run(command(program).args(arguments).arg(image), work)?;
+            self.attach()?;
+        }
+        match self.record.kind {
+            StoreKind::Zfs => zfs::make(&self.dataset(), &self.records),
+            StoreKind::Btrfs | StoreKind::Qcow2 => files::make_folder(&self.home()),
+        }
+    }
+
+    /// Removes what a failed attempt left in the service's folder.
+    pub(super) fn clear(&self) -> Result<(), Problem> {
+        let (work, mount) = (Work::default(), self.records.join("mount"));
+        if files::is_mounted(&mount) {
+            run(command("umount").arg(mount), &work)?;
+        }
+        let is_zpool = matches!((self.record.kind, &self.record.site), (StoreKind::Zfs, PoolSite::Loop(_)));
+        if is_zpool && zfs::exists(&self.zpool())? {
+            run(command("zpool").args(["destroy", &self.zpool()]), &work)?;
+        }
+        files::remove(&self.records)
+    }
+
+    pub(super) fn open(&self) -> Result<Arc<dyn VolumeStore>, Problem> {
+        if let PoolSite::Loop(_) = self.record.site {
+            self.attach()?;
+        }
+        let home = self.home();
+        Ok(match self.record.kind {
+            StoreKind::Zfs => Arc::new(Zfs::open(&self.dataset(), &self.records)?),
+            // Its disk is not mounted: the pool must not begin again on the one below.
+            _ if !home.is_dir() => {
+                return Err(Problem::new(ProblemCode::Missing, format!("{} is not there", home.display())));
+            }
+            StoreKind::Btrfs => Arc::new(Btrfs::open(&home, &self.records)?),
+            StoreKind::Qcow2 => Arc::new(Qcow2::open(&home, &self.records)?),
+        })
+    }
+
+    /// Makes the file system in the loop file available. `mount` uses the file's loop device if it
+    /// has one, as it does while containers of an earlier service run. A device that it makes is
+    /// released with its last mount.
+    fn attach(&self) -> Result<(), Problem> {
+        let (work, mount) = (Work::default(), self.records.join("mount"));
+        if self.record.kind == StoreKind::Zfs {
+            if !zfs::exists(&self.zpool())? {
+                let mut import = command("zpool");
+                run(
+                    import
+                        .args(["import", "-o", "cachefile=none", "-d"])
+                        .arg(&self.records)
+                        .arg(self.zpool()),
+                    &work,
+                )?;
+            }
+        } else if !files::is_mounted(&mount) {
+            files::make_folder(&mount)?;
+            run(
+                command("mount")
+                    .args(["-o", "loop,noatime,discard"])
+                    .arg(self.records.join(IMAGE))
+                    .arg(mount),
+                &work,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn home(&self) -> PathBuf {
+        match &self.record.site {
+            PoolSite::Default => self.records.join(HOME),
+            PoolSite::Loop(_) => self.records.join("mount").join(HOME),
+            PoolSite::Existing(folder) => Path::new(folder).join(HOME),
+        }
+    }
+
+    /// The name of a zpool in a loop file, which no other service on this machine has.
+    fn zpool(&self) -> String {
+        format!("{HOME}-{:.12}", blake3::hash(self.records.as_os_str().as_encoded_bytes()).to_hex().as_str())
+    }
+
+    fn dataset(&self) -> String {
+        match &self.record.site {
+            PoolSite::Existing(dataset) => format!("{dataset}/{HOME}"),
+            PoolSite::Default | PoolSite::Loop(_) => format!("{}/{HOME}", self.zpool()),
+        }
+    }
+
+    fn check_dataset(&self, dataset: &str, taken: &[String]) -> Result<(), Problem> {
+        let is_plain = |part: &str| {
+            part.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
+        };
+        if MAX_SITE < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
+            return Err(invalid(format!(
+                "{dataset:?} is no dataset of ZFS; name one that exists, such as tank/vps"
+            )));
+        }
+        let is_inside = taken.iter().any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
+        if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset())? {
+            return Err(invalid(format!("{dataset} belongs to a pool already")));
+        }
+        Ok(())
+    }
+}
+
+/// Accepts only an empty folder that no user but root can fill, replace or redirect.
+fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
+    let refuse = |why: &str| {
+        Err(invalid(format!(
+            "{text:?} {why}; name an empty folder that only root can change, such as /srv/vps"
+        )))
+    };
+    let folder = Path::new(text);
+    if MAX_SITE < text.len() || text.contains(char::is_control) || !folder.is_absolute() {
+        return refuse("is not a plain, absolute path");
+    }
+    if !folder.is_dir() || !fs::canonicalize(folder).is_ok_and(|real| real == folder) {
+        return refuse("is not a folder, or leads through a link");
+    }
+    if SYSTEM.iter().copied().chain(taken.iter().map(String::as_str)).any(|other| folder.starts_with(other)) {
+        return refuse("belongs to the system or to a pool");
+    }
+    for step in folder.ancestors() {
+        // In a sticky folder, users cannot replace what root owns.
+        let is_safe = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && step != folder);
+        if !fs::symlink_metadata(step)
+            .is_ok_and(|found| found.is_dir() && found.uid() == 0 && is_safe(found.mode()))
+        {
+            return refuse("can be changed by other users");
+        }
+    }
+    if files::names(folder)?.iter().any(|name| name != "lost+found") {
+        return refuse("is not empty");
+    }
+    Ok(())
+}

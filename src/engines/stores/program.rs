@@ -1,0 +1,204 @@
+//! Other programs. None outlives its call or the service.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read, Seek, Write};
+use std::os::fd::{AsFd, OwnedFd};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use log_format::event::{Problem, ProblemCode};
+use rustix::event::PollFlags;
+use rustix::fs::{MemfdFlags, OFlags};
+use rustix::process::{Pid, PidfdFlags};
+
+use super::Work;
+use super::files::{failed, glance, patient};
+
+/// Maximum bytes that are read of a program's output or errors.
+const MAX_OUTPUT: u64 = 16 << 20;
+/// The capacity of a pipe that carries a stream: fewer switches between the two processes.
+const PIPE_BYTES: usize = 1 << 20;
+/// A stream is passed on in pieces of this size, which stay in the processor's cache.
+const PIECE_BYTES: usize = 256 << 10;
+/// A smaller piece is passed on when it has waited this long.
+const PIECE_TIME: Duration = Duration::from_millis(100);
+/// The arguments of `setpriv` before the program.
+const PREFIX: [&str; 3] = ["--pdeathsig", "KILL", "--"];
+
+fn search_path() -> OsString {
+    let mut path = std::env::var_os("PATH").map_or_else(OsString::new, |mut path| {
+        path.push(":");
+        path
+    });
+    path.push("/usr/sbin:/usr/bin:/sbin:/bin");
+    path
+}
+
+/// Whether a program is installed.
+pub(crate) fn is_installed(name: &str) -> bool {
+    std::env::split_paths(&search_path()).any(|folder| folder.join(name).is_file())
+}
+
+/// A command whose program is killed when the thread that starts it ends.
+pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new("setpriv");
+    command.args(PREFIX).arg(name).env("PATH", search_path()).env("LC_ALL", "C").stdin(Stdio::null());
+    command
+}
+
+/// Runs a program to its end, and returns its output.
+pub(crate) fn run(command: &mut Command, work: &Work) -> Result<String, Problem> {
+    run_watched(command, work, || {})
+}
+
+/// The same, and calls `watch` many times a second meanwhile.
+pub(super) fn run_watched(
+    command: &mut Command,
+    work: &Work,
+    watch: impl FnMut(),
+) -> Result<String, Problem> {
+    let (output, theirs) = scratch().map_err(failed("make room for a program's output"))?;
+    Running::start(command.stdout(theirs))?.finish(work, watch)?;
+    Ok(text_of(&output))
+}
+
+/// Runs a program and passes its output on.
+pub(super) fn pour(command: &mut Command, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+    read_from(command, work, |pipe| {
+        let mut piece = vec![0; PIECE_BYTES];
+        loop {
+            let (mut length, started) = (0, Instant::now());
+            while let Some(rest @ [_, ..]) = piece.get_mut(length..) {
+                let count = pipe.read(rest)?;
+                length += count;
+                if count == 0 || PIECE_TIME < started.elapsed() {
+                    break;
+                }
+            }
+            match piece.get(..length) {
+                Some([]) | None => return Ok(()),
+                Some(piece) => out.write_all(piece)?,
+            }
+        }
+    })
+}
+
+/// Runs a program while `read` takes all of its output.
+pub(super) fn read_from<T>(
+    command: &mut Command,
+    work: &Work,
+    read: impl FnOnce(&mut Pipe<'_>) -> io::Result<T>,
+) -> Result<T, Problem> {
+    let mut running = Running::start(command.stdout(Stdio::piped()))?;
+    let mut pipe = Pipe::new(running.child.stdout.take().map(OwnedFd::from), work)?;
+    let found = read(&mut pipe).map_err(failed(format_args!("read from `{}`", running.name)))?;
+    running.finish(work, || {})?;
+    Ok(found)
+}
+
+/// Runs a program while `write` gives it its input.
+pub(super) fn write_to(
+    command: &mut Command,
+    work: &Work,
+    write: impl FnOnce(&mut Pipe<'_>) -> io::Result<()>,
+) -> Result<(), Problem> {
+    let mut running = Running::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
+    let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), work)?);
+    // A program that stopped reading has the better explanation.
+    if written.as_ref().err().is_none_or(|error| error.kind() == ErrorKind::BrokenPipe) {
+        running.finish(work, || {})?;
+    }
+    written.map_err(failed(format_args!("write to `{}`", running.name)))
+}
+
+/// Our end of a pipe. It waits only as long as the work is not cancelled.
+pub(super) struct Pipe<'a> {
+    end: File,
+    work: &'a Work,
+}
+
+impl<'a> Pipe<'a> {
+    fn new(end: Option<OwnedFd>, work: &'a Work) -> Result<Self, Problem> {
+        let end = end.ok_or_else(|| Problem::new(ProblemCode::EngineFailed, "a program has no pipe"))?;
+        // A small pipe works as well, only slower.
+        let _ = rustix::pipe::fcntl_setpipe_size(&end, PIPE_BYTES);
+        rustix::fs::fcntl_setfl(&end, OFlags::NONBLOCK)
+            .map_err(io::Error::from)
+            .map_err(failed("set up a pipe"))?;
+        Ok(Self { end: end.into(), work })
+    }
+}
+
+impl Read for Pipe<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        patient(&self.end, PollFlags::IN, self.work, || (&self.end).read(buffer))
+    }
+}
+
+impl Write for Pipe<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        patient(&self.end, PollFlags::OUT, self.work, || (&self.end).write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A program that is killed when this is dropped.
+struct Running {
+    child: Child,
+    name: String,
+    errors: File,
+}
+
+impl Running {
+    fn start(command: &mut Command) -> Result<Self, Problem> {
+        let words: Vec<_> =
+            command.get_args().skip(PREFIX.len()).take(2).map(OsStr::to_string_lossy).collect();
+        let name = words.join(" ");
+        let started = scratch().and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
+        let (child, errors) = started.map_err(failed(format_args!("start `{name}`")))?;
+        Ok(Self { child, name, errors })
+    }
+
+    fn finish(&mut self, work: &Work, mut watch: impl FnMut()) -> Result<(), Problem> {
+        let waiting = || failed(format!("wait for `{}`", self.name));
+        let end = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
+        let end = end.map_err(io::Error::from).map_err(waiting())?;
+        while !glance(end.as_fd(), PollFlags::IN) {
+            work.check()?;
+            watch();
+        }
+        let status = self.child.wait().map_err(waiting())?;
+        if status.success() {
+            return Ok(());
+        }
+        let errors = text_of(&self.errors);
+        let is_full = errors.contains("No space left") || errors.contains("out of space");
+        let code = if is_full { ProblemCode::NoSpace } else { ProblemCode::EngineFailed };
+        Err(Problem::new(code, format!("`{}` failed ({status}): {errors}", self.name)))
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // Both do nothing if the program has ended.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Two descriptors of a new file in memory.
+fn scratch() -> io::Result<(File, File)> {
+    let file = File::from(rustix::fs::memfd_create("output", MemfdFlags::CLOEXEC)?);
+    Ok((file.try_clone()?, file))
+}
+
+fn text_of(mut file: &File) -> String {
+    let mut bytes = Vec::new();
+    // A file in memory has no errors.
+    let _ = file.rewind().and_then(|()| file.take(MAX_OUTPUT).read_to_end(&mut bytes));
+    String::from_utf8_lossy(&bytes).into_owned()
+}

@@ -1,0 +1,230 @@
+//! The store `qcow2`: a volume is a folder with a disk image, on any file system.
+//!
+//! A snapshot is a copy of that folder with the disk as a sparse raw file. So it depends on no other
+//! file, two of them are compared block by block, and no image from another host is ever parsed.
+
+mod stream;
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+
+use log_format::event::{Problem, StoreKind};
+use log_format::ids::{PointId, VpsId};
+
+use super::files::{self, failed};
+use super::inbox::Key;
+use super::program::{self, command};
+use super::tree::{Tree, bad_stream, no_volume};
+use super::{Cargo, CopyDisk, DISK, Guid, Inbox, Incoming, Room, Snapshot, VolumeSize, VolumeStore, Work};
+
+/// In a snapshot: the folder with the volume's files.
+const FILES: &str = "files";
+/// In that folder: the disk.
+const RAW: &str = "disk.raw";
+/// In a snapshot: its guid, and its number among the snapshots of its virtual server.
+const LABEL: &str = "label";
+/// A stream is passed on in pieces of this size.
+const PIECE_BYTES: usize = 256 << 10;
+
+pub(super) struct Qcow2 {
+    tree: Tree,
+}
+
+impl Qcow2 {
+    pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
+        Ok(Self { tree: Tree::open(home, records, files::remove)? })
+    }
+
+    fn files(&self, vps: VpsId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
+        Ok(self.tree.existing_point((vps, snapshot.point))?.join(FILES))
+    }
+
+    fn base(&self, cargo: &Cargo) -> Result<Option<PathBuf>, Problem> {
+        cargo.base.map(|base| self.files(cargo.vps, base)).transpose()
+    }
+
+    fn numbered(&self, vps: VpsId) -> Result<Vec<(u128, Snapshot)>, Problem> {
+        let mut found = Vec::new();
+        for point in self.tree.points(vps)? {
+            let label = files::read_or_empty(&self.tree.point((vps, point)).join(LABEL))?;
+            if let [guid, number] = *label.as_chunks().0 {
+                found.push((u128::from_be_bytes(number), Snapshot { point, guid }));
+            }
+        }
+        found.sort_by_key(|(number, _)| *number);
+        Ok(found)
+    }
+
+    fn commit(&self, folder: &Path, key: Key, guid: Guid) -> Result<(), Problem> {
+        sync(&folder.join(FILES))?;
+        let number = self.numbered(key.0)?.last().map_or(0, |(number, _)| number + 1);
+        files::replace(&folder.join(LABEL), [guid, number.to_be_bytes()].as_flattened())?;
+        files::rename(folder, &self.tree.point(key))
+    }
+}
+
+impl VolumeStore for Qcow2 {
+    fn kind(&self) -> StoreKind {
+        StoreKind::Qcow2
+    }
+
+    fn room(&self) -> Result<Room, Problem> {
+        files::room(&self.tree.home)
+    }
+
+    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
+        Ok(self.tree.volume(vps))
+    }
+
+    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem> {
+        let draft = self.tree.clear_draft(vps)?;
+        let point = from.map(|key| self.tree.existing_point(key)).transpose()?;
+        files::make_folder(&draft)?;
+        if let Some(source) = point.map(|point| point.join(FILES)) {
+            copy_small_files(&source, &draft, work)?;
+            if source.join(RAW).exists() {
+                convert(("raw", &source.join(RAW)), ("qcow2", &draft.join(DISK)), work)?;
+            }
+            // Files may be missing if the snapshot was dropped meanwhile.
+            from.map(|key| self.tree.existing_point(key)).transpose()?;
+        }
+        Ok(draft)
+    }
+
+    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+        self.tree.finish(vps, sync)
+    }
+
+    fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
+        self.tree.wipe(vps)
+    }
+
+    fn snapshot(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        running: Option<CopyDisk<'_>>,
+        work: &Work,
+    ) -> Result<(), Problem> {
+        let _turn = self.inbox().turns().wait((vps, point), work)?;
+        if self.tree.point((vps, point)).exists() {
+            return Ok(());
+        }
+        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+        self.tree.quarantine((vps, point), |folder| {
+            let (target, copy) = (folder.join(FILES), folder.join(DISK));
+            files::make_folder(&target)?;
+            copy_small_files(&volume, &target, work)?;
+            if volume.join(DISK).exists() {
+                let disk = match running {
+                    Some(copy_disk) => copy_disk(&copy).map(|()| copy.clone())?,
+                    None => volume.join(DISK),
+                };
+                convert(("qcow2", &disk), ("raw", &target.join(RAW)), work)?;
+                files::remove(&copy)?;
+            }
+            self.commit(folder, (vps, point), files::random()?)
+        })
+    }
+
+    fn size(&self, vps: VpsId, _: &Work) -> Result<VolumeSize, Problem> {
+        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+        let used = allocated(&volume)?;
+        // The fourth word of an image is the size of its disk.
+        let mut header = [[0; 8]; 4];
+        let read =
+            File::open(volume.join(DISK)).and_then(|mut disk| disk.read_exact(header.as_flattened_mut()));
+        let provisioned_bytes = read.map_or(used, |()| u64::from_be_bytes(header[3]));
+        Ok(VolumeSize { provisioned_bytes, referenced_bytes: Some(used), exclusive_bytes: Some(used) })
+    }
+
+    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
+        Ok(self.numbered(vps)?.into_iter().map(|(_, snapshot)| snapshot).collect())
+    }
+
+    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
+        if cargo.base.is_none() {
+            return allocated(&self.files(cargo.vps, cargo.snapshot)?);
+        }
+        let mut scale = Scale(0);
+        self.send(cargo, &mut scale, work).map(|()| scale.0)
+    }
+
+    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+        let (folder, base) = (self.files(cargo.vps, cargo.snapshot)?, self.base(cargo)?);
+        let mut out = BufWriter::with_capacity(PIECE_BYTES, out);
+        stream::write(&folder, base.as_deref(), &mut out, work).map_err(failed("read the snapshot"))
+    }
+
+    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+        let (key, base) = ((cargo.vps, cargo.snapshot.point), self.base(cargo)?);
+        self.tree.quarantine(key, |folder| {
+            let target = folder.join(FILES);
+            files::make_folder(&target)?;
+            stream::read(input, &target, base.as_deref(), work).map_err(failed("write the snapshot"))?;
+            if target.join(DISK).exists() {
+                return Err(bad_stream("it holds a disk image"));
+            }
+            input.approve()?;
+            self.commit(folder, key, cargo.snapshot.guid)
+        })
+    }
+
+    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+        self.tree.remove_point((vps, point))
+    }
+
+    fn sweep(&self) -> Result<(), Problem> {
+        self.tree.sweep()
+    }
+
+    fn inbox(&self) -> &Inbox {
+        &self.tree.inbox
+    }
+}
+
+/// Converts a disk; each side is a format and a path.
+fn convert(from: (&str, &Path), to: (&str, &Path), work: &Work) -> Result<(), Problem> {
+    let total = files::allocated(from.1);
+    let mut convert = command("qemu-img");
+    convert.args(["convert", "-f", from.0, "-O", to.0]).arg(from.1).arg(to.1);
+    program::run_watched(&mut convert, work, || work.report(files::allocated(to.1).min(total), Some(total)))
+        .map(drop)
+}
+
+/// Copies the plain files beside the disk.
+fn copy_small_files(from: &Path, to: &Path, work: &Work) -> Result<(), Problem> {
+    for name in files::names(from)?.iter().filter(|name| ![DISK, RAW].contains(&name.as_str())) {
+        let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
+            true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, work),
+            false => Ok(()),
+        };
+        copy().map_err(failed(format_args!("copy {name}")))?;
+    }
+    Ok(())
+}
+
+fn sync(folder: &Path) -> Result<(), Problem> {
+    let files = files::names(folder)?.into_iter().map(|name| folder.join(name)).filter(|path| path.is_file());
+    let synced = files.chain([folder.to_owned()]).try_for_each(|path| File::open(path)?.sync_all());
+    synced.map_err(failed(format_args!("write {} to the disk", folder.display())))
+}
+
+fn allocated(folder: &Path) -> Result<u64, Problem> {
+    Ok(files::names(folder)?.iter().map(|name| files::allocated(&folder.join(name))).sum())
+}
+
+/// Counts bytes.
+struct Scale(u64);
+
+impl Write for Scale {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 += bytes.len() as u64;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

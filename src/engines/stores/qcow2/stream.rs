@@ -1,0 +1,162 @@
+//! The difference between two folders of plain files, block by block.
+//!
+//! A record is a letter and two numbers of eight bytes. `F` starts a file: its length, and the
+//! length of its name, which follows. `D` has an offset and a length, and the data follows. `Z` is
+//! the same for zeros, without data. A file starts as a copy of the base's file of the same name.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, ErrorKind, Read, Seek, Write};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use rustix::fs::{FallocateFlags, SeekFrom};
+
+use crate::stores::tree::bad_stream;
+use crate::stores::{Work, files};
+
+/// The unit of comparison: a cluster of qcow2.
+const BLOCK: u64 = 64 << 10;
+/// A file is copied in pieces of this size, between which the call can be cancelled.
+const PIECE: u64 = 16 << 20;
+const MAX_FILES: usize = 32;
+const MAX_NAME: u64 = 64;
+/// Maximum length of a file: 64 TiB.
+const MAX_LENGTH: u64 = 1 << 46;
+
+fn refuse(what: &str) -> io::Error {
+    io::Error::other(bad_stream(what))
+}
+
+fn record(out: &mut dyn Write, letter: u8, first: u64, second: u64) -> io::Result<()> {
+    out.write_all(&[&[letter][..], &first.to_le_bytes(), &second.to_le_bytes()].concat())
+}
+
+fn number(input: &mut dyn BufRead) -> io::Result<u64> {
+    let mut bytes = [0; 8];
+    input.read_exact(&mut bytes).map(|()| u64::from_le_bytes(bytes))
+}
+
+/// The file of this name in the base, if there is one. A base that is gone is an error.
+fn open_base(base: Option<&Path>, name: &str) -> io::Result<Option<File>> {
+    let Some(base) = base else { return Ok(None) };
+    match File::open(base.join(name)) {
+        Err(error) if error.kind() == ErrorKind::NotFound && base.exists() => Ok(None),
+        opened => opened.map(Some),
+    }
+}
+
+/// The first offset from this one on that is not in a hole.
+fn next_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
+    match rustix::fs::seek(file, SeekFrom::Data(offset)) {
+        Err(rustix::io::Errno::NXIO) => Ok(None),
+        found => Ok(Some(found?)),
+    }
+}
+
+/// Reads a block; beyond the end of the file it has zeros.
+fn read_block(file: Option<&File>, offset: u64, block: &mut [u8]) -> io::Result<()> {
+    let mut filled = 0;
+    while let (Some(file), Some(rest @ [_, ..])) = (file, block.get_mut(filled..)) {
+        match file.read_at(rest, offset + filled as u64)? {
+            0 => break,
+            count => filled += count,
+        }
+    }
+    block.split_at_mut(filled).1.fill(0);
+    Ok(())
+}
+
+/// Writes the stream of a folder.
+pub(super) fn write(folder: &Path, base: Option<&Path>, out: &mut dyn Write, work: &Work) -> io::Result<()> {
+    let (mut new, mut old) = (Vec::new(), Vec::new());
+    for name in files::names(folder).map_err(io::Error::other)? {
+        let (file, before) = (File::open(folder.join(&name))?, open_base(base, &name)?);
+        let length = file.metadata()?.len();
+        record(out, b'F', length, name.len() as u64)?;
+        out.write_all(name.as_bytes())?;
+        let mut offset = 0;
+        loop {
+            let in_base = before.as_ref().map(|before| next_data(before, offset)).transpose()?.flatten();
+            let next = next_data(&file, offset)?.into_iter().chain(in_base).min();
+            let Some(next) = next.filter(|next| *next < length) else { break };
+            offset = next - next % BLOCK;
+            let count = BLOCK.min(length - offset);
+            for (block, source) in [(&mut new, Some(&file)), (&mut old, before.as_ref())] {
+                block.resize(count as usize, 0);
+                read_block(source, offset, block)?;
+            }
+            if new != old {
+                let has_data = new.iter().any(|byte| *byte != 0);
+                record(out, if has_data { b'D' } else { b'Z' }, offset, count)?;
+                out.write_all(if has_data { &new } else { &[] })?;
+            }
+            offset += count;
+            work.check().map_err(io::Error::other)?;
+            work.report(offset, Some(length));
+        }
+    }
+    // The files of a snapshot that is dropped meanwhile may be missing from the list.
+    fs::metadata(folder).and_then(|_| out.flush())
+}
+
+/// Fills an empty folder from a stream.
+pub(super) fn read(
+    input: &mut dyn BufRead,
+    folder: &Path,
+    base: Option<&Path>,
+    work: &Work,
+) -> io::Result<()> {
+    let (mut made, mut block) = (Vec::new(), Vec::new());
+    while let Some(&letter) = input.fill_buf()?.first() {
+        input.consume(1);
+        let (first, count) = (number(input)?, number(input)?);
+        match (letter, made.last()) {
+            (b'F', _) if made.len() < MAX_FILES && first <= MAX_LENGTH && count <= MAX_NAME => {
+                let mut name = vec![0; count as usize];
+                input.read_exact(&mut name)?;
+                let name = String::from_utf8(name).ok().filter(|name| is_plain(name));
+                let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
+                let file = File::create_new(folder.join(&name))?;
+                if let Some(before) = open_base(base, &name)? {
+                    copy(&before, &file, work)?;
+                }
+                file.set_len(first)?;
+                made.push((file, first));
+            }
+            (b'D' | b'Z', Some((file, length)))
+                if count <= BLOCK && first.saturating_add(count) <= *length =>
+            {
+                block.clear();
+                block.resize(count as usize, 0);
+                let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+                if letter == b'D' {
+                    input.read_exact(&mut block)?;
+                } else if rustix::fs::fallocate(file, hole, first, count).is_ok() {
+                    continue;
+                }
+                file.write_all_at(&block, first)?;
+            }
+            _ => return Err(refuse("a record is unknown or out of bounds")),
+        }
+    }
+    Ok(())
+}
+
+fn is_plain(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+}
+
+/// Copies a file and keeps its holes. A file system that can share blocks does so.
+pub(super) fn copy(mut from: &File, mut to: &File, work: &Work) -> io::Result<()> {
+    let (length, mut offset) = (from.metadata()?.len(), 0);
+    while let Some(start) = next_data(from, offset)? {
+        offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + PIECE);
+        from.seek(io::SeekFrom::Start(start))?;
+        to.seek(io::SeekFrom::Start(start))?;
+        io::copy(&mut from.take(offset - start), &mut to)?;
+        work.check().map_err(io::Error::other)?;
+        work.report(offset, Some(length));
+    }
+    to.set_len(length)
+}

@@ -1,0 +1,149 @@
+//! The folders of a pool of `btrfs` or `qcow2`. A rename makes a draft a volume.
+
+use std::path::{Path, PathBuf};
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{PointId, VpsId};
+
+use super::files;
+use super::inbox::{Inbox, Key, key_of, name_of};
+
+/// The ending of a snapshot that is dropped and not yet removed.
+const GONE: &str = "gone";
+
+/// Removes a volume or a snapshot, if it is there.
+pub(super) type Remove = fn(&Path) -> Result<(), Problem>;
+
+pub(super) struct Tree {
+    pub(super) home: PathBuf,
+    pub(super) inbox: Inbox,
+    remove: Remove,
+}
+
+pub(super) fn no_volume(vps: VpsId) -> Problem {
+    Problem::new(ProblemCode::Missing, format!("the pool has no volume of virtual server {vps}"))
+}
+
+pub(super) fn has_volume(vps: VpsId) -> Problem {
+    Problem::new(ProblemCode::Invalid, format!("the pool has a volume of virtual server {vps} already"))
+}
+
+pub(crate) fn no_snapshot(point: PointId) -> Problem {
+    Problem::new(ProblemCode::Missing, format!("the pool has no recovery point {point}"))
+}
+
+pub(super) fn bad_stream(what: impl std::fmt::Display) -> Problem {
+    Problem::new(ProblemCode::CorruptStream, format!("the stream is refused: {what}"))
+}
+
+impl Tree {
+    pub(super) fn open(home: &Path, records: &Path, remove: Remove) -> Result<Self, Problem> {
+        for name in ["volumes", "drafts", "points", "incoming"] {
+            files::make_folder(&home.join(name))?;
+        }
+        Ok(Self { home: home.to_owned(), inbox: Inbox::open(home, records)?, remove })
+    }
+
+    pub(super) fn volume(&self, vps: VpsId) -> Option<PathBuf> {
+        Some(self.volume_path(vps)).filter(|path| path.exists())
+    }
+
+    pub(super) fn draft(&self, vps: VpsId) -> PathBuf {
+        self.home.join("drafts").join(vps.to_string())
+    }
+
+    /// The path of a new draft, with nothing there.
+    pub(super) fn clear_draft(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+        if self.volume(vps).is_some() {
+            return Err(has_volume(vps));
+        }
+        (self.remove)(&self.draft(vps))?;
+        Ok(self.draft(vps))
+    }
+
+    pub(super) fn finish(&self, vps: VpsId, sync: Remove) -> Result<PathBuf, Problem> {
+        if self.volume(vps).is_none() {
+            let draft = Some(self.draft(vps)).filter(|path| path.exists()).ok_or_else(|| no_volume(vps))?;
+            sync(&draft)?;
+            files::rename(&draft, &self.volume_path(vps))?;
+        }
+        Ok(self.volume_path(vps))
+    }
+
+    /// A volume becomes a draft first, so that half of it never counts as a volume.
+    pub(super) fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
+        (self.remove)(&self.draft(vps))?;
+        if let Some(volume) = self.volume(vps) {
+            files::rename(&volume, &self.draft(vps))?;
+        }
+        (self.remove)(&self.draft(vps))
+    }
+
+    pub(super) fn point(&self, key: Key) -> PathBuf {
+        self.home.join("points").join(name_of(key))
+    }
+
+    pub(super) fn existing_point(&self, key: Key) -> Result<PathBuf, Problem> {
+        Some(self.point(key)).filter(|path| path.exists()).ok_or_else(|| no_snapshot(key.1))
+    }
+
+    pub(super) fn points(&self, vps: VpsId) -> Result<Vec<PointId>, Problem> {
+        let names = files::names(&self.home.join("points"))?;
+        let keys = names.iter().filter_map(|name| key_of(name));
+        Ok(keys.filter(|key| key.0 == vps).map(|key| key.1).collect())
+    }
+
+    /// Lends `fill` a path with nothing there, and removes what it leaves. The caller has the turn.
+    pub(super) fn quarantine(
+        &self,
+        key: Key,
+        fill: impl FnOnce(&Path) -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        let path = self.home.join("incoming").join(name_of(key));
+        (self.remove)(&path)?;
+        let result = fill(&path);
+        self.remove_or_leave(&path);
+        result
+    }
+
+    pub(super) fn remove_point(&self, key: Key) -> Result<(), Problem> {
+        let _turn = self.inbox.turns().seize(key, &super::Work::default())?;
+        (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
+        let (point, gone) = (self.point(key), self.point(key).with_extension(GONE));
+        if point.exists() {
+            (self.remove)(&gone)?;
+            files::rename(&point, &gone)?;
+        }
+        self.remove_or_leave(&gone);
+        Ok(())
+    }
+
+    /// Removes the dropped snapshots that were in use at their time.
+    pub(super) fn collect(&self) {
+        let folder = self.home.join("points");
+        for name in files::names(&folder).unwrap_or_default().iter().filter(|name| name.ends_with(GONE)) {
+            self.remove_or_leave(&folder.join(name));
+        }
+    }
+
+    pub(super) fn sweep(&self) -> Result<(), Problem> {
+        self.collect();
+        let folder = self.home.join("incoming");
+        for name in files::names(&folder)? {
+            if let Some(_turn) = key_of(&name).and_then(|key| self.inbox.turns().if_free(key)) {
+                (self.remove)(&folder.join(name))?;
+            }
+        }
+        self.inbox.sweep()
+    }
+
+    fn volume_path(&self, vps: VpsId) -> PathBuf {
+        self.home.join("volumes").join(vps.to_string())
+    }
+
+    fn remove_or_leave(&self, path: &Path) {
+        if let Err(problem) = (self.remove)(path) {
+            tracing::info!(%problem, path = %path.display(), "left for the next sweep");
+        }
+    }
+}

@@ -1,0 +1,447 @@
+//! The store `zfs`, for OpenZFS and for zfs-fuse.
+//!
+//! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as soon
+//! as it can be. A clone for another virtual server is a copy.
+
+mod family;
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use log_format::event::{Problem, ProblemCode, StoreKind};
+use log_format::ids::{PointId, VpsId};
+
+use self::family::{Chore, Family, Mark, PROPERTIES, ROLE, Role};
+use super::program::{self, command, run};
+use super::tree::{bad_stream, has_volume, no_snapshot, no_volume};
+use super::turns::Turns;
+use super::{Cargo, CopyDisk, Inbox, Incoming, Room, Snapshot, VolumeSize, VolumeStore, Work, files};
+
+/// Maximum chores in a row; the rest waits for the next call.
+const MAX_CHORES: usize = 1_000;
+/// The first word of a stream's first record after its type.
+const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
+
+pub(super) struct Zfs {
+    root: String,
+    /// Volumes are mounted below it.
+    mounts: PathBuf,
+    inbox: Inbox,
+    /// Held while datasets of a virtual server are looked up and changed.
+    changing: Turns<VpsId>,
+    /// Held while a stream arrives, and by everything that would move or destroy its line.
+    receiving: Turns<VpsId>,
+}
+
+fn zfs(arguments: &[&str]) -> Result<String, Problem> {
+    run(command("zfs").args(arguments), &Work::default())
+}
+
+/// Whether a dataset exists.
+pub(super) fn exists(dataset: &str) -> Result<bool, Problem> {
+    Ok(if_exists(zfs(&["list", "-H", "-o", "name", dataset]))?.is_some())
+}
+
+fn if_exists(output: Result<String, Problem>) -> Result<Option<String>, Problem> {
+    match output {
+        Err(problem) if problem.detail.contains("does not exist") => Ok(None),
+        output => output.map(Some),
+    }
+}
+
+/// Makes the dataset of a pool, unless it exists.
+pub(super) fn make(root: &str, records: &Path) -> Result<(), Problem> {
+    if !exists(root)? {
+        let mountpoint = format!("mountpoint={}", records.join("mount").display());
+        zfs(&["create", "-o", "canmount=noauto", "-o", &mountpoint, root])?;
+    }
+    Ok(())
+}
+
+fn mount(dataset: &str, folder: &Path) -> Result<(), Problem> {
+    if files::is_mounted(folder) {
+        return Ok(());
+    }
+    let mounted = zfs(&["mount", dataset]);
+    if files::is_mounted(folder) {
+        return Ok(());
+    }
+    mounted?;
+    let detail = format!("ZFS mounted {dataset} where the engine service does not see it");
+    Err(Problem::new(ProblemCode::EngineFailed, detail))
+}
+
+fn figures<const N: usize>(dataset: &str, properties: [&str; N]) -> Result<[u64; N], Problem> {
+    let text = zfs(&["get", "-Hp", "-o", "value", &properties.join(","), dataset])?;
+    let found: Vec<u64> = text.lines().filter_map(|line| line.parse().ok()).collect();
+    found
+        .try_into()
+        .map_err(|_| Problem::new(ProblemCode::EngineFailed, format!("ZFS names no sizes: {text}")))
+}
+
+impl Zfs {
+    pub(super) fn open(root: &str, records: &Path) -> Result<Self, Problem> {
+        let (home, mounts) = (records.join("mount"), records.join("volumes"));
+        mount(root, &home)?;
+        files::make_folder(&mounts)?;
+        let inbox = Inbox::open(&home, records)?;
+        Ok(Self { root: root.to_owned(), mounts, inbox, changing: Turns::new(), receiving: Turns::new() })
+    }
+
+    fn parent(&self, vps: VpsId) -> String {
+        format!("{}/{vps}", self.root)
+    }
+
+    fn folder(&self, vps: VpsId) -> PathBuf {
+        self.mounts.join(vps.to_string())
+    }
+
+    fn family(&self, vps: VpsId) -> Result<Family, Problem> {
+        let parent = self.parent(vps);
+        let table = if_exists(zfs(&["get", "-Hpr", "-o", "name,property,value", PROPERTIES, &parent]))?;
+        Ok(table.map(|table| Family::parse(&parent, &table)).unwrap_or_default())
+    }
+
+    /// Calls `change` with the datasets of a virtual server, which no other call changes meanwhile.
+    fn with<T>(&self, vps: VpsId, change: impl FnOnce(&Family) -> Result<T, Problem>) -> Result<T, Problem> {
+        let _turn = self.changing.wait(vps, &Work::default())?;
+        change(&self.family(vps)?)
+    }
+
+    /// A name for a new line. Lines are not mounted unless they say so.
+    fn new_line(&self, vps: VpsId, family: &Family) -> Result<String, Problem> {
+        if !family.exists {
+            zfs(&["create", "-o", "mountpoint=none", &self.parent(vps)])?;
+        }
+        Ok(format!("{}/{:08x}", self.parent(vps), u128::from_be_bytes(files::random()?) as u32))
+    }
+
+    /// Takes the role from the draft and the volume, and frees what no snapshot has of them.
+    fn retire(&self, vps: VpsId, family: &Family) -> Result<(), Problem> {
+        for line in family.lines.iter().filter(|line| line.role != Role::Carrier) {
+            zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
+            if files::is_mounted(&self.folder(vps)) {
+                zfs(&["unmount", &line.name])?;
+            }
+            // Removing the folder also unmounts it in the namespaces of earlier services.
+            let _ = std::fs::remove_dir(self.folder(vps));
+            zfs(&["inherit", "mountpoint", &line.name])?;
+            if let Some(last) = family.last_of(&line.name) {
+                zfs(&["rollback", &last.name])?;
+            }
+            zfs(&["inherit", ROLE, &line.name])?;
+        }
+        Ok(())
+    }
+
+    /// Destroys what is not needed. While a stream arrives, that is left to its end.
+    fn collect(&self, vps: VpsId) {
+        if let Some(_turn) = self.receiving.if_free(vps) {
+            self.collect_in_turn(vps);
+        }
+    }
+
+    fn collect_in_turn(&self, vps: VpsId) {
+        let step = |family: &Family| match family.chore() {
+            Some(Chore::Destroy(name)) => zfs(&["destroy", name]).map(|_| true),
+            Some(Chore::Promote(name)) => zfs(&["promote", name]).map(|_| true),
+            None if family.exists && family.lines.is_empty() => {
+                zfs(&["destroy", "-r", &self.parent(vps)]).map(|_| false)
+            }
+            None => Ok(false),
+        };
+        for _ in 0..MAX_CHORES {
+            match self.with(vps, step) {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(problem) => return tracing::info!(%problem, %vps, "left for the next sweep"),
+            }
+        }
+    }
+
+    fn send_command(&self, cargo: &Cargo, options: &[&str]) -> Result<Command, Problem> {
+        self.with(cargo.vps, |family| {
+            let name = |point| family.mark(point).map(|mark| &mark.name).ok_or_else(|| no_snapshot(point));
+            let mut send = command("zfs");
+            send.arg("send").args(options);
+            if let Some(base) = cargo.base {
+                send.arg("-i").arg(name(base.point)?);
+            }
+            send.arg(name(cargo.snapshot.point)?);
+            Ok(send)
+        })
+    }
+
+    /// A line that a stream can go into: a new one, or a carrier that ends with the base.
+    fn line_for(&self, cargo: &Cargo, family: &Family) -> Result<String, Problem> {
+        let Some(base) = cargo.base else { return self.new_line(cargo.vps, family) };
+        let mark = family.mark(base.point).ok_or_else(|| no_snapshot(base.point))?;
+        let is_last = family.last_of(&mark.line).is_some_and(|last| last.name == mark.name);
+        if is_last && family.line_of(mark).is_some_and(|line| line.role == Role::Carrier) {
+            return Ok(mark.line.clone());
+        }
+        let line = self.new_line(cargo.vps, family)?;
+        zfs(&["clone", &mark.name, &line])?;
+        zfs(&["promote", &line])?;
+        Ok(line)
+    }
+
+    fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+        let line = self.with(cargo.vps, |family| self.line_for(cargo, family))?;
+        let part = format!("{line}@part-{}", cargo.snapshot.point);
+        let mut receive = command("zfs");
+        receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(&part);
+        program::write_to(&mut receive, work, |pipe| {
+            let mut start = [0; 56];
+            input.read_exact(&mut start)?;
+            check_start(&start, cargo).map_err(io::Error::other)?;
+            pipe.write_all(&start)?;
+            while let piece @ [_, ..] = input.fill_buf()? {
+                let count = pipe.write(piece)?;
+                input.consume(count);
+            }
+            Ok(())
+        })?;
+        input.approve()?;
+        self.with(cargo.vps, |_| {
+            zfs(&["rename", &part, &format!("{line}@{}", cargo.snapshot.point)]).map(drop)
+        })
+    }
+
+    /// Copies a snapshot of another virtual server into a new line.
+    fn copy(&self, vps: VpsId, (of, point): (VpsId, PointId), work: &Work) -> Result<String, Problem> {
+        let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
+        let cargo = Cargo { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        let total = self.estimate(&cargo, work)?;
+        let line = self.with(vps, |family| self.new_line(vps, family))?;
+        program::write_to(
+            command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
+            work,
+            |pipe| {
+                let mut out = Counted { pipe, done: 0, total, work, is_broken: false };
+                let sent = self.send(&cargo, &mut out, work);
+                if out.is_broken {
+                    Err(io::ErrorKind::BrokenPipe.into())
+                } else {
+                    sent.map_err(io::Error::other)
+                }
+            },
+        )?;
+        Ok(line)
+    }
+
+    fn draft_in_turn(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<(), Problem> {
+        let (role, mountpoint) =
+            (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(vps).display()));
+        let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
+        let options = properties.map(|property| ["-o", property]);
+        if let Some(key) = from.filter(|(of, _)| *of != vps) {
+            let _turn = self.receiving.wait(vps, work)?;
+            let line = self.copy(vps, key, work)?;
+            for property in properties {
+                zfs(&["set", property, &line])?;
+            }
+            return mount(&line, &self.folder(vps));
+        }
+        self.with(vps, |family| {
+            let origin =
+                from.map(|(_, point)| family.mark(point).ok_or_else(|| no_snapshot(point))).transpose()?;
+            let line = self.new_line(vps, family)?;
+            let mut make = command("zfs");
+            make.arg(if origin.is_some() { "clone" } else { "create" }).args(options.as_flattened());
+            run(make.args(origin.map(|mark| &mark.name)).arg(&line), work)?;
+            mount(&line, &self.folder(vps))
+        })
+    }
+}
+
+impl VolumeStore for Zfs {
+    fn kind(&self) -> StoreKind {
+        StoreKind::Zfs
+    }
+
+    fn room(&self) -> Result<Room, Problem> {
+        let [used, free_bytes] = figures(&self.root, ["used", "available"])?;
+        Ok(Room { total_bytes: used + free_bytes, free_bytes })
+    }
+
+    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
+        self.with(vps, |family| {
+            let Some(line) = family.line(Role::Volume) else { return Ok(None) };
+            mount(&line.name, &self.folder(vps)).map(|()| Some(self.folder(vps)))
+        })
+    }
+
+    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem> {
+        self.with(vps, |family| match family.line(Role::Volume) {
+            Some(_) => Err(has_volume(vps)),
+            None => self.retire(vps, family),
+        })?;
+        let result = self.draft_in_turn(vps, from, work);
+        self.collect(vps);
+        result.map(|()| self.folder(vps))
+    }
+
+    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+        self.with(vps, |family| {
+            let line =
+                family.line(Role::Volume).or(family.line(Role::Draft)).ok_or_else(|| no_volume(vps))?;
+            // ZFS writes in order: when the property is on the disk, so are the files.
+            zfs(&["set", &format!("{ROLE}=volume"), &line.name])?;
+            mount(&line.name, &self.folder(vps)).map(|()| self.folder(vps))
+        })
+    }
+
+    fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
+        self.with(vps, |family| self.retire(vps, family))?;
+        self.collect(vps);
+        Ok(())
+    }
+
+    fn snapshot(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        _: Option<CopyDisk<'_>>,
+        work: &Work,
+    ) -> Result<(), Problem> {
+        self.with(vps, |family| {
+            if family.mark(point).is_none() {
+                let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
+                run(command("zfs").args(["snapshot", &format!("{}@{point}", line.name)]), work)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn size(&self, vps: VpsId, _: &Work) -> Result<VolumeSize, Problem> {
+        let family = self.family(vps)?;
+        let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
+        let [referenced, free] = figures(&line.name, ["referenced", "available"])?;
+        // Only OpenZFS knows what was written since the last snapshot.
+        let is_alone = line.origin.is_none() && family.last_of(&line.name).is_none();
+        let written = || figures(&line.name, ["written"]).ok().map(|[written]| written);
+        let exclusive_bytes = if is_alone { Some(referenced) } else { written() };
+        Ok(VolumeSize {
+            provisioned_bytes: referenced + free,
+            referenced_bytes: Some(referenced),
+            exclusive_bytes,
+        })
+    }
+
+    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
+        self.with(vps, |family| Ok(family.marks.iter().filter_map(Mark::snapshot).collect()))
+    }
+
+    /// A base is an earlier snapshot of the same line. Promoting a line moves its ancestors into it.
+    fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
+        let promote = |family: &Family| {
+            let line = family.mark(point).and_then(|mark| family.line_of(mark));
+            let clone = line.filter(|line| line.origin.is_some());
+            Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
+        };
+        if let Some(_turn) = self.receiving.if_free(vps) {
+            for _ in 0..MAX_CHORES {
+                if !self.with(vps, promote)? {
+                    break;
+                }
+            }
+        }
+        self.with(vps, |family| {
+            let own = family.mark(point).ok_or_else(|| no_snapshot(point))?;
+            let earlier = family.marks.iter().rev().skip_while(|mark| mark.name != own.name).skip(1);
+            Ok(earlier.filter(|mark| mark.line == own.line).filter_map(Mark::snapshot).collect())
+        })
+    }
+
+    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
+        let dry_run = run(&mut self.send_command(cargo, &["-nvP"])?, work).unwrap_or_default();
+        if let Some(size) = dry_run.lines().find_map(|line| line.strip_prefix("size")?.trim().parse().ok()) {
+            return Ok(size);
+        }
+        // zfs-fuse has no dry run. The growth is a lower bound.
+        self.with(cargo.vps, |family| {
+            let size = |of: Snapshot| family.mark(of.point).map_or(0, |mark| mark.referenced_bytes);
+            Ok(size(cargo.snapshot).saturating_sub(cargo.base.map_or(0, size)))
+        })
+    }
+
+    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+        let result = program::pour(&mut self.send_command(cargo, &[])?, out, work);
+        self.collect(cargo.vps);
+        result
+    }
+
+    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+        let _turn = self.receiving.wait(cargo.vps, work)?;
+        self.collect_in_turn(cargo.vps);
+        let result = self.receive_in_turn(cargo, input, work);
+        self.collect_in_turn(cargo.vps);
+        result
+    }
+
+    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+        self.with(vps, |family| {
+            let Some(mark) = family.mark(point) else { return Ok(()) };
+            zfs(&["rename", &mark.name, &format!("{}@gone-{:x}", mark.line, mark.guid)]).map(drop)
+        })?;
+        self.collect(vps);
+        Ok(())
+    }
+
+    fn sweep(&self) -> Result<(), Problem> {
+        let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
+        let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
+        children.filter_map(VpsId::parse).for_each(|vps| self.collect(vps));
+        self.inbox.sweep()
+    }
+
+    fn inbox(&self) -> &Inbox {
+        &self.inbox
+    }
+}
+
+/// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
+/// as a mount point, or make several datasets.
+fn check_start(start: &[u8; 56], cargo: &Cargo) -> Result<(), Problem> {
+    let words: Vec<u64> = start.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect();
+    let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
+    let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
+        return Err(bad_stream("it is not from `zfs send`, or has properties"));
+    };
+    let (is_single, is_file_system, is_clone) =
+        (version & 3 == 1, kind_and_flags as u32 == 2, kind_and_flags >> 32 & 1 == 1);
+    if !is_single || !is_file_system || is_clone {
+        return Err(bad_stream("it does not hold exactly one snapshot"));
+    }
+    if (to, from) != (guid(cargo.snapshot), cargo.base.map_or(0, guid)) {
+        return Err(bad_stream("it holds another snapshot than was announced"));
+    }
+    Ok(())
+}
+
+/// Reports what passes through it.
+struct Counted<'a> {
+    pipe: &'a mut dyn Write,
+    done: u64,
+    total: u64,
+    work: &'a Work,
+    is_broken: bool,
+}
+
+impl Write for Counted<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = self
+            .pipe
+            .write(bytes)
+            .inspect_err(|error| self.is_broken = error.kind() == io::ErrorKind::BrokenPipe)?;
+        self.done += count as u64;
+        self.work.report(self.done, Some(self.total.max(self.done)));
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.pipe.flush()
+    }
+}
