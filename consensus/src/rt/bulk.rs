@@ -5,6 +5,8 @@
 //! interrupted transfer continues after the last received byte. Any member may ask any other, even
 //! before its own log is open: a damaged log is repaired from its peers.
 
+mod raw;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +23,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+pub use self::raw::{RawStream, Serving, StreamRequest};
 use super::frame::{self, Channel, Extra, Frame, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
 use super::message::Instance;
 use super::proto::peer;
@@ -33,6 +36,9 @@ pub const MAX_PART: usize = 1 << 20;
 const CONNECT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for a response.
 const ANSWER_TIME: Duration = Duration::from_secs(30);
+
+/// How every version refuses a request that it does not know.
+const EMPTY_REQUEST: &str = "an empty request";
 
 /// A part of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,6 +67,12 @@ pub trait BulkSource: Send + Sync + 'static {
 
     /// Handles a request of the host process on `from`.
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String>;
+
+    /// Serves a connection that the host process on `from` wants as a raw stream. Must not block. The
+    /// future is dropped when that host is removed or the transport stops.
+    fn stream(&self, _from: HostId, request: StreamRequest) -> Serving {
+        Box::pin(request.refuse("this host takes no streams"))
+    }
 }
 
 /// An error of a request to a peer.
@@ -182,6 +194,21 @@ impl BulkClient {
         }
     }
 
+    /// Turns the connection into a raw stream to the host process of the peer.
+    pub async fn into_stream(mut self) -> Result<RawStream, BulkError> {
+        let mut wire = peer::BulkRequest::new();
+        wire.set_stream(true);
+        match self.ask(wire).await {
+            Ok(Some(peer::BulkResponse_oneof_body::stream(_))) => Ok(RawStream(self.stream.into())),
+            Ok(Some(_) | None) => Err(self.broken()),
+            Err(BulkError::Refused { host, reason }) if reason == EMPTY_REQUEST => Err(BulkError::Refused {
+                host,
+                reason: "its version takes no streams; upgrade it".to_owned(),
+            }),
+            Err(error) => Err(error),
+        }
+    }
+
     async fn greet(&mut self, identity: WalIdentity) -> Result<(), BulkError> {
         let hello = Hello {
             instance: Instance::default(),
@@ -271,6 +298,6 @@ fn respond(
             Ok(Response::part(part))
         }
         Some(Request::owner(request)) => source.owner(from, request).map(Response::owner),
-        None => Err("an empty request".to_owned()),
+        Some(Request::stream(_)) | None => Err(EMPTY_REQUEST.to_owned()),
     }
 }

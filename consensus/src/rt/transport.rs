@@ -35,8 +35,8 @@ use super::join::JoinDesk;
 pub use super::message::{Instance, PeerMessage, TwinSign};
 use super::tls::{PeerTls, TlsSetup, TlsSetupError};
 
-/// Maximum number of connections for each of bulk transfers, joins and renewals, which cost disk
-/// reads and signatures.
+/// Maximum number of connections for each of bulk transfers, raw streams, joins and renewals, which
+/// cost disk reads and signatures.
 const MAX_SERVED: usize = 16;
 /// Pause after a failed accept, so that a lack of file descriptors does not cause a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -178,6 +178,7 @@ struct Shared {
     links: Mutex<BTreeMap<HostId, Arc<Link>>>,
     inbox: Arc<dyn Inbox>,
     fetching: Arc<Semaphore>,
+    streaming: Arc<Semaphore>,
     joining: Arc<Semaphore>,
     renewing: Arc<Semaphore>,
     peers: watch::Receiver<Peers>,
@@ -213,6 +214,7 @@ impl Transport {
             links: Mutex::new(BTreeMap::new()),
             inbox: Arc::new(inbox),
             fetching: Arc::new(Semaphore::new(MAX_SERVED)),
+            streaming: Arc::new(Semaphore::new(MAX_SERVED)),
             joining: Arc::new(Semaphore::new(MAX_SERVED)),
             renewing: Arc::new(Semaphore::new(MAX_SERVED)),
             peers: peers_seen,

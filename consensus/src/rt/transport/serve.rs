@@ -27,7 +27,7 @@ const WRITE_TIME: Duration = Duration::from_secs(30);
 /// Answers a member's requests, one after the other.
 pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, host: HostId) -> Ended {
     let Some(source) = &shared.services.bulk else { return Ended::Channel };
-    let Ok(_place) = Arc::clone(&shared.fetching).try_acquire_owned() else { return Ended::Busy };
+    let Ok(place) = Arc::clone(&shared.fetching).try_acquire_owned() else { return Ended::Busy };
     loop {
         let request = match timeout(IDLE_TIME, frame::read(&mut stream, MAX_REQUEST)).await {
             Err(_) => return Ended::Silent,
@@ -35,6 +35,16 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
             Ok(Ok(Frame::Extra(Extra::BulkRequest(request)))) => request,
             Ok(Ok(_)) => return Ended::Channel,
         };
+        if request.has_stream() {
+            // Streams last for hours, so they have places of their own.
+            drop(place);
+            let request = bulk::StreamRequest::new(stream);
+            match Arc::clone(&shared.streaming).try_acquire_owned() {
+                Ok(_place) => source.stream(host, request).await,
+                Err(_) => request.refuse("it has too many streams at once").await,
+            }
+            return Ended::Served;
+        }
         let source = Arc::clone(source);
         let answer = tokio::task::spawn_blocking(move || bulk::answer(&*source, host, request));
         // The panic hook has reported the panic of the source.

@@ -4,7 +4,7 @@ use log_format::ids::{LogIndex, Term};
 use log_format::wal::{EntryKind, LogEntry};
 
 use super::*;
-use crate::rt::bulk::{BulkClient, BulkError, BulkSource, FilePart, MAX_PART};
+use crate::rt::bulk::{BulkClient, BulkError, BulkSource, FilePart, MAX_PART, Serving, StreamRequest};
 
 /// An endless log with entries of 100 KB, and one file of 2.5 MiB.
 struct Source;
@@ -38,6 +38,18 @@ impl BulkSource for Source {
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
         Ok(Bytes::from([&request[..], b" of ", from.to_string().as_bytes()].concat()))
+    }
+
+    /// Host 1 gets its id, then its own bytes back.
+    fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
+        Box::pin(async move {
+            if from != host(1) {
+                return request.refuse("only host 1").await;
+            }
+            let (mut input, mut output) = tokio::io::split(request.accept().await.unwrap());
+            output.write_u64(from.get()).await.unwrap();
+            let _ = tokio::io::copy(&mut input, &mut output).await;
+        })
     }
 }
 
@@ -117,4 +129,33 @@ async fn only_members_can_fetch_and_removed_hosts_are_disconnected_at_once() {
     two.transport.sender().set_peers(BTreeMap::new());
     while client.owner(Bytes::new()).await.is_ok() {}
     two.has_no_input();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_raw_stream_carries_any_bytes_until_its_host_is_removed() {
+    let authority = Authority::new();
+    let two = serving(&authority);
+    let refused = client(&authority, 3, &two).await.unwrap().into_stream().await.err().unwrap();
+    assert_eq!(refused.to_string(), "host 2 refused the request: only host 1");
+    let mut stream = client(&authority, 1, &two).await.unwrap().into_stream().await.unwrap();
+    assert_eq!(stream.read_u64().await.unwrap(), 1);
+    stream.write_u128(u128::MAX).await.unwrap();
+    stream.flush().await.unwrap();
+    assert_eq!(stream.read_u128().await.unwrap(), u128::MAX);
+    two.transport.sender().set_peers(BTreeMap::new());
+    assert!(stream.read_u8().await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn streams_are_limited_and_leave_room_for_catching_up() {
+    let authority = Authority::new();
+    let two = serving(&authority);
+    let mut streams = Vec::new();
+    for _ in 0..MAX_SERVED {
+        streams.push(client(&authority, 1, &two).await.unwrap().into_stream().await.unwrap());
+    }
+    let refused = client(&authority, 1, &two).await.unwrap().into_stream().await.err().unwrap();
+    assert!(refused.to_string().contains("too many streams"), "{refused}");
+    let mut client = client(&authority, 1, &two).await.unwrap();
+    assert_eq!(client.entries(LogIndex::new(1), LogIndex::new(3)).await.unwrap().len(), 2);
 }

@@ -1,0 +1,85 @@
+//! A bulk connection that two host processes use for a protocol of their own.
+
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::{TlsStream, server};
+
+use super::ANSWER_TIME;
+use crate::rt::frame::{self, Extra};
+use crate::rt::proto::peer;
+
+/// Serves a stream to its end.
+pub type Serving = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// Bytes to and from a member, under mutual TLS. Writes need a flush, and nothing has a time limit.
+/// Its descriptor is the TCP socket's.
+pub struct RawStream(pub(super) TlsStream<TcpStream>);
+
+/// A member waits for the answer whether its connection becomes a raw stream.
+pub struct StreamRequest(RawStream);
+
+impl StreamRequest {
+    pub(in crate::rt) fn new(stream: server::TlsStream<TcpStream>) -> Self {
+        Self(RawStream(stream.into()))
+    }
+
+    /// Agrees.
+    pub async fn accept(self) -> io::Result<RawStream> {
+        self.answer(peer::BulkResponse_oneof_body::stream(true)).await
+    }
+
+    /// Sends the reason, and closes the connection.
+    pub async fn refuse(self, reason: &str) {
+        // A member that has gone needs no reason.
+        let _ = self.answer(peer::BulkResponse_oneof_body::refusal(reason.to_owned())).await;
+    }
+
+    async fn answer(self, body: peer::BulkResponse_oneof_body) -> io::Result<RawStream> {
+        let (Self(mut stream), mut response) = (self, peer::BulkResponse::new());
+        response.body = Some(body);
+        let bytes = frame::encode_extra(&Extra::BulkResponse(response)).ok_or(io::ErrorKind::InvalidInput)?;
+        timeout(ANSWER_TIME, stream.write_all(&bytes)).await??;
+        timeout(ANSWER_TIME, stream.flush()).await??;
+        Ok(stream)
+    }
+}
+
+impl AsFd for RawStream {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.get_ref().0.as_fd()
+    }
+}
+
+impl AsyncRead for RawStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for RawStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(context)
+    }
+}
