@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
 use projections::plan::orders::{Answer, Order, Progress};
@@ -14,6 +15,7 @@ use crate::wire::{self, MAX_LINE, Reply, Request};
 #[derive(Debug, Clone)]
 pub struct Client {
     directory: PathBuf,
+    pub(crate) copy_timeout: Duration,
 }
 
 impl Client {
@@ -22,7 +24,13 @@ impl Client {
     pub fn beside(data: &Path) -> Self {
         let mut directory = data.components().as_path().as_os_str().to_owned();
         directory.push("-engines");
-        Self { directory: directory.into() }
+        Self { directory: directory.into(), copy_timeout: crate::streams::COPY_TIMEOUT }
+    }
+
+    /// With another time after which a transfer without progress fails.
+    #[must_use]
+    pub fn with_copy_timeout(self, copy_timeout: Duration) -> Self {
+        Self { copy_timeout, ..self }
     }
 
     /// The service's folder.

@@ -5,6 +5,7 @@
 
 mod client;
 pub mod stores;
+pub mod streams;
 mod wire;
 
 pub use client::Client;

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
-pub(crate) use files::{failed, patient};
+pub(crate) use files::failed;
 pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use tree::no_snapshot;

@@ -4,8 +4,10 @@
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
-use projections::plan::orders::{Answer, Order, Progress};
+use projections::plan::orders::{Answer, Order, Progress, Shipment};
 use serde::{Deserialize, Serialize};
+
+use crate::streams::Side;
 
 /// Maximum bytes of a line: the leases of a full host fit several times.
 pub(crate) const MAX_LINE: u64 = 1 << 20;
@@ -19,6 +21,8 @@ pub(crate) fn socket(directory: &Path) -> PathBuf {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     Order(Order),
+    /// After a result without a problem, the connection carries the frames of [`crate::streams`].
+    Stream(Side, Shipment),
 }
 
 /// A line from the service.

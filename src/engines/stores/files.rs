@@ -32,7 +32,7 @@ pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
 }
 
 /// Repeats a call on a descriptor that never blocks, until it succeeds or the work is cancelled.
-pub(crate) fn patient<T>(
+pub(super) fn patient<T>(
     descriptor: impl AsFd,
     wanted: PollFlags,
     work: &Work,

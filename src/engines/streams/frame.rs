@@ -1,0 +1,175 @@
+//! The frames of a transfer. Pure.
+//!
+//! A frame has a kind (1 byte), a length (4), the same length inverted (4), a BLAKE3 hash (32) and
+//! its body. A message is JSON, and its hash is its own. The hash of data is that of the whole stream
+//! up to its end, so no changed byte reaches a store.
+
+use std::io;
+
+use log_format::event::{Problem, ProblemCode, StoreKind};
+use log_format::ids::PointId;
+use projections::plan::orders::Shipment;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+use crate::stores::Guid;
+
+pub(super) const HEAD_BYTES: usize = 41;
+pub(super) const MAX_BODY: usize = 1 << 20;
+
+pub(super) type Hash = [u8; 32];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Message = 1,
+    Data = 2,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Head {
+    pub(super) kind: Kind,
+    pub(super) length: usize,
+    pub(super) hash: Hash,
+}
+
+/// What the source is going to send.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Plan {
+    pub(super) guid: Guid,
+    /// The snapshot itself, if the target has it already.
+    pub(super) base: Option<(PointId, Guid)>,
+    pub(super) fallback: Option<String>,
+    pub(super) estimate: u64,
+}
+
+/// In the order in which they are sent. A side refuses a message that it does not know.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Message {
+    /// Opens a transfer.
+    Ship(Shipment),
+    /// Opens a measurement: noise follows.
+    Measure,
+    /// The target's store, and its snapshots of the virtual server.
+    Inventory(StoreKind, Vec<(PointId, Guid)>),
+    Plan(Plan),
+    /// The target has so many bytes from an earlier attempt.
+    Resume(u64, Hash),
+    /// The data starts here: after those bytes if the source has made the same, or else at zero.
+    Start(u64),
+    /// The target's store has read so many bytes.
+    Ack(u64),
+    /// The length and the hash of the whole stream.
+    End(u64, Hash),
+    Committed,
+    /// At any time: this side has got on with something that takes long.
+    Busy,
+    /// At any time, and last.
+    Failed(Problem),
+}
+
+/// An error that holds a [`Problem`] with the code `corrupt_stream`.
+pub(super) fn corrupt(detail: impl std::fmt::Display) -> io::Error {
+    io::Error::other(Problem::new(ProblemCode::CorruptStream, detail))
+}
+
+pub(super) fn mismatch(offset: u64) -> io::Error {
+    corrupt(format_args!("stream hash mismatch at {offset}; discarded, will restart"))
+}
+
+pub(super) fn out_of_turn() -> io::Error {
+    corrupt("the other side sent a message out of turn")
+}
+
+impl Head {
+    pub(super) fn encode(self) -> Vec<u8> {
+        let length = self.length as u32;
+        [&[self.kind as u8][..], &length.to_le_bytes(), &(!length).to_le_bytes(), &self.hash].concat()
+    }
+
+    pub(super) fn decode(bytes: [u8; HEAD_BYTES]) -> io::Result<Self> {
+        let [kind, a, b, c, d, e, f, g, h, hash @ ..] = bytes;
+        let length = u32::from_le_bytes([a, b, c, d]);
+        let is_sound = length == !u32::from_le_bytes([e, f, g, h]) && length as usize <= MAX_BODY;
+        let kind = [Kind::Message, Kind::Data].into_iter().find(|known| is_sound && *known as u8 == kind);
+        Ok(Self { kind: kind.ok_or_else(damaged)?, length: length as usize, hash })
+    }
+
+    /// The message in a frame's body; `None`: it is data.
+    pub(super) fn message(self, body: &[u8]) -> io::Result<Option<Message>> {
+        if self.kind == Kind::Data {
+            return Ok(None);
+        }
+        if blake3::hash(body) != self.hash {
+            return Err(damaged());
+        }
+        match serde_json::from_slice(body) {
+            // Its text is from outside.
+            Ok(Message::Failed(Problem { code, detail })) => {
+                Ok(Some(Message::Failed(Problem::new(code, detail))))
+            }
+            Ok(message) => Ok(Some(message)),
+            Err(error) => {
+                let detail = format!("the two hosts do not understand each other; upgrade both ({error})");
+                Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)))
+            }
+        }
+    }
+}
+
+fn damaged() -> io::Error {
+    corrupt("stream hash mismatch in a frame's head or a message; discarded, will restart")
+}
+
+impl Message {
+    pub(super) fn encode(&self) -> io::Result<Vec<u8>> {
+        let body = serde_json::to_vec(self)?;
+        let head = Head { kind: Kind::Message, length: body.len(), hash: blake3::hash(&body).into() };
+        Ok([head.encode(), body].concat())
+    }
+
+    pub(super) async fn write(&self, out: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+        write(out, &self.encode()?).await
+    }
+}
+
+/// Reads a whole frame into `bytes`, and returns its message; `None`: it is data.
+pub(super) async fn read(
+    input: &mut (impl AsyncRead + Unpin),
+    bytes: &mut Vec<u8>,
+) -> io::Result<Option<Message>> {
+    let mut start = [0; HEAD_BYTES];
+    input.read_exact(&mut start).await?;
+    let head = Head::decode(start)?;
+    bytes.clear();
+    bytes.reserve(HEAD_BYTES + head.length);
+    bytes.extend(start);
+    let mut body = input.take(head.length as u64);
+    while 0 < body.limit() {
+        if body.read_buf(bytes).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    head.message(bytes.split_at(HEAD_BYTES).1)
+}
+
+pub(super) async fn write(out: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+    out.write_all(bytes).await?;
+    out.flush().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn no_changed_bit_and_no_cut_of_a_message_is_read_as_a_message() {
+        let frame = Message::End(7, [9; 32]).encode().unwrap();
+        assert_eq!(read(&mut &frame[..], &mut Vec::new()).await.unwrap(), Some(Message::End(7, [9; 32])));
+        for bit in 0..frame.len() * 8 {
+            let mut changed = frame.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            assert!(read(&mut &changed[..], &mut Vec::new()).await.is_err(), "bit {bit}");
+            assert!(read(&mut &frame[..bit / 8], &mut Vec::new()).await.is_err());
+        }
+    }
+}

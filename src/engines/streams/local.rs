@@ -1,0 +1,86 @@
+//! What both host processes need: their own service, and a watch on progress.
+
+use std::io;
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+use projections::plan::orders::Shipment;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixStream;
+use tokio::sync::Notify;
+
+use super::{Side, timed_out};
+use crate::Client;
+use crate::wire::{self, MAX_LINE, Reply, Request};
+
+/// What a socket between a host and its service holds, if the system allows so much.
+pub(super) const SOCKET_BYTES: usize = 1 << 20;
+
+pub(super) fn unreachable(error: io::Error) -> Problem {
+    error.downcast().unwrap_or_else(|error| {
+        Problem::new(
+            ProblemCode::EnginesUnreachable,
+            format!("the engine service does not answer: {}", plain(&error)),
+        )
+    })
+}
+
+/// The problem of an error on the connection to another host.
+pub(super) fn lost(host: impl std::fmt::Display, error: io::Error) -> Problem {
+    error.downcast().unwrap_or_else(|error| {
+        Problem::new(ProblemCode::TargetUnreachable, format!("{host} unreachable: {}", plain(&error)))
+    })
+}
+
+fn plain(error: &io::Error) -> String {
+    if error.kind() == io::ErrorKind::UnexpectedEof {
+        "the connection was closed".to_owned()
+    } else {
+        error.to_string()
+    }
+}
+
+/// A connection to this host's service, which has agreed to its part.
+pub(super) async fn open(client: &Client, side: Side, shipment: &Shipment) -> Result<UnixStream, Problem> {
+    let opening = async {
+        let mut stream = UnixStream::connect(wire::socket(client.directory())).await?;
+        rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;
+        let mut line = serde_json::to_vec(&Request::Stream(side, shipment.clone()))?;
+        line.push(b'\n');
+        stream.write_all(&line).await?;
+        line.clear();
+        // Byte by byte, since frames follow.
+        while line.last() != Some(&b'\n') && (line.len() as u64) < MAX_LINE {
+            line.push(stream.read_u8().await?);
+        }
+        match serde_json::from_slice(&line)? {
+            Reply::Result(result) => result.map(|_| stream).map_err(io::Error::other),
+            Reply::Progress(_) => Err(io::ErrorKind::InvalidData.into()),
+        }
+    };
+    opening.await.map_err(unreachable)
+}
+
+/// Notices a transfer that stands still.
+#[derive(Default)]
+pub(super) struct Watchdog(Notify);
+
+impl Watchdog {
+    pub(super) fn progress(&self) {
+        self.0.notify_one();
+    }
+
+    /// Runs a transfer until it ends, or makes no progress for so long.
+    pub(super) async fn guard<T>(
+        &self,
+        limit: Duration,
+        transfer: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
+        let stalled = async { while tokio::time::timeout(limit, self.0.notified()).await.is_ok() {} };
+        tokio::select! {
+            biased;
+            result = transfer => result,
+            () = stalled => Err(timed_out(limit)),
+        }
+    }
+}

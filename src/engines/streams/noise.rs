@@ -1,0 +1,79 @@
+//! Measures a link with noise. No engine service takes part.
+
+use std::io;
+use std::os::fd::AsFd;
+use std::time::Duration;
+
+use log_format::event::{Problem, Rate};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::timeout;
+
+use super::frame::{self, HEAD_BYTES, Head, Kind, Message};
+use super::meter::Meter;
+use super::tcp::Probe;
+use super::{local, timed_out};
+
+const NOISE_BYTES: u64 = 16 << 20;
+const PIECE_BYTES: usize = 64 << 10;
+/// The measurement ends after this time with what has arrived.
+const MEASURE_TIME: Duration = Duration::from_secs(5);
+/// Maximum time for the target's first answer.
+const ANSWER_TIME: Duration = Duration::from_secs(30);
+
+/// Measures the link to the host at the other end of the stream, which calls [`super::receive`].
+pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Result<Rate, Problem> {
+    let meter = Meter::new(Probe::of(&stream));
+    let (mut input, mut output) = tokio::io::split(stream);
+    let lost = |error| local::lost("target", error);
+    let opening = async {
+        Message::Measure.write(&mut output).await?;
+        acks(&mut input, &meter, 0).await
+    };
+    timeout(ANSWER_TIME, opening).await.map_err(|_| timed_out(ANSWER_TIME))?.map_err(lost)?;
+    let measuring = async { tokio::try_join!(acks(&mut input, &meter, NOISE_BYTES), pour(&mut output)) };
+    if let Ok(Err(error)) = timeout(MEASURE_TIME, measuring).await {
+        return Err(lost(error));
+    }
+    Some(meter.whole()).filter(|rate| 0 < rate.bytes).ok_or_else(|| timed_out(MEASURE_TIME))
+}
+
+async fn acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -> io::Result<()> {
+    let mut bytes = Vec::new();
+    loop {
+        match frame::read(input, &mut bytes).await? {
+            Some(Message::Ack(offset)) => meter.ack(offset),
+            Some(Message::Failed(problem)) => return Err(io::Error::other(problem)),
+            Some(_) | None => return Err(frame::out_of_turn()),
+        }
+        if until <= meter.offsets().1 {
+            return Ok(());
+        }
+    }
+}
+
+async fn pour(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+    let mut noise = blake3::Hasher::new().finalize_xof();
+    let mut bytes = Head { kind: Kind::Data, length: PIECE_BYTES, hash: [0; 32] }.encode();
+    bytes.resize(HEAD_BYTES + PIECE_BYTES, 0);
+    for _ in 0..NOISE_BYTES / PIECE_BYTES as u64 {
+        noise.fill(bytes.split_at_mut(HEAD_BYTES).1);
+        frame::write(output, &bytes).await?;
+    }
+    Ok(())
+}
+
+/// Acknowledges the noise, until it is all there or the source has had enough.
+pub(super) async fn absorb(
+    input: &mut (impl AsyncRead + Unpin),
+    output: &mut (impl AsyncWrite + Unpin),
+) -> io::Result<()> {
+    let (mut bytes, mut offset) = (Vec::new(), 0);
+    while Message::Ack(offset).write(output).await.is_ok() && offset < NOISE_BYTES {
+        match frame::read(input, &mut bytes).await {
+            Ok(None) => offset += (bytes.len() - HEAD_BYTES) as u64,
+            Ok(Some(_)) => return Err(frame::out_of_turn()),
+            Err(_) => break,
+        }
+    }
+    Ok(())
+}

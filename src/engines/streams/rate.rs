@@ -1,0 +1,101 @@
+//! Judges what held a transfer back. Pure.
+
+use log_format::event::{Limiter, Rate};
+
+/// Below this, the start of TCP and the round trips hide the speed of the link.
+const ENOUGH_BYTES: u64 = 8 << 20;
+
+/// The counters of a transfer since its first byte.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Reading {
+    /// Acknowledged by the target.
+    pub(super) bytes: u64,
+    pub(super) millis: u64,
+    /// With data in flight and no window or buffer in the way; `None`: the kernel does not say.
+    pub(super) busy_millis: Option<u64>,
+    /// Waiting for the source's store.
+    pub(super) starved_millis: u64,
+    /// Waiting because of the limit.
+    pub(super) paced_millis: u64,
+}
+
+impl Reading {
+    /// The rate from an earlier reading to this one. Whether there is enough data to judge depends on
+    /// all of it: a very slow link never carries enough within a few seconds.
+    pub(super) fn since(self, earlier: Self) -> Rate {
+        let millis = self.millis.saturating_sub(earlier.millis);
+        let busy =
+            self.busy_millis.map(|busy| busy.saturating_sub(earlier.busy_millis.unwrap_or(0)).min(millis));
+        let starved = self.starved_millis.saturating_sub(earlier.starved_millis);
+        let paced = self.paced_millis.saturating_sub(earlier.paced_millis);
+        let limiter = match busy {
+            _ if millis < 2 * paced => Limiter::Limit,
+            _ if self.bytes < ENOUGH_BYTES => Limiter::TooLittleData,
+            // Over a long distance even a trickle keeps data in flight.
+            _ if millis < 2 * starved => Limiter::Source,
+            None => Limiter::TooLittleData,
+            Some(busy) if 7 * millis < 10 * busy => Limiter::Link,
+            Some(busy) if starved < millis.saturating_sub(busy + starved + paced) => Limiter::Target,
+            Some(_) => Limiter::Source,
+        };
+        Rate {
+            bytes: self.bytes.saturating_sub(earlier.bytes),
+            millis,
+            busy_millis: busy.unwrap_or(0),
+            limiter,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn reading(bytes: u64, [millis, busy, starved_millis, paced_millis]: [u64; 4]) -> Reading {
+        Reading { bytes, millis, busy_millis: Some(busy), starved_millis, paced_millis }
+    }
+
+    #[test]
+    fn measured_transfers_are_blamed_on_their_cause() {
+        for (case, bytes, times, limiter) in [
+            ("160 KB dripped by a slow source", 160 << 10, [2_080, 4, 2_000, 0], Limiter::TooLittleData),
+            ("160 KB at once over 20 Mbps", 160 << 10, [56, 52, 0, 0], Limiter::TooLittleData),
+            ("16 MB over 20 Mbps", 16 * MIB, [7_045, 6_700, 10, 0], Limiter::Link),
+            ("16 MB over 100 Mbps", 16 * MIB, [1_511, 1_462, 10, 0], Limiter::Link),
+            ("a slow source nearby", 16 * MIB, [9_000, 300, 8_800, 0], Limiter::Source),
+            ("a slow source far away", 16 * MIB, [9_000, 8_900, 8_800, 0], Limiter::Source),
+            ("a slow target", 16 * MIB, [9_000, 400, 20, 0], Limiter::Target),
+            ("a limit of 10 Mbps", 16 * MIB, [13_400, 13_000, 20, 13_200], Limiter::Limit),
+            ("a limit above the link", 16 * MIB, [7_045, 6_700, 10, 600], Limiter::Link),
+        ] {
+            assert_eq!(reading(bytes, times).since(Reading::default()).limiter, limiter, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_good_link_far_away_is_never_blamed_for_a_low_rate() {
+        // Apparent Mbps of these sizes over 1 Gbps with 20, 100 and 200 ms, and 100 Mbps with 200 ms.
+        let sizes = [160 << 10, MIB, 4 * MIB, 8 * MIB, 16 * MIB];
+        let links = [[13, 52, 164, 282, 441], [3, 10, 34, 61, 110], [1, 5, 17, 31, 56], [1, 5, 16, 28, 44]];
+        for (bytes, mbps) in links.into_iter().flat_map(|link| sizes.into_iter().zip(link)) {
+            let millis = bytes * 8 / mbps / 1_000;
+            let rate = reading(bytes, [millis, millis, 0, 0]).since(Reading::default());
+            assert!(25 <= mbps || rate.limiter == Limiter::TooLittleData, "{bytes} at {mbps}");
+        }
+    }
+
+    #[test]
+    fn a_window_is_judged_by_its_own_times_and_by_all_bytes() {
+        let earlier = reading(20 * MIB, [60_000, 1_000, 58_000, 0]);
+        let rate = reading(21 * MIB, [75_000, 15_900, 58_000, 0]).since(earlier);
+        assert_eq!(rate, Rate { bytes: MIB, millis: 15_000, busy_millis: 14_900, limiter: Limiter::Link });
+    }
+
+    #[test]
+    fn without_the_kernels_counters_neither_link_nor_target_is_blamed() {
+        let blind = Reading { busy_millis: None, ..reading(16 * MIB, [7_000, 0, 0, 0]) };
+        assert_eq!(blind.since(Reading::default()).limiter, Limiter::TooLittleData);
+    }
+}

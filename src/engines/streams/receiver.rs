@@ -1,0 +1,105 @@
+//! The target's host process: asks whether the snapshot is wanted, and carries the stream.
+
+use std::future::pending;
+use std::io;
+use std::time::Duration;
+
+use log_format::event::Problem;
+use projections::plan::orders::Shipment;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::unix::{ReadHalf, WriteHalf};
+
+use super::frame::{self, Message};
+use super::local::{self, Watchdog};
+use super::{Side, noise};
+use crate::Client;
+
+/// How long the source has to read the last word and close. Closing first could destroy that word.
+const LINGER: Duration = Duration::from_secs(5);
+/// What has arrived is passed on in pieces of up to this size.
+const PIECE_BYTES: usize = 256 << 10;
+
+/// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is taken
+/// only if `admit` agrees. The sender learns of every problem.
+pub async fn receive<F: Future<Output = Result<(), Problem>>>(
+    client: &Client,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    admit: impl FnOnce(&Shipment) -> F,
+) -> Result<(), Problem> {
+    let (mut input, mut output) = tokio::io::split(stream);
+    let watchdog = Watchdog::default();
+    let transfer = async {
+        let shipment = match frame::read(&mut input, &mut Vec::new()).await.map_err(lost)? {
+            Some(Message::Ship(shipment)) => shipment,
+            Some(Message::Measure) => return noise::absorb(&mut input, &mut output).await.map_err(lost),
+            Some(_) | None => return Err(lost(frame::out_of_turn())),
+        };
+        admit(&shipment).await?;
+        let mut service = local::open(client, Side::Target, &shipment).await?;
+        let (from_service, to_service) = service.split();
+        tokio::select! {
+            biased;
+            result = answer(from_service, &mut output, &watchdog) => result,
+            error = carry(&mut input, to_service, &watchdog) => Err(lost(error)),
+        }
+    };
+    let result = watchdog.guard(client.copy_timeout, transfer).await;
+    let farewell = async {
+        result.clone().map_or_else(Message::Failed, |()| Message::Committed).write(&mut output).await?;
+        tokio::io::copy(&mut input, &mut tokio::io::sink()).await
+    };
+    // A source that misses the last word repeats the shipment.
+    let _ = tokio::time::timeout(LINGER, farewell).await;
+    result
+}
+
+fn lost(error: io::Error) -> Problem {
+    local::lost("source", error)
+}
+
+/// Passes the service's messages on, except for its last one.
+async fn answer(
+    mut service: ReadHalf<'_>,
+    source: &mut (impl AsyncWrite + Unpin),
+    watchdog: &Watchdog,
+) -> Result<(), Problem> {
+    let mut bytes = Vec::new();
+    loop {
+        match frame::read(&mut service, &mut bytes).await.map_err(local::unreachable)? {
+            Some(Message::Committed) => return Ok(()),
+            Some(Message::Failed(problem)) => return Err(problem),
+            Some(_) | None => frame::write(source, &bytes).await.map_err(lost)?,
+        }
+        watchdog.progress();
+    }
+}
+
+/// Passes the source's bytes on, until it has gone.
+async fn carry(
+    source: &mut (impl AsyncRead + Unpin),
+    mut service: WriteHalf<'_>,
+    watchdog: &Watchdog,
+) -> io::Error {
+    let mut piece = Vec::with_capacity(PIECE_BYTES);
+    loop {
+        piece.clear();
+        match source.read_buf(&mut piece).await {
+            Ok(0) => return io::ErrorKind::UnexpectedEof.into(),
+            Ok(_) => {}
+            Err(error) => return error,
+        }
+        // TLS gives one record at a time. An error here comes again with the next read.
+        while piece.len() < PIECE_BYTES {
+            tokio::select! {
+                biased;
+                read = source.read_buf(&mut piece) => if !matches!(read, Ok(1..)) { break },
+                () = std::future::ready(()) => break,
+            }
+        }
+        if service.write_all(&piece).await.is_err() {
+            // A service that has stopped reading says why.
+            return pending().await;
+        }
+        watchdog.progress();
+    }
+}

@@ -1,0 +1,140 @@
+//! A service's connection in a transfer. It blocks, and has no time limit: the host process has one,
+//! and closes the connection.
+
+use std::io::{self, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use projections::plan::orders::{Answer, Fence, Shipment};
+use rustix::event::{PollFd, PollFlags, Timespec};
+
+use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};
+use super::local::SOCKET_BYTES;
+use super::{Side, source, target};
+use crate::stores::{Pools, VolumeStore, Work, failed};
+use crate::wire::Reply;
+
+/// How often a side that works without sending says so.
+const BUSY_TIME: Duration = Duration::from_millis(250);
+/// How soon a cancelled transfer stops reading.
+const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+
+/// One side of one transfer.
+pub(super) struct Part<'a> {
+    pub(super) line: &'a Line,
+    pub(super) shipment: &'a Shipment,
+    pub(super) store: &'a dyn VolumeStore,
+    pub(super) work: &'a Work,
+    check_epoch: &'a dyn Fn(Fence) -> Result<(), Problem>,
+}
+
+impl Part<'_> {
+    /// Fails if the transfer is cancelled, or the service has seen a later epoch by now.
+    pub(super) fn check(&self) -> Result<(), Problem> {
+        self.work.check().and_then(|()| (self.check_epoch)(self.shipment.fence))
+    }
+}
+
+pub(super) struct Line {
+    socket: UnixStream,
+    last_sent: Mutex<Instant>,
+}
+
+/// Serves a connection whose request was read. `check_epoch` refuses an earlier epoch.
+pub(crate) fn serve(
+    socket: UnixStream,
+    (side, shipment): (Side, &Shipment),
+    pools: &Pools,
+    check_epoch: &dyn Fn(Fence) -> Result<(), Problem>,
+) {
+    let pool = if side == Side::Source { &shipment.from_pool } else { &shipment.to_pool };
+    let store = pools.get(pool).and_then(|store| check_epoch(shipment.fence).map(|()| store));
+    let verdict = store.as_ref().map(|_| Answer::Done).map_err(Problem::clone);
+    let (Ok(()), Ok(store)) = (answer(&socket, verdict), store) else { return };
+    let line = Arc::new(Line { socket, last_sent: Mutex::new(Instant::now()) });
+    let reporter = Arc::clone(&line);
+    let work = Work::new(move |_| reporter.say_busy());
+    std::thread::scope(|scope| {
+        scope.spawn(|| line.watch(&work));
+        // A panic must end the watch as well.
+        let _closing = Closing(&line.socket);
+        let part = Part { line: &line, shipment, store: &*store, work: &work, check_epoch };
+        let result = if side == Side::Source { source::run(&part) } else { target::run(&part) };
+        if let Err(problem) = result.map_err(failed("copy the snapshot")) {
+            tracing::info!(vps = %shipment.fence.vps, ?side, %problem, "a transfer failed");
+            let _ = line.say(&Message::Failed(problem));
+        }
+    });
+}
+
+struct Closing<'a>(&'a UnixStream);
+
+impl Drop for Closing<'_> {
+    fn drop(&mut self) {
+        let _ = self.0.shutdown(Shutdown::Both);
+    }
+}
+
+fn answer(mut socket: &UnixStream, verdict: Result<Answer, Problem>) -> io::Result<()> {
+    socket.set_nonblocking(false)?;
+    socket.set_read_timeout(None)?;
+    socket.set_write_timeout(None)?;
+    rustix::net::sockopt::set_socket_send_buffer_size(socket, SOCKET_BYTES)?;
+    let mut line = serde_json::to_vec(&Reply::Result(verdict))?;
+    line.push(b'\n');
+    socket.write_all(&line)
+}
+
+impl Line {
+    pub(super) fn say(&self, message: &Message) -> io::Result<()> {
+        *self.last_sent.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        (&self.socket).write_all(&message.encode()?)
+    }
+
+    pub(super) fn send_data(&self, data: &[u8], hash: Hash) -> io::Result<()> {
+        *self.last_sent.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        (&self.socket).write_all(&Head { kind: Kind::Data, length: data.len(), hash }.encode())?;
+        (&self.socket).write_all(data)
+    }
+
+    /// Reads the next frame that says more than "busy", with its body in `body`.
+    pub(super) fn read(&self, body: &mut Vec<u8>) -> io::Result<(Head, Option<Message>)> {
+        loop {
+            let mut start = [0; HEAD_BYTES];
+            (&self.socket).read_exact(&mut start)?;
+            let head = Head::decode(start)?;
+            body.resize(head.length, 0);
+            (&self.socket).read_exact(body)?;
+            match head.message(body)? {
+                Some(Message::Busy) => {}
+                message => return Ok((head, message)),
+            }
+        }
+    }
+
+    pub(super) fn listen(&self) -> io::Result<Message> {
+        self.read(&mut Vec::new())?.1.ok_or_else(frame::out_of_turn)
+    }
+
+    /// Stores report from the thread that writes the frames, so this never splits one.
+    fn say_busy(&self) {
+        if BUSY_TIME <= self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() {
+            // The watch notices a closed connection.
+            let _ = self.say(&Message::Busy);
+        }
+    }
+
+    /// Cancels the work when the connection closes, and ends reading when the work is cancelled.
+    fn watch(&self, work: &Work) {
+        while work.check().is_ok() {
+            if rustix::event::poll(&mut [PollFd::new(&self.socket, PollFlags::RDHUP)], Some(&GLANCE)) == Ok(1)
+            {
+                work.cancel();
+            }
+        }
+        let _ = self.socket.shutdown(Shutdown::Read);
+    }
+}

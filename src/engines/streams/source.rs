@@ -1,0 +1,109 @@
+//! The source's service: chooses the base, and makes the stream.
+
+use std::io::{self, Write};
+
+use log_format::event::{Problem, ProblemCode};
+
+use super::base;
+use super::frame::{self, Hash, MAX_BODY, Message, Plan};
+use super::service::Part;
+use crate::stores::{Cargo, no_snapshot};
+
+pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
+    let (cargo, plan) = plan(part)?;
+    part.line.say(&Message::Plan(plan))?;
+    if cargo.base == Some(cargo.snapshot) {
+        return Ok(());
+    }
+    let Message::Resume(offset, hash) = part.line.listen()? else { return Err(frame::out_of_turn()) };
+    if offset == 0 || !pour(part, &cargo, Some((offset, hash)))? {
+        part.line.say(&Message::Start(0))?;
+        pour(part, &cargo, None)?;
+    }
+    Ok(())
+}
+
+fn plan(part: &Part<'_>) -> io::Result<(Cargo, Plan)> {
+    let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
+    let snapshot =
+        part.store.snapshots(vps).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
+    let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
+    let Message::Inventory(kind, inventory) = part.line.listen()? else { return Err(frame::out_of_turn()) };
+    let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
+    if kind != part.store.kind() {
+        let (own, pool) = (part.store.kind().name(), &part.shipment.to_pool);
+        return refuse(format!(
+            "a snapshot of {own} cannot go into pool {pool}, which is of {}",
+            kind.name()
+        ));
+    }
+    let (base, fallback) = match inventory.iter().find(|(theirs, _)| *theirs == point) {
+        Some((_, guid)) if *guid == snapshot.guid => {
+            (Some(snapshot), Some(format!("the target has recovery point {point} already")))
+        }
+        Some(_) => {
+            return refuse(format!(
+                "the target has a recovery point {point} with other contents, and keeps it"
+            ));
+        }
+        None => {
+            let candidates = part.store.bases(vps, point).map_err(io::Error::other)?;
+            base::choose(&candidates, &inventory, part.shipment.expected_base)
+        }
+    };
+    let cargo = Cargo { vps, snapshot, base };
+    let estimate = if base == Some(snapshot) { Ok(0) } else { part.store.estimate(&cargo, part.work) };
+    let (base, estimate) = (base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
+    Ok((cargo, Plan { guid: snapshot.guid, base, fallback, estimate }))
+}
+
+/// Makes the stream, and sends what follows the prefix. Returns false, with nothing sent, if the
+/// stream does not begin with that prefix.
+fn pour(part: &Part<'_>, cargo: &Cargo, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
+    let mut out = Outflow { part, hasher: blake3::Hasher::new(), prefix, differs: false };
+    let result = part.store.send(cargo, &mut out, part.work);
+    if out.differs || (result.is_ok() && out.prefix.is_some()) {
+        return Ok(false);
+    }
+    result.and_then(|()| part.check()).map_err(io::Error::other)?;
+    part.line.say(&Message::End(out.hasher.count(), out.hasher.finalize().into())).map(|()| true)
+}
+
+struct Outflow<'a> {
+    part: &'a Part<'a>,
+    hasher: blake3::Hasher,
+    /// The length and the hash of what the target has, until the stream has come that far.
+    prefix: Option<(u64, Hash)>,
+    differs: bool,
+}
+
+impl Write for Outflow<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let differs = || io::Error::other("the stream differs from that of the earlier attempt");
+        if self.differs {
+            return Err(differs());
+        }
+        let to_skip = self.prefix.map(|(length, _)| length - self.hasher.count());
+        let piece = bytes.split_at(to_skip.unwrap_or(MAX_BODY as u64).min(bytes.len() as u64) as usize).0;
+        self.hasher.update(piece);
+        match self.prefix {
+            None => self.part.line.send_data(piece, self.hasher.finalize().into())?,
+            Some((length, _)) if self.hasher.count() < length => {
+                self.part.work.report(self.hasher.count(), None)
+            }
+            Some((length, hash)) if self.hasher.finalize() == hash => {
+                self.prefix = None;
+                self.part.line.say(&Message::Start(length))?;
+            }
+            Some(_) => {
+                self.differs = true;
+                return Err(differs());
+            }
+        }
+        Ok(piece.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,192 @@
+//! The target's service: checks the stream, feeds its store, and keeps the bytes for another attempt.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufRead, Read, Seek, Write};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use log_format::event::{Problem, ProblemCode};
+
+use super::frame::{self, Message, Plan};
+use super::service::Part;
+use crate::stores::{Cargo, Incoming, Snapshot, failed};
+
+/// An acknowledgement is sent after so many bytes, or after so much time.
+const ACK_BYTES: u64 = 1 << 20;
+const ACK_TIME: Duration = Duration::from_millis(100);
+/// The spool is read in pieces of this size.
+const PIECE_BYTES: usize = 256 << 10;
+
+pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
+    let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
+    let _turn = part.store.inbox().admit(vps, point, part.work).map_err(io::Error::other)?;
+    let own = part.store.snapshots(vps).map_err(io::Error::other)?;
+    part.line
+        .say(&Message::Inventory(part.store.kind(), own.iter().map(|own| (own.point, own.guid)).collect()))?;
+    let Message::Plan(plan) = part.line.listen()? else { return Err(frame::out_of_turn()) };
+    let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
+    let cargo = Cargo { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
+    let spool = part.store.inbox().spool(vps, point);
+    let mut result = Ok(());
+    if !own.contains(&cargo.snapshot) {
+        if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|own| own.point == point) {
+            return Err(frame::out_of_turn());
+        }
+        result = take(part, &cargo, &plan, &spool);
+    }
+    match result {
+        // Only a cut leaves the bytes for the next attempt.
+        Err(_) if part.work.check().is_err() => {
+            let detail = "the target gave the transfer up: its recovery point was removed, or is sent again";
+            Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
+        }
+        result => {
+            let _ = fs::remove_file(spool);
+            result.and_then(|()| part.line.say(&Message::Committed))
+        }
+    }
+}
+
+fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<()> {
+    let spare = spare_bytes(part, plan.estimate).map_err(io::Error::other)?;
+    let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
+    let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
+    while let count @ 1.. = spool.read(&mut piece)? {
+        hasher.update(piece.split_at(count).0);
+        part.work.check().map_err(io::Error::other)?;
+        part.work.report(hasher.count(), None);
+    }
+    part.line.say(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
+    match part.line.listen().inspect_err(|error| note_cut(part, error))? {
+        Message::Start(offset) if offset == hasher.count() => spool.rewind()?,
+        Message::Start(0) => {
+            hasher.reset();
+            spool.set_len(0)?;
+        }
+        _ => return Err(frame::out_of_turn()),
+    }
+    let mut inflow = Inflow {
+        part,
+        spool,
+        to_replay: hasher.count(),
+        // Half of what is left stays for the running servers.
+        to_spool: spare / 2,
+        hasher,
+        piece: Vec::new(),
+        taken: 0,
+        acked: None,
+        has_ended: false,
+    };
+    part.store.receive(cargo, &mut inflow, part.work).map_err(io::Error::other)
+}
+
+/// A connection that has closed cancels the work, even before the watch has seen it.
+fn note_cut(part: &Part<'_>, error: &io::Error) {
+    if error.get_ref().is_none_or(|inner| !inner.is::<Problem>()) {
+        part.work.cancel();
+    }
+}
+
+/// The free bytes that the snapshot leaves.
+fn spare_bytes(part: &Part<'_>, estimate: u64) -> Result<u64, Problem> {
+    let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
+    free.checked_sub(need).ok_or_else(|| {
+        let (host, free, need) = (part.shipment.to_host, size(free), size(need));
+        Problem::new(ProblemCode::NoSpace, format!("target {host}: {free} free, about {need} needed"))
+    })
+}
+
+fn size(bytes: u64) -> String {
+    let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MB") } else { (1 << 30, "GB") };
+    format!("{:.1} {name}", bytes as f64 / f64::from(unit))
+}
+
+/// The stream as the store reads it: first the spool, then the connection.
+struct Inflow<'a> {
+    part: &'a Part<'a>,
+    /// It needs no sync: the next attempt compares whatever it holds with the source.
+    spool: File,
+    to_replay: u64,
+    /// When this is used up, the spool stays a prefix.
+    to_spool: u64,
+    hasher: blake3::Hasher,
+    piece: Vec<u8>,
+    taken: usize,
+    acked: Option<(u64, Instant)>,
+    has_ended: bool,
+}
+
+impl Inflow<'_> {
+    fn replay(&mut self) -> io::Result<()> {
+        self.piece.resize(self.to_replay.min(PIECE_BYTES as u64) as usize, 0);
+        self.spool.read_exact(&mut self.piece)?;
+        self.to_replay -= self.piece.len() as u64;
+        self.part.work.report(self.hasher.count() - self.to_replay, None);
+        Ok(())
+    }
+
+    fn ack(&mut self) -> io::Result<()> {
+        self.acked = Some((self.hasher.count(), Instant::now()));
+        self.part.line.say(&Message::Ack(self.hasher.count()))
+    }
+
+    fn fetch(&mut self) -> io::Result<()> {
+        let offset = self.hasher.count();
+        if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_TIME <= at.elapsed()) {
+            self.ack()?;
+        }
+        match self.part.line.read(&mut self.piece)? {
+            (head, None) if self.hasher.update(&self.piece).finalize() == head.hash => {
+                let left = self.to_spool.checked_sub(self.piece.len() as u64);
+                self.to_spool = left.filter(|_| self.spool.write_all(&self.piece).is_ok()).unwrap_or(0);
+                Ok(())
+            }
+            (_, Some(Message::End(length, hash))) if length == offset && self.hasher.finalize() == hash => {
+                self.piece.clear();
+                self.has_ended = true;
+                self.ack()
+            }
+            (_, None | Some(Message::End(..))) => Err(frame::mismatch(offset)),
+            (_, Some(_)) => Err(frame::out_of_turn()),
+        }
+    }
+}
+
+impl BufRead for Inflow<'_> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        while self.piece.len() <= self.taken && !self.has_ended {
+            self.taken = 0;
+            let result = match self.to_replay {
+                0 => self.fetch().inspect_err(|error| note_cut(self.part, error)),
+                _ => self.replay(),
+            };
+            // As a problem, no store takes it for the end of the stream or for its own pipe.
+            result
+                .inspect_err(|_| self.piece.clear())
+                .map_err(failed("read the stream"))
+                .map_err(io::Error::other)?;
+        }
+        Ok(self.piece.get(self.taken..).unwrap_or_default())
+    }
+
+    fn consume(&mut self, count: usize) {
+        self.taken += count;
+    }
+}
+
+impl Read for Inflow<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.fill_buf()?.read(buffer)?;
+        self.consume(count);
+        Ok(count)
+    }
+}
+
+impl Incoming for Inflow<'_> {
+    fn approve(&mut self) -> Result<(), Problem> {
+        if !self.fill_buf().map_err(failed("read the stream"))?.is_empty() {
+            return Err(Problem::new(ProblemCode::CorruptStream, "the stream goes on after its snapshot"));
+        }
+        self.part.check()
+    }
+}
