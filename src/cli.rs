@@ -20,6 +20,7 @@ mod demo;
 mod diff;
 mod doctor;
 mod endpoints;
+mod engines;
 mod explain;
 mod feeds;
 mod finding;
@@ -82,6 +83,11 @@ enum Command {
     Check(check::Arguments),
     /// Run this host
     Serve(serve::Arguments),
+    /// Run the engine service, which has root and runs this host's virtual servers
+    Engines(engines::Arguments),
+    /// Run the SIP registrar of the template `registrar`
+    #[command(hide = true)]
+    Registrar,
     /// Find attacks in capture files
     Capture(capture::Arguments),
     /// Read a host's log
@@ -268,6 +274,8 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Setup(arguments) => setup::run(&arguments),
         Command::Check(arguments) => check::run(&arguments),
         Command::Serve(arguments) => serve::run(&arguments),
+        Command::Engines(arguments) => engines::run(&arguments),
+        Command::Registrar => engines::registrar(),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),
         Command::Replay(arguments) => replay::run(&arguments),

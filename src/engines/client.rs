@@ -8,7 +8,7 @@ use projections::plan::orders::{Answer, Order, Progress};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::wire::{self, MAX_LINE, Reply, Request};
+use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 
 /// Gives orders to the engine service of this host.
 #[derive(Debug, Clone)]
@@ -47,12 +47,17 @@ impl Client {
         })
     }
 
+    pub(crate) async fn connect(&self) -> io::Result<UnixStream> {
+        let socket = ShortPath::to(&wire::socket(&self.directory))?;
+        UnixStream::connect(&socket).await
+    }
+
     async fn exchange(
         &self,
         request: &Request,
         mut report: impl FnMut(Progress),
     ) -> io::Result<Result<Answer, Problem>> {
-        let mut stream = BufReader::new(UnixStream::connect(wire::socket(&self.directory)).await?);
+        let mut stream = BufReader::new(self.connect().await?);
         let mut line = serde_json::to_vec(request)?;
         line.push(b'\n');
         stream.write_all(&line).await?;

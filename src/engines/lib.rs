@@ -1,9 +1,29 @@
 //! The engine service: the only part of Palisade that needs root. It takes the typed orders of
 //! [`projections::plan::orders`] over a local socket, and drives engines and stores.
+//!
+//! It knows nothing of the log, and trusts neither its host nor an image nor a snapshot. It can be
+//! killed at any moment: virtual servers run on, and the next service finds them. [`serve`] runs
+//! it, [`Client`] talks to it, and docs/internals/engines.md gives the reasons.
 
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 
 mod client;
+mod engine;
+mod images;
+mod lxc;
+mod network;
+mod problem;
+mod process;
+mod qemu;
+mod records;
+mod service;
+mod spawn;
+pub mod stores;
+mod user;
+pub mod virtualization;
 mod wire;
 
 pub use client::Client;
+pub use service::{Lifetime, serve, stop_servers};
+pub use spawn::spawn;
+pub use user::User;

@@ -1,10 +1,13 @@
 //! The messages on the service's socket: one JSON line each. A connection carries one request, any
 //! number of reports of progress, and one result. Closing it early cancels a long order.
 
+use std::io;
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
 use projections::plan::orders::{Answer, Order, Progress};
+use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
 /// Maximum bytes of a line: the leases of a full host fit several times.
@@ -13,6 +16,26 @@ pub(crate) const MAX_LINE: u64 = 1 << 20;
 /// The service's socket in its folder.
 pub(crate) fn socket(directory: &Path) -> PathBuf {
     directory.join("orders.sock")
+}
+
+/// A path to a socket through its open folder: an address holds only 107 bytes.
+pub(crate) struct ShortPath {
+    _folder: OwnedFd,
+    path: PathBuf,
+}
+
+impl ShortPath {
+    pub(crate) fn to(socket: &Path) -> io::Result<Self> {
+        let (folder, name) = socket.parent().zip(socket.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+        let folder = rustix::fs::open(folder, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
+        Ok(Self { path: crate::records::path_of(&folder).join(name), _folder: folder })
+    }
+}
+
+impl AsRef<Path> for ShortPath {
+    fn as_ref(&self) -> &Path {
+        &self.path
+    }
 }
 
 /// The first line of a connection.

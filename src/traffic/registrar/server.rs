@@ -1,7 +1,7 @@
 //! The loop around the registrar: sockets, clock, tap.
 
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -83,7 +83,25 @@ impl Server {
         if listen.is_empty() || SOCKETS < listen.len() {
             return Err(ServerError::Addresses(listen.len()));
         }
+        if let Some(address) = listen.iter().find(|address| address.ip().is_unspecified()) {
+            return Err(ServerError::Unspecified(*address));
+        }
         let ports = listen.iter().map(|address| Port::bind(*address)).collect::<Result<_, _>>()?;
+        Self::new(ports, options, tap)
+    }
+
+    /// Binds a port on every address, of IPv6 too if the kernel has it. Such a registrar does not
+    /// know its own address, so it records nothing and sends no requests.
+    ///
+    /// # Errors
+    /// When the port cannot be used.
+    pub fn bind_everywhere(port: u16, options: RegistrarOptions) -> Result<Self, ServerError> {
+        let mut ports = vec![Port::bind((Ipv4Addr::UNSPECIFIED, port).into())?];
+        ports.extend(Port::bind((Ipv6Addr::UNSPECIFIED, port).into()));
+        Self::new(ports, RegistrarOptions { qualify: None, ..options }, None)
+    }
+
+    fn new(ports: Vec<Port>, options: RegistrarOptions, tap: Option<Tap>) -> Result<Self, ServerError> {
         let registrar = Registrar::new(options, clock::dice().map_err(ServerError::Seed)?);
         Ok(Self { ports, registrar: Mutex::new(registrar), tap })
     }
@@ -192,9 +210,6 @@ impl Server {
 
 impl Port {
     fn bind(address: SocketAddr) -> Result<Self, ServerError> {
-        if address.ip().is_unspecified() {
-            return Err(ServerError::Unspecified(address));
-        }
         let socket = clock::udp(address).map_err(|error| ServerError::Listen(address, error))?;
         let local = socket.local_addr().map_err(|error| ServerError::Listen(address, error))?;
         Ok(Self { local, socket, probes: Mutex::default() })

@@ -1,0 +1,59 @@
+//! `palisade engines`: the engine service, and the program of its template `registrar`.
+
+use std::path::PathBuf;
+
+use anyhow::Context;
+use engines::{Lifetime, User};
+use log_format::event::{Problem, ProblemCode};
+use traffic::registrar::server::Server;
+use traffic::registrar::{RegistrarOptions, numbered_accounts};
+use traffic::stop::Stop;
+
+use super::Failure;
+
+/// The accounts of the template, which the catalogue names; the demo's phones have the same.
+const FIRST_ACCOUNT: u32 = 100;
+const ACCOUNTS: u32 = 20;
+const SIP_PORT: u16 = 5060;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The service's folder: the host's data directory with `-engines` after its name
+    #[arg(long, value_name = "DIR")]
+    directory: PathBuf,
+    /// The user that runs the host; only this user and root may give orders
+    #[arg(long, value_name = "NAME|UID", required_unless_present = "stop_servers")]
+    user: Option<String>,
+    /// End once no order has come for 15 s and no server with a lease runs
+    #[arg(long)]
+    until_idle: bool,
+    /// End the service and stop all its servers gracefully, as before a shutdown
+    #[arg(long, conflicts_with_all = ["user", "until_idle"])]
+    stop_servers: bool,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let log = tracing_subscriber::fmt().with_writer(std::io::stderr);
+    log.with_ansi(false).log_internal_errors(false).init();
+    let lifetime = if arguments.until_idle { Lifetime::UntilIdle } else { Lifetime::Endless };
+    let ended = match &arguments.user {
+        Some(user) => User::find(user).and_then(|user| engines::serve(&arguments.directory, user, lifetime)),
+        None => engines::stop_servers(&arguments.directory),
+    };
+    ended.map_err(|problem: Problem| {
+        if problem.code == ProblemCode::Invalid {
+            Failure::Usage(problem.detail)
+        } else {
+            Failure::Failed(problem.into())
+        }
+    })
+}
+
+pub(super) fn registrar() -> Result<(), Failure> {
+    let stop = Stop::new();
+    stop.follow_signals().context("watch for signals")?;
+    let options =
+        RegistrarOptions { accounts: numbered_accounts(FIRST_ACCOUNT, ACCOUNTS), ..RegistrarOptions::default() };
+    let server = Server::bind_everywhere(SIP_PORT, options).context("start the registrar")?;
+    Ok(server.run(&stop, |_| {}).context("run the registrar")?)
+}

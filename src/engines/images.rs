@@ -1,0 +1,58 @@
+//! Fills the volume of a container: from the catalogue, or from an OCI image.
+
+pub(crate) mod catalogue;
+mod layer;
+mod oci;
+mod password;
+mod programs;
+mod root;
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use log_format::event::Problem;
+use projections::plan::orders::Contents;
+
+use self::root::Root;
+use crate::engine::Filling;
+use crate::lxc::ROOTFS;
+use crate::lxc::launch::{self, Launch};
+use crate::problem::{Doing, invalid};
+use crate::records;
+use crate::stores::Work;
+
+pub(crate) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+    // No user of the host may reach the container's set-user-id programs.
+    std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
+    fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")?;
+    let rootfs = draft.join(ROOTFS);
+    match filling.contents {
+        Contents::Template(name) => {
+            let root = Root::create(&rootfs)?;
+            complete(draft, &root, &catalogue::build(name, &root, filling.cache, work)?)?;
+        }
+        Contents::Image(path) => {
+            if filling.password.is_none() {
+                return Err(invalid("a server from an OCI image needs a root password: the image's own is public"));
+            }
+            let root = Root::create(&rootfs)?;
+            complete(draft, &root, &oci::unpack(Path::new(path), filling.reader, &root, work)?)?;
+        }
+        Contents::Point { .. } => drop(Launch::read(draft)?),
+    }
+    let Some(password) = filling.password else { return Ok(()) };
+    let root = Root::open(&rootfs)?;
+    if matches!(filling.contents, Contents::Image(_)) && password::is_current(&root, password, work)? {
+        return Err(invalid("this root password is the image's own, which is public; choose another one"));
+    }
+    password::set(&root, password, work)
+}
+
+fn complete(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {
+    launch.check()?;
+    for folder in ["dev", "proc", "sys"].into_iter().chain(launch.directory.as_deref()) {
+        root.folder(Path::new(folder)).doing(format_args!("make the folder {folder} in the image"))?;
+    }
+    records::write(&draft.join(launch::FILE), launch)
+}

@@ -1,0 +1,143 @@
+//! The templates that a host builds by itself.
+
+use std::fs::{self, File};
+use std::io::BufReader;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, TryLockError};
+use std::time::Duration;
+
+use log_format::event::{EngineKind, Lack, Problem, Template};
+
+use super::root::{Access, Root};
+use super::{layer, programs};
+use crate::lxc::launch::{Launch, SIGTERM, SYSTEMD_HALT};
+use crate::problem::{Doing, invalid, lack_of, missing, quoted};
+use crate::process::wait_for;
+use crate::records;
+use crate::stores::{Work, program};
+
+/// An older archive of Debian is built again, for its security updates.
+const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
+/// The name and the identity of the building machine stay out of the archive.
+const MMDEBSTRAP: &str = r#"umask 022; exec mmdebstrap --quiet --mode=root --variant=apt --format=tar \
+    --include=systemd-sysv,dbus,iproute2,procps,ca-certificates \
+    --customize-hook='rm -f "$1/etc/hostname" "$1/var/lib/dbus/machine-id"; : >"$1/etc/machine-id"' "$@""#;
+
+struct Recipe {
+    name: &'static str,
+    about: &'static str,
+    /// Programs, each with its Debian package.
+    needs: &'static [(&'static str, &'static str)],
+    build: fn(&Root, &Path, &Work) -> Result<Launch, Problem>,
+}
+
+const RECIPES: [Recipe; 3] = [
+    Recipe {
+        name: "busybox",
+        about: "A shell and small tools; it runs the programs in /etc/services.d.",
+        needs: &[("busybox", "busybox-static")],
+        build: busybox,
+    },
+    Recipe {
+        name: "registrar",
+        about: "A SIP registrar to try things with: UDP port 5060, accounts 100 to 119, passwords like Kx7-100-vQ.",
+        needs: &[("busybox", "busybox-static")],
+        build: registrar,
+    },
+    Recipe {
+        name: "debian",
+        about: "A minimal Debian with systemd; the first server takes some minutes to download.",
+        needs: &[("mmdebstrap", "mmdebstrap debian-archive-keyring")],
+        build: debian,
+    },
+];
+
+/// The catalogue. Every template also lacks what its engine lacks.
+pub(crate) fn templates(engine_lack: Option<&Lack>) -> Vec<Template> {
+    let describe = |recipe: &Recipe| Template {
+        name: recipe.name.to_owned(),
+        engine: EngineKind::Lxc,
+        about: recipe.about.to_owned(),
+        lack: engine_lack.cloned().or_else(|| lack_of(recipe.needs)),
+    };
+    RECIPES.iter().map(describe).collect()
+}
+
+pub(super) fn build(name: &str, root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
+    let recipe = RECIPES.iter().find(|recipe| recipe.name == name).ok_or_else(|| {
+        let names = RECIPES.map(|recipe| recipe.name).join(", ");
+        invalid(format!("{} is not a template; the catalogue has {names}", quoted(name)))
+    })?;
+    lack_of(recipe.needs).map_or_else(|| (recipe.build)(root, cache, work), |lack| Err(missing(lack)))
+}
+
+fn busybox(root: &Root, _: &Path, work: &Work) -> Result<Launch, Problem> {
+    let path = program::run(program::command("sh").args(["-c", "command -v busybox"]), work)?;
+    programs::install(root, Path::new(path.trim()), "bin/busybox", work)?;
+    let tools = program::run(program::command("busybox").arg("--list"), work)?;
+    for tool in tools.lines().filter(|tool| *tool != "busybox") {
+        let link = Path::new("bin").join(tool);
+        root.link(&link, Access::root(0o777), Path::new("busybox")).doing("link the tools of busybox")?;
+    }
+    for (folder, mode) in [("etc/services.d", 0o755), ("root", 0o700), ("tmp", 0o1777), ("var/log", 0o755)] {
+        let made = root.folder(Path::new(folder)).and_then(|_| root.spot(Path::new(folder)));
+        made.and_then(|spot| Access::root(mode).apply(&spot.path)).doing(format_args!("make /{folder}"))?;
+    }
+    root.put("etc/passwd", Access::root(0o644), "root:x:0:0:root:/root:/bin/sh\n")?;
+    root.put("etc/group", Access::root(0o644), "root:x:0:\n")?;
+    root.put("etc/shadow", Access::root(0o600), "root:*:::::::\n")?;
+    root.put("etc/hosts", Access::root(0o644), "127.0.0.1 localhost\n::1 localhost\n")?;
+    root.put("sbin/init", Access::root(0o755), include_str!("init.sh"))?;
+    Ok(Launch::of_init(SIGTERM))
+}
+
+fn registrar(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
+    let launch = busybox(root, cache, work)?;
+    // This path stays valid when an upgrade replaces the program's file.
+    let this_program = PathBuf::from(format!("/proc/{}/exe", std::process::id()));
+    programs::install(root, &this_program, "usr/bin/palisade", work)?;
+    root.put("etc/services.d/registrar", Access::root(0o755), "#!/bin/sh\nexec /usr/bin/palisade registrar\n")?;
+    Ok(launch)
+}
+
+fn debian(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
+    static BUILDING: Mutex<()> = Mutex::new(());
+    let mut turn = None;
+    wait_for(Duration::MAX, || {
+        turn = Some(BUILDING.try_lock()).filter(|turn| !matches!(turn, Err(TryLockError::WouldBlock)));
+        turn.is_some() || work.check().is_err()
+    });
+    work.check()?;
+    let path = cache.join("debian.tar");
+    let age = fs::metadata(&path).and_then(|found| found.modified()).ok().and_then(|at| at.elapsed().ok());
+    if age.is_none_or(|age| age > CACHE_LIFETIME) {
+        match bootstrap(&path, &cache.join("building"), work) {
+            Err(problem) if path.exists() => tracing::warn!("using an old archive of Debian: {problem}"),
+            other => other?,
+        }
+    }
+    let archive = File::open(&path).doing("open the archive of Debian")?;
+    drop(turn);
+    layer::apply(BufReader::new(archive), root, work)?;
+    Ok(Launch::of_init(SYSTEMD_HALT))
+}
+
+fn bootstrap(archive: &Path, scratch: &Path, work: &Work) -> Result<(), Problem> {
+    records::remove(scratch).and_then(|()| fs::create_dir(scratch)).doing("make room for Debian")?;
+    let draft = scratch.join("debian.tar");
+    // In namespaces of its own, its mounts and its processes end with it.
+    let mut command = program::command("unshare");
+    command.args(["--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", MMDEBSTRAP, "build"]);
+    let built = program::run(command.env("TMPDIR", scratch).arg(suite()).arg(&draft), work).and_then(|_| {
+        File::open(&draft).and_then(|file| file.sync_all()).doing("keep the archive of Debian")?;
+        fs::rename(&draft, archive).doing("keep the archive of Debian")
+    });
+    built.and(records::remove(scratch).doing("remove what built Debian"))
+}
+
+/// The host's own release if it is Debian, since it has the keys for that.
+fn suite() -> String {
+    let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
+    let name = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));
+    name.filter(|_| release.lines().any(|line| line == "ID=debian")).unwrap_or("stable").to_owned()
+}

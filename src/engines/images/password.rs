@@ -1,0 +1,71 @@
+//! Root's password in a container.
+//!
+//! The host's `crypt(3)` does the hashing, through Perl, which every Debian has: an image's own
+//! hash can be of any scheme that it knows. No program of the image runs.
+
+use std::fs::File;
+use std::io::{Seek, Write};
+
+use data_encoding::HEXLOWER;
+use log_format::event::Problem;
+use projections::plan::orders::Password;
+use rustix::fs::{MemfdFlags, memfd_create};
+
+use super::root::{Access, Root};
+use crate::problem::{Doing, failed, invalid, lack_of, missing};
+use crate::stores::{Work, program};
+
+const MAX_BYTES: usize = 256;
+/// An image's hash can ask for any amount of work, so Perl gets a minute and 2 GiB.
+const CRYPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
+
+/// Whether this is root's password already.
+pub(super) fn is_current(root: &Root, password: &Password, work: &Work) -> Result<bool, Problem> {
+    for file in ["etc/shadow", "etc/passwd"] {
+        let table = root.text(file)?.map(|(table, _)| table).unwrap_or_default();
+        let hash = table.lines().find_map(|line| line.strip_prefix("root:")?.split(':').next());
+        // A locked password is still a public one.
+        let hash = hash.unwrap_or_default().trim_start_matches('!');
+        if hash.len() > 2 && crypt(password, hash, work)? == hash {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+pub(super) fn set(root: &Root, password: &Password, work: &Work) -> Result<(), Problem> {
+    let mut salt = [0; 8];
+    getrandom::fill(&mut salt).map_err(|error| failed(format!("cannot draw a salt: {error}")))?;
+    // SHA-512 is the strongest scheme that glibc, musl and busybox all know.
+    let hash = crypt(password, &format!("$6$rounds=100000${}$", HEXLOWER.encode(&salt)), work)?;
+    if !hash.starts_with("$6$") {
+        return Err(failed("this host's crypt(3) does not know SHA-512"));
+    }
+    let (users, access) = root.text("etc/passwd")?.unwrap_or((String::new(), Access::root(0o644)));
+    root.put("etc/passwd", access, &with_root(&users, "x", "0:0:root:/root:/bin/sh"))?;
+    let (hashes, access) = root.text("etc/shadow")?.unwrap_or((String::new(), Access::root(0o600)));
+    let access = Access { mode: access.mode & 0o660, ..access };
+    root.put("etc/shadow", access, &with_root(&hashes, &hash, "::::::"))
+}
+
+/// A table of users in which root comes first and has this second field.
+fn with_root(table: &str, second: &str, usual_rest: &str) -> String {
+    let rest = table.lines().find_map(|line| Some(line.strip_prefix("root:")?.split_once(':')?.1));
+    let others: String =
+        table.lines().filter(|line| !line.starts_with("root:")).flat_map(|line| [line, "\n"]).collect();
+    format!("root:{second}:{}\n{others}", rest.unwrap_or(usual_rest))
+}
+
+fn crypt(Password(password): &Password, salt: &str, work: &Work) -> Result<String, Problem> {
+    if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
+        return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
+    }
+    if let Some(lack) = lack_of(&[("perl", "perl-base")]) {
+        return Err(missing(lack));
+    }
+    // A file in memory: arguments are visible to every user.
+    let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).doing("hash the password")?);
+    writeln!(input, "{salt}\n{password}").and_then(|()| input.rewind()).doing("hash the password")?;
+    let path = format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::AsRawFd::as_raw_fd(&input));
+    program::run(program::command("sh").args(["-c", CRYPT, &path]), work)
+}

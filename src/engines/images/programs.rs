@@ -1,0 +1,56 @@
+//! Copies programs of the host into a container, with the libraries that they load.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use log_format::event::Problem;
+
+use super::root::{Access, Root};
+use crate::problem::Doing;
+use crate::stores::{Work, program};
+
+/// `\x7fELF`, 64 bits, little-endian.
+const ELF64: &[u8] = b"\x7fELF\x02\x01";
+
+pub(super) fn install(root: &Root, from: &Path, to: &str, work: &Work) -> Result<(), Problem> {
+    copy(root, from, Path::new(to))?;
+    // For a static program `ldd` fails.
+    let listed = program::run(program::command("ldd").arg(from), work).unwrap_or_default();
+    work.check()?;
+    let mut libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new);
+    libraries.try_for_each(|library| copy(root, library, library))
+}
+
+/// Leaves out symbols and debugging data, which are most of a program built for development.
+fn copy(root: &Root, from: &Path, to: &Path) -> Result<(), Problem> {
+    let steps = || {
+        let source = File::open(from)?;
+        let Some(length) = loaded_length(&source) else {
+            return root.write(to, Access::root(0o755), source).map(drop);
+        };
+        let copy = root.write(to, Access::root(0o755), source.take(length))?;
+        // The offset, the number and the names of the sections, which are gone.
+        copy.write_all_at(&[0; 8], 0x28)?;
+        copy.write_all_at(&[0; 4], 0x3c)?;
+        io::Result::Ok(())
+    };
+    steps().doing(format_args!("copy {} into the template", from.display()))
+}
+
+/// The end of the last segment; offsets as in elf(5).
+fn loaded_length(file: &File) -> Option<u64> {
+    let number = |offset: u64, bytes: usize| {
+        let mut value = [0; 8];
+        file.read_exact_at(value.get_mut(..bytes)?, offset).ok()?;
+        Some(u64::from_le_bytes(value))
+    };
+    if !number(0, 8)?.to_le_bytes().starts_with(ELF64) {
+        return None;
+    }
+    let (table, entry_bytes, entries) = (number(0x20, 8)?, number(0x36, 2)?, number(0x38, 2)?);
+    (0..entries).map(|entry| table + entry * entry_bytes).try_fold(0, |end: u64, entry| {
+        Some(end.max(number(entry + 0x08, 8)? + number(entry + 0x20, 8)?))
+    })
+}

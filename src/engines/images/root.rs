@@ -1,0 +1,141 @@
+//! The files of a container, changed by the host's root.
+//!
+//! The kernel resolves every path as if the container's root were `/`, so no link leads out. The
+//! last part of a path is never followed when writing. No container runs on these files meanwhile.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read};
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown, symlink};
+use std::path::{Path, PathBuf};
+
+use log_format::event::Problem;
+use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+use rustix::io::Errno;
+
+use crate::engine::{FIRST_ID, IDS};
+use crate::problem::Doing;
+use crate::records;
+
+/// The kernel asks for another try if something was renamed or mounted during a lookup with `..`.
+const MAX_LOOKUPS: usize = 100;
+
+pub(super) struct Root(OwnedFd);
+
+/// Owner and mode, as the container sees them.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Access {
+    pub(super) uid: u32,
+    pub(super) gid: u32,
+    pub(super) mode: u32,
+}
+
+/// A name in an open folder of the container.
+pub(super) struct Spot {
+    _folder: OwnedFd,
+    pub(super) path: PathBuf,
+}
+
+impl Access {
+    pub(super) const fn root(mode: u32) -> Self {
+        Self { uid: 0, gid: 0, mode }
+    }
+
+    /// Gives it to something that was just made.
+    pub(super) fn apply(self, path: &Path) -> io::Result<()> {
+        if self.uid.max(self.gid) >= IDS {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, format!("its owner is not below {IDS}")));
+        }
+        lchown(path, Some(FIRST_ID + self.uid), Some(FIRST_ID + self.gid))?;
+        if fs::symlink_metadata(path)?.is_symlink() {
+            return Ok(());
+        }
+        fs::set_permissions(path, Permissions::from_mode(self.mode & 0o7777))
+    }
+}
+
+impl Root {
+    pub(super) fn create(path: &Path) -> Result<Self, Problem> {
+        fs::create_dir(path).and_then(|()| Access::root(0o755).apply(path)).doing("make the root folder")?;
+        Self::open(path)
+    }
+
+    pub(super) fn open(path: &Path) -> Result<Self, Problem> {
+        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        rustix::fs::open(path, flags, Mode::empty()).map(Self).doing("open the volume's root folder")
+    }
+
+    pub(super) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
+        let (path, flags) = (Path::new("./").join(path), flags | OFlags::PATH | OFlags::CLOEXEC);
+        let inside = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
+        let mut lookups = (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), inside));
+        Ok(lookups.find(|found| !matches!(found, Err(Errno::AGAIN))).unwrap_or(Err(Errno::AGAIN))?)
+    }
+
+    /// Opens a folder, and makes what is missing of it.
+    pub(super) fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
+        if let Ok(found) = self.find(path, OFlags::DIRECTORY) {
+            return Ok(found);
+        }
+        let (mut walked, mut folder) = (PathBuf::new(), self.0.try_clone()?);
+        for part in path {
+            walked.push(part);
+            if self.find(&walked, OFlags::DIRECTORY).is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+                rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
+                Access::root(0o755).apply(&records::path_of(&folder).join(part))?;
+            }
+            folder = self.find(&walked, OFlags::DIRECTORY)?;
+        }
+        Ok(folder)
+    }
+
+    /// The place of a path, whose folder is made if needed.
+    pub(super) fn spot(&self, path: &Path) -> io::Result<Spot> {
+        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "it names no file"));
+        };
+        let folder = self.folder(parent)?;
+        Ok(Spot { path: records::path_of(&folder).join(name), _folder: folder })
+    }
+
+    /// The same, after removing what is there.
+    pub(super) fn cleared(&self, path: &Path) -> io::Result<Spot> {
+        let spot = self.spot(path)?;
+        records::remove(&spot.path)?;
+        Ok(spot)
+    }
+
+    pub(super) fn write(&self, path: &Path, access: Access, mut contents: impl Read) -> io::Result<File> {
+        let spot = self.cleared(path)?;
+        let mut file = File::create_new(&spot.path)?;
+        io::copy(&mut contents, &mut file)?;
+        access.apply(&spot.path)?;
+        Ok(file)
+    }
+
+    pub(super) fn link(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
+        let spot = self.cleared(path)?;
+        symlink(target, &spot.path)?;
+        access.apply(&spot.path)
+    }
+
+    /// Writes a text of the service's own.
+    pub(super) fn put(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
+        self.write(Path::new(path), access, text.as_bytes()).map(drop).doing(format_args!("write /{path}"))
+    }
+
+    /// A small text and its access; `None`: there is no such file.
+    pub(super) fn text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
+        let read = || {
+            let file = records::reopen_plain(&self.find(Path::new(path), OFlags::empty())?)?;
+            let found = file.metadata()?;
+            let inside = |id: u32| id.checked_sub(FIRST_ID).filter(|id| *id < IDS).unwrap_or(0);
+            let access = Access { uid: inside(found.uid()), gid: inside(found.gid()), mode: found.mode() };
+            io::Result::Ok((String::from_utf8_lossy(&records::contents(file)?).into_owned(), access))
+        };
+        match read() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            other => other.map(Some).doing(format_args!("read /{path} of the image")),
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! The engine `lxc`: unprivileged containers.
+//!
+//! ```text
+//! volume/launch.json    command, environment, stop signal; the container cannot reach it
+//! volume/rootfs/        the container's files
+//! ```
+//! `lxc-start` leaves a monitor behind, whose child is the container's first process. The service
+//! finds both through the monitor's PID file, and the cgroups through the monitor's own mounts. So
+//! it needs no namespace in common with the service that started them.
+
+mod cgroup;
+mod config;
+pub(crate) mod launch;
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use log_format::event::{Lack, Mac, Problem};
+use log_format::ids::PointId;
+use projections::plan::orders::{Card, Definition};
+
+use self::cgroup::Cgroups;
+use self::launch::Launch;
+use crate::engine::{Filling, Guest, KILL_LIMIT, Load, Place, VpsEngine};
+use crate::network::{self, SipProbe};
+use crate::problem::{Doing, failed, invalid, lack_of};
+use crate::process::{Process, wait_for};
+use crate::stores::{VolumeStore, Work, program};
+use crate::{images, records};
+
+/// The container's files in its volume.
+pub(crate) const ROOTFS: &str = "rootfs";
+/// A first process of this age has set up its signals, or never will.
+const SETTLED: Duration = Duration::from_secs(3);
+
+pub(crate) struct Lxc;
+
+struct Container {
+    place: Place,
+    monitor: Process,
+}
+
+impl VpsEngine for Lxc {
+    fn lack(&self) -> Option<Lack> {
+        lack_of(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
+    }
+
+    fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+        images::fill(draft, filling, work)
+    }
+
+    fn start(&self, place: &Place, definition: &Definition, volume: &Path) -> Result<Box<dyn Guest>, Problem> {
+        let launch = Launch::read(volume)?;
+        let rootfs = volume.join(ROOTFS);
+        if !fs::symlink_metadata(&rootfs).is_ok_and(|found| found.is_dir()) {
+            return Err(invalid(format!("the volume has no folder {ROOTFS}")));
+        }
+        records::write_for_this_boot(&place.folder.join(launch::FILE), &launch)?;
+        let config = config::render(&place.name, definition, &launch, &config::Machine::probe());
+        fs::write(place.folder.join("config"), config).doing("write the container's configuration")?;
+        for log in ["lxc.log", "console.log"] {
+            records::remove(&place.folder.join(log)).doing("remove an old log")?;
+        }
+        let mut command = program::command("unshare");
+        if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
+            // The other end of the card is then alone in a namespace.
+            command.arg("--net");
+        }
+        command.args(["--mount", "--propagation", "slave", "sh", "-c", include_str!("lxc/start.sh"), "start"]);
+        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&launch.command);
+        let started = program::run(&mut command, &Work::default());
+        Container::find(place).filter(|container| container.init().is_some()).map_or_else(
+            || Err(why_not_running(place, started.err())),
+            |container| Ok(Box::new(container) as Box<dyn Guest>),
+        )
+    }
+
+    fn find(&self, place: &Place) -> Option<Box<dyn Guest>> {
+        Some(Box::new(Container::find(place)?))
+    }
+
+    fn snapshot(
+        &self,
+        place: &Place,
+        store: &dyn VolumeStore,
+        point: PointId,
+        work: &Work,
+    ) -> Result<(), Problem> {
+        let container = Container::find(place);
+        let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
+            return store.snapshot(place.vps, point, None, work);
+        };
+        // Most of a snapshot's time goes into writing what is cached, and calls can go on meanwhile.
+        if let Some(volume) = store.volume(place.vps)? {
+            File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
+        }
+        cgroups.while_frozen(|| store.snapshot(place.vps, point, None, work))
+    }
+
+    fn clean_up(&self, _: &Place) {}
+
+    fn boot_limit(&self) -> Duration {
+        Duration::from_secs(10)
+    }
+}
+
+fn why_not_running(place: &Place, problem: Option<Problem>) -> Problem {
+    let log = fs::read_to_string(place.folder.join("lxc.log")).unwrap_or_default();
+    // A line is `lxc-start NAME TIME ERROR part - source - message`; the first names the cause.
+    let cause = log.lines().next().and_then(|line| line.splitn(3, " - ").nth(2));
+    match (cause, problem) {
+        (Some(cause), _) => failed(format!("LXC cannot start the container: {cause}")),
+        (None, Some(problem)) => problem,
+        (None, None) => {
+            failed(format!("the container ended at once: {}", records::tail(&place.folder.join("console.log"))))
+        }
+    }
+}
+
+impl Container {
+    fn find(place: &Place) -> Option<Self> {
+        let monitor = Process::of_file(&place.folder.join("pid"), &place.name, &[0])?;
+        Some(Self { place: place.clone(), monitor })
+    }
+
+    /// The container's first process. A container that reboots gets a new one.
+    fn init(&self) -> Option<Process> {
+        self.monitor.children().into_iter().find(|child| child.ids().last() == Some(&1))
+    }
+
+    fn cgroups(&self) -> Option<Cgroups<'_>> {
+        Cgroups::of(&self.monitor, &self.init()?)
+    }
+
+    fn in_network<T: Send>(&self, work: impl FnOnce() -> Result<T, Problem> + Send) -> Result<T, Problem> {
+        self.init().ok_or_else(|| failed("the container has ended"))?.in_network(work)
+    }
+
+    fn stop_signal(&self, init: &Process) -> i32 {
+        let launch = Launch::read(&self.place.folder).ok();
+        let by_name = || launch::usual_stop_signal(&init.stat().map(|stat| stat.name).unwrap_or_default());
+        launch.and_then(|launch| launch.stop_signal).unwrap_or_else(by_name)
+    }
+}
+
+/// Whether a signal would reach a first process. Linux drops one that it does not expect.
+fn expects(init: &Process, signal: i32) -> bool {
+    let has = |set| {
+        let bits = init.status(set).and_then(|bits| u64::from_str_radix(&bits, 16).ok());
+        bits.is_some_and(|bits| bits >> (signal - 1) & 1 == 1)
+    };
+    has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= SETTLED)
+}
+
+impl Guest for Container {
+    fn mac(&self) -> Option<Mac> {
+        self.in_network(network::card_mac).ok()
+    }
+
+    fn announce(&self) -> Result<(), Problem> {
+        self.in_network(|| network::announce_card(network::card_mac()?))
+    }
+
+    fn set_mac(&self, mac: Mac) -> Result<(), Problem> {
+        self.in_network(|| network::card_mac().and_then(|_| network::announce_card(mac)))
+    }
+
+    fn shut_down(&self, grace: Duration) -> bool {
+        let start = Instant::now();
+        let Some(init) = self.init() else { return true };
+        wait_for(grace, || expects(&init, self.stop_signal(&init)));
+        init.signal(self.stop_signal(&init));
+        wait_for(grace.saturating_sub(start.elapsed()), || init.has_ended())
+    }
+
+    fn kill(&self) -> Result<(), Problem> {
+        // The monitor ends by itself, after it has removed the cgroups and the card.
+        let has_ended = wait_for(KILL_LIMIT, || {
+            if let Some(init) = self.init() {
+                init.kill();
+                self.thaw();
+            }
+            self.monitor.has_ended()
+        });
+        if has_ended { Ok(()) } else { Err(failed("the container was killed, but its processes have not ended")) }
+    }
+
+    fn has_ended(&self) -> bool {
+        self.monitor.has_ended()
+    }
+
+    fn sip_probe(&self, card: Option<&Card>) -> Result<Option<SipProbe>, Problem> {
+        // An address of IPv6 is of no use until the kernel has looked for duplicates.
+        let mut probe = self.in_network(|| SipProbe::new(card));
+        wait_for(SETTLED, || {
+            probe.is_ok() || {
+                probe = self.in_network(|| SipProbe::new(card));
+                false
+            }
+        });
+        probe.map(Some)
+    }
+
+    fn load(&self) -> Load {
+        self.cgroups().map(|cgroups| cgroups.load()).unwrap_or_default()
+    }
+
+    fn thaw(&self) {
+        if let Some(cgroups) = self.cgroups() {
+            cgroups.thaw();
+        }
+    }
+}

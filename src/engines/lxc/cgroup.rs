@@ -1,0 +1,155 @@
+//! A container's cgroups, of version 1 or 2: freezing, memory and processes.
+
+use std::cmp::Reverse;
+use std::fs::{self, File};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use projections::plan::orders;
+
+use crate::engine::Load;
+use crate::problem::Doing;
+use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
+
+/// A container is never frozen for longer: calls would break off.
+const FREEZE_LIMIT: Duration = Duration::from_secs(10);
+/// The time over which the use of the processor is measured.
+const SAMPLE: Duration = Duration::from_millis(250);
+const TOP: usize = 5;
+/// A container can make cgroups and processes without end; a sample looks at so many.
+const MAX_CGROUPS: usize = 1_024;
+const MAX_PROCESSES: usize = 16_384;
+
+pub(super) struct Cgroups<'a> {
+    /// Its mounts lead to the cgroups.
+    monitor: &'a Process,
+    /// `/proc/PID/cgroup` of the first process.
+    membership: String,
+    /// The position of the container's PID namespace in a process's list of numbers.
+    depth: usize,
+}
+
+struct Freezer {
+    switch: PathBuf,
+    frozen: &'static str,
+    thawed: &'static str,
+    /// This file has this line once every process stands still.
+    proof: (PathBuf, &'static str),
+}
+
+/// The hierarchy and the path of a controller of version 1; for `""`, those of version 2.
+pub(super) fn line_of<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
+    let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+    lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
+}
+
+impl<'a> Cgroups<'a> {
+    pub(super) fn of(monitor: &'a Process, init: &Process) -> Option<Self> {
+        Some(Self { monitor, membership: init.read("cgroup")?, depth: init.ids().len().checked_sub(1)? })
+    }
+
+    /// The container's topmost cgroup: systemd moves itself further down.
+    fn folder(&self, controller: &str) -> Option<PathBuf> {
+        let (hierarchy, path) = line_of(&self.membership, controller)?;
+        let start = path.find("/lxc.payload.palisade-")?;
+        let end = path.get(start + 1..)?.find('/').map_or(path.len(), |length| start + 1 + length);
+        let root = self.monitor.path("root/sys/fs/cgroup");
+        let is_beside_v1 = hierarchy.is_empty() && !root.join("cgroup.procs").exists();
+        Some(root.join(if is_beside_v1 { "unified" } else { hierarchy }).join(path.get(1..end)?))
+    }
+
+    fn freezer(&self) -> Option<Freezer> {
+        if let Some(folder) = self.folder("") {
+            let (switch, proof) = (folder.join("cgroup.freeze"), (folder.join("cgroup.events"), "frozen 1"));
+            return Some(Freezer { switch, frozen: "1", thawed: "0", proof });
+        }
+        let switch = self.folder("freezer")?.join("freezer.state");
+        Some(Freezer { proof: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
+    }
+
+    /// Does something while no process of the container runs, or for the first ten seconds of it.
+    pub(super) fn while_frozen(&self, work: impl FnOnce() -> Result<(), Problem>) -> Result<(), Problem> {
+        let opened = |freezer: Freezer| Some((File::options().write(true).open(&freezer.switch).ok()?, freezer));
+        let Some((switch, freezer)) = self.freezer().and_then(opened) else {
+            tracing::warn!("a container has no freezer; its snapshot is crash-consistent");
+            return work();
+        };
+        // This shell thaws when its input closes, so also when the service is killed.
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", "trap '' HUP INT TERM; read -r _; echo $0", freezer.thawed]).process_group(0);
+        let mut thawer = command.stdin(Stdio::piped()).stdout(switch).spawn().doing("prepare a freeze")?;
+        let (done, is_done) = mpsc::channel::<()>();
+        thread::scope(|scope| {
+            let is_asked = fs::write(&freezer.switch, freezer.frozen).is_ok();
+            scope.spawn(move || {
+                let _done_or_late = is_done.recv_timeout(FREEZE_LIMIT);
+                // This closes the input first.
+                let _thawed = thawer.wait();
+            });
+            let (file, proof) = &freezer.proof;
+            let is_frozen = || fs::read_to_string(file).ok().is_none_or(|text| text.contains(proof));
+            if !(is_asked && wait_for(FREEZE_LIMIT, is_frozen)) {
+                tracing::warn!("could not freeze a container in 10 s; its snapshot is crash-consistent");
+            }
+            let result = work();
+            drop(done);
+            result
+        })
+    }
+
+    pub(super) fn thaw(&self) {
+        if let Some(freezer) = self.freezer() {
+            let _ended = fs::write(freezer.switch, freezer.thawed);
+        }
+    }
+
+    pub(super) fn load(&self) -> Load {
+        let v1 = self.folder("memory").map(|folder| (folder, "memory.usage_in_bytes"));
+        let Some((folder, file)) = v1.or_else(|| Some((self.folder("")?, "memory.current"))) else {
+            return Load::default();
+        };
+        let memory_bytes = fs::read_to_string(folder.join(file)).ok().and_then(|text| text.trim().parse().ok());
+        Load { memory_bytes, processes: self.busiest(members(&folder)) }
+    }
+
+    fn busiest(&self, members: Vec<u32>) -> Vec<orders::Process> {
+        let stat = |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
+        let before: Vec<_> =
+            members.into_iter().filter_map(|id| Some((id, stat(id)?.cpu_ticks, Instant::now()))).collect();
+        thread::sleep(SAMPLE);
+        let measure = |(id, ticks, since): (u32, u64, Instant)| {
+            let process = Process::open(id)?;
+            let stat = process.stat()?;
+            let busy_millis = stat.cpu_ticks.saturating_sub(ticks) * TICK_MILLIS;
+            Some(orders::Process {
+                cpu_permille: (busy_millis * 1_000 / millis(since.elapsed()).max(1)).try_into().ok()?,
+                id: *process.ids().get(self.depth)?,
+                name: stat.name,
+                memory_bytes: process.resident_bytes().unwrap_or(0),
+            })
+        };
+        let mut processes: Vec<_> = before.into_iter().filter_map(measure).collect();
+        processes.sort_by_key(|process| Reverse((process.cpu_permille, process.memory_bytes)));
+        processes.truncate(TOP);
+        processes
+    }
+}
+
+/// The processes of a cgroup and of those below it.
+fn members(top: &Path) -> Vec<u32> {
+    let (mut found, mut waiting) = (Vec::new(), vec![top.to_owned()]);
+    for _ in 0..MAX_CGROUPS {
+        let Some(folder) = waiting.pop() else { break };
+        let listed = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
+        found.extend(listed.lines().filter_map(|id| id.parse::<u32>().ok()).take(MAX_PROCESSES - found.len()));
+        let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
+        let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+        waiting.extend(below.map(|entry| entry.path()).take(MAX_CGROUPS - waiting.len()));
+    }
+    found
+}

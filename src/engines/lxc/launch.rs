@@ -1,0 +1,105 @@
+//! How a container's first process is started and stopped. It travels in the volume, so it may
+//! come from another host.
+
+use std::path::Path;
+
+use log_format::event::Problem;
+use serde::{Deserialize, Serialize};
+
+use crate::engine::IDS;
+use crate::problem::{invalid, quoted};
+use crate::records;
+
+/// Its file in a volume.
+pub(crate) const FILE: &str = "launch.json";
+pub(crate) const SIGTERM: i32 = 15;
+const SIGPWR: i32 = 30;
+/// `SIGRTMIN` as programs see it: the C library keeps the first two for itself.
+const SIGRTMIN: i32 = 34;
+const SIGRTMAX: i32 = 64;
+/// systemd halts on `SIGRTMIN+3`.
+pub(crate) const SYSTEMD_HALT: i32 = SIGRTMIN + 3;
+/// The names of the signals from 1.
+const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT \
+                       STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
+/// Maximum bytes of command, environment and directory together.
+const MAX_BYTES: usize = 64 << 10;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Launch {
+    pub(crate) command: Vec<String>,
+    /// Each as `NAME=value`.
+    pub(crate) environment: Vec<String>,
+    pub(crate) directory: Option<String>,
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    /// `None`: [`usual_stop_signal`].
+    pub(crate) stop_signal: Option<i32>,
+}
+
+impl Launch {
+    pub(crate) fn of_init(stop_signal: i32) -> Self {
+        Self { command: vec!["/sbin/init".to_owned()], stop_signal: Some(stop_signal), ..Self::default() }
+    }
+
+    pub(crate) fn read(folder: &Path) -> Result<Self, Problem> {
+        let launch: Option<Self> = records::read(&folder.join(FILE)).map_err(invalid)?;
+        let launch = launch.ok_or_else(|| invalid(format!("the volume holds no container: it has no {FILE}")))?;
+        launch.check()?;
+        Ok(launch)
+    }
+
+    /// Refuses what would be more than one value in LXC's configuration.
+    pub(crate) fn check(&self) -> Result<(), Problem> {
+        let texts = self.command.iter().chain(&self.environment).chain(&self.directory);
+        if texts.map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
+            return Err(invalid("the image's command and environment are longer than 64 KiB"));
+        }
+        if self.command.first().is_none_or(String::is_empty) || self.command.iter().any(|word| word.contains('\0'))
+        {
+            return Err(invalid("the image has no usable command; give it an Entrypoint or a Cmd"));
+        }
+        let is_line = |text: &str| !text.contains(['\n', '\r', '\0']);
+        // Without `=`, LXC would hand over the host's own variable.
+        let is_variable = |text: &str| is_line(text) && text.find('=').is_some_and(|at| at > 0);
+        if let Some(variable) = self.environment.iter().find(|text| !is_variable(text)) {
+            return Err(invalid(format!("the image's variable {} is not one line of NAME=value", quoted(variable))));
+        }
+        if let Some(path) = self.directory.as_ref().filter(|path| !is_line(path) || !path.starts_with('/')) {
+            return Err(invalid(format!("the image's working directory {} is not a path like /srv", quoted(path))));
+        }
+        if self.uid.max(self.gid) >= IDS {
+            return Err(invalid(format!("the image's user {}:{} is not below {IDS}", self.uid, self.gid)));
+        }
+        match self.stop_signal {
+            Some(number) if !(1..=SIGRTMAX).contains(&number) => Err(no_signal(&number.to_string())),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+/// The signal for an image that names none. `SIGTERM` would make an init system restart.
+pub(crate) fn usual_stop_signal(first_process: &str) -> i32 {
+    match first_process {
+        "systemd" => SYSTEMD_HALT,
+        "init" => SIGPWR,
+        _ => SIGTERM,
+    }
+}
+
+/// Reads `SIGPWR`, `PWR`, `30` or `SIGRTMIN+3`.
+pub(crate) fn parse_signal(text: &str) -> Result<i32, Problem> {
+    let upper = text.to_ascii_uppercase();
+    let name = upper.strip_prefix("SIG").unwrap_or(&upper);
+    let from = |base: i32, word: &str| match name.strip_prefix(word)? {
+        "" => Some(base),
+        offset => base.checked_add(offset.parse().ok()?),
+    };
+    let named = SIGNALS.split(' ').zip(1..).find_map(|(known, number)| (known == name).then_some(number));
+    let number = named.or_else(|| from(SIGRTMIN, "RTMIN")).or_else(|| from(SIGRTMAX, "RTMAX"));
+    number.or_else(|| name.parse().ok()).ok_or_else(|| no_signal(text))
+}
+
+fn no_signal(text: &str) -> Problem {
+    invalid(format!("the image's stop signal {} is not a signal, such as SIGTERM", quoted(text)))
+}

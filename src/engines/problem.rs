@@ -1,0 +1,48 @@
+//! Short ways to make a [`Problem`].
+
+use std::fmt::Display;
+use std::io;
+
+use log_format::event::{Lack, Problem, ProblemCode};
+
+/// Maximum characters of a value that an error quotes.
+const MAX_QUOTED: usize = 200;
+
+pub(crate) fn invalid(detail: impl Display) -> Problem {
+    Problem::new(ProblemCode::Invalid, detail)
+}
+
+pub(crate) fn missing(detail: impl Display) -> Problem {
+    Problem::new(ProblemCode::Missing, detail)
+}
+
+pub(crate) fn failed(detail: impl Display) -> Problem {
+    Problem::new(ProblemCode::EngineFailed, detail)
+}
+
+/// A value in quotes, short enough to leave room for the rest of the sentence.
+pub(crate) fn quoted(value: impl Display) -> String {
+    format!("'{}'", value.to_string().chars().take(MAX_QUOTED).collect::<String>())
+}
+
+/// The first of these programs that is not installed, each given with its Debian package.
+pub(crate) fn lack_of(programs: &[(&str, &str)]) -> Option<Lack> {
+    let (program, package) = programs.iter().find(|(name, _)| !crate::stores::program::is_installed(name))?;
+    Some(Lack { what: format!("{program} is not installed"), remedy: format!("apt-get install {package}") })
+}
+
+/// Says what failed with an error of the operating system.
+pub(crate) trait Doing<T> {
+    fn doing(self, what: impl Display) -> Result<T, Problem>;
+}
+
+impl<T, E: Into<io::Error>> Doing<T> for Result<T, E> {
+    fn doing(self, what: impl Display) -> Result<T, Problem> {
+        self.map_err(|error| {
+            let error = error.into();
+            let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+            let code = if is_full { ProblemCode::NoSpace } else { ProblemCode::EngineFailed };
+            Problem::new(code, format_args!("cannot {what}: {error}"))
+        })
+    }
+}

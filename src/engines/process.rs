@@ -1,0 +1,164 @@
+//! Processes that the service is not the parent of.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use rustix::process::{Signal, pidfd_send_signal};
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use rustix::time::{ClockId, clock_gettime};
+
+use crate::problem::{Doing, failed};
+use crate::records;
+use crate::stores::{Work, program};
+
+/// The pause between two looks at something that sends no notification.
+const POLL: Duration = Duration::from_millis(10);
+/// Linux counts times in /proc in hundredths of a second, on every architecture that it runs here.
+pub(crate) const TICK_MILLIS: u64 = 10;
+
+/// One process. It holds its folder in /proc open, so it never means a later process with the same
+/// number.
+pub(crate) struct Process {
+    id: u32,
+    folder: File,
+}
+
+/// Figures of `/proc/PID/stat`.
+pub(crate) struct Stat {
+    pub(crate) name: String,
+    is_dead: bool,
+    parent: u32,
+    pub(crate) cpu_ticks: u64,
+    started_ticks: u64,
+}
+
+impl Process {
+    pub(crate) fn open(id: u32) -> Option<Self> {
+        Some(Self { id, folder: File::open(format!("/proc/{id}")).ok()? })
+    }
+
+    /// The living process of a PID file, if it belongs to one of these users and has the name among
+    /// its arguments. The file may be older than the last boot.
+    pub(crate) fn of_file(path: &Path, name: &str, owners: &[u32]) -> Option<Self> {
+        let process = Self::open(fs::read_to_string(path).ok()?.trim().parse().ok()?)?;
+        let owner = process.status("Uid")?.split_whitespace().next()?.parse().ok()?;
+        (owners.contains(&owner) && process.read("cmdline")?.contains(name)).then_some(process)
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        records::path_of(&self.folder).join(name)
+    }
+
+    pub(crate) fn read(&self, name: &str) -> Option<String> {
+        Some(String::from_utf8_lossy(&fs::read(self.path(name)).ok()?).into_owned())
+    }
+
+    /// A line of `/proc/PID/status`.
+    pub(crate) fn status(&self, key: &str) -> Option<String> {
+        let status = self.read("status")?;
+        status.lines().find_map(|line| Some(line.strip_prefix(key)?.strip_prefix(':')?.trim().to_owned()))
+    }
+
+    /// Its numbers, from this PID namespace down to its own.
+    pub(crate) fn ids(&self) -> Vec<u32> {
+        self.status("NSpid").unwrap_or_default().split_whitespace().filter_map(|id| id.parse().ok()).collect()
+    }
+
+    pub(crate) fn resident_bytes(&self) -> Option<u64> {
+        Some(self.status("VmRSS")?.strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
+    }
+
+    pub(crate) fn stat(&self) -> Option<Stat> {
+        Stat::parse(&self.read("stat")?)
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        // The first thread is a zombie while the others still close their files.
+        self.stat().is_none_or(|stat| stat.is_dead && self.status("Threads").is_none_or(|count| count == "1"))
+    }
+
+    pub(crate) fn age(&self) -> Option<Duration> {
+        Some(since_boot().saturating_sub(Duration::from_millis(self.stat()?.started_ticks * TICK_MILLIS)))
+    }
+
+    pub(crate) fn children(&self) -> Vec<Self> {
+        let open = |id: &str| Self::open(id.parse().ok()?);
+        let is_child = |child: &Self| child.stat().is_some_and(|stat| stat.parent == self.id);
+        if let Some(listed) = self.read(&format!("task/{}/children", self.id)) {
+            return listed.split_whitespace().filter_map(open).filter(is_child).collect();
+        }
+        // Not every kernel has that file.
+        let all = fs::read_dir("/proc").into_iter().flatten().flatten().take_while(|_| !self.has_ended());
+        all.filter_map(|entry| open(entry.file_name().to_str()?)).filter(is_child).collect()
+    }
+
+    /// Sends a signal. A process that has ended is no error.
+    pub(crate) fn signal(&self, number: i32) {
+        if let Some(signal) = Signal::from_named_raw(number) {
+            let _ended = pidfd_send_signal(&self.folder, signal);
+        } else if !self.has_ended() {
+            // Safe Rust cannot name a real-time signal, and systemd halts on one.
+            let script = format!("kill -{number} {}", self.id);
+            let _ended = program::run(program::command("sh").args(["-c", &script]), &Work::default());
+        }
+    }
+
+    pub(crate) fn kill(&self) {
+        self.signal(Signal::KILL.as_raw());
+    }
+
+    /// Does something in its network namespace. Sockets that are made there stay there.
+    pub(crate) fn in_network<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, Problem> + Send,
+    ) -> Result<T, Problem> {
+        let enter = || -> io::Result<()> {
+            let namespace = File::open(self.path("ns/net"))?;
+            Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
+        };
+        let inside = || enter().doing("enter the server's network").and_then(|()| work());
+        thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
+    }
+}
+
+impl Stat {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
+        let fields: Vec<&str> = rest.split_whitespace().collect();
+        // Numbered as in proc(5).
+        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+        Some(Self {
+            name: name.to_owned(),
+            is_dead: matches!(*fields.first()?, "Z" | "X"),
+            parent: field(4)?.try_into().ok()?,
+            cpu_ticks: field(14)? + field(15)?,
+            started_ticks: field(22)?,
+        })
+    }
+}
+
+/// A clock that nobody sets, and that runs on while the machine is suspended.
+pub(crate) fn since_boot() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
+}
+
+pub(crate) fn millis(duration: Duration) -> u64 {
+    duration.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+/// Waits for a condition; returns whether it came in time.
+pub(crate) fn wait_for(limit: Duration, mut is_reached: impl FnMut() -> bool) -> bool {
+    let start = Instant::now();
+    while !is_reached() {
+        if start.elapsed() >= limit {
+            return false;
+        }
+        thread::sleep(POLL);
+    }
+    true
+}

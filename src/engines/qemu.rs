@@ -1,0 +1,241 @@
+//! The engine `qemu`: virtual machines, driven over QMP.
+//!
+//! ```text
+//! volume/disk.qcow2           the disk
+//! volume/vmlinuz, initrd      optional: started directly, in place of the disk's boot loader
+//! ```
+//! QEMU opens its files as root, and gives up root before the guest runs.
+
+mod copy;
+mod image;
+mod qmp;
+
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use data_encoding::HEXLOWER;
+use ipnet::IpNet;
+use log_format::event::{Lack, Mac, Problem, Virtualization};
+use log_format::ids::PointId;
+use projections::plan::orders::{Card, Definition};
+use serde_json::{Value, json};
+
+use self::image::{INITRD, KERNEL};
+use self::qmp::Qmp;
+use crate::engine::{FIRST_ID, Filling, Guest, IDS, KILL_LIMIT, Load, Place, VpsEngine};
+use crate::network::{self, SipProbe};
+use crate::problem::{Doing, failed, invalid, lack_of, missing};
+use crate::process::{Process, wait_for};
+use crate::stores::{DISK, VolumeStore, Work, program};
+use crate::virtualization;
+
+pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
+/// The user and group of QEMU: the first id after those of the containers.
+const USER: u32 = FIRST_ID + IDS;
+const PID_FILE: &str = "qemu.pid";
+/// A guest that is still booting misses the power button, so it is pressed again.
+const BETWEEN_PRESSES: Duration = Duration::from_secs(3);
+/// A machine that hangs must not hold up the list of all others.
+const QUICK_ANSWER: Duration = Duration::from_secs(2);
+
+pub(crate) struct Qemu;
+
+struct Machine {
+    place: Place,
+    process: Process,
+}
+
+impl VpsEngine for Qemu {
+    fn lack(&self) -> Option<Lack> {
+        lack_of(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
+    }
+
+    fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+        image::fill(draft, filling, work)
+    }
+
+    fn start(&self, place: &Place, definition: &Definition, volume: &Path) -> Result<Box<dyn Guest>, Problem> {
+        let mut command = command(place, definition, volume)?;
+        self.clean_up(place);
+        if let Some(Card { bridge: Some(bridge), .. }) = &definition.card {
+            // Plugged in before the start, so that a killed service leaves no machine without it.
+            std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
+            network::ip(&format!("tuntap add dev {} mode tap", tap(place)))?;
+            network::ip(&format!("link set dev {} master {bridge} up", tap(place)))?;
+        }
+        program::run(&mut command, &Work::default()).inspect_err(|_| self.clean_up(place))?;
+        self.find(place).ok_or_else(|| failed("QEMU ended at once"))
+    }
+
+    fn find(&self, place: &Place) -> Option<Box<dyn Guest>> {
+        Some(Box::new(Machine::find(place)?))
+    }
+
+    fn snapshot(
+        &self,
+        place: &Place,
+        store: &dyn VolumeStore,
+        point: PointId,
+        work: &Work,
+    ) -> Result<(), Problem> {
+        let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
+        let mut copy_disk = |target: &Path| copy::disk(place, &volume.join(DISK), target, work);
+        store.snapshot(place.vps, point, Some(&mut copy_disk), work)
+    }
+
+    fn clean_up(&self, place: &Place) {
+        if std::fs::remove_file(place.folder.join("tap")).is_ok() {
+            let _gone_with_its_namespace = network::ip(&format!("link delete dev {}", tap(place)));
+        }
+    }
+
+    fn boot_limit(&self) -> Duration {
+        Duration::from_secs(90)
+    }
+}
+
+/// The host's end of the card. An interface's name has 15 characters.
+fn tap(place: &Place) -> String {
+    let hash = ring::digest::digest(&ring::digest::SHA256, place.name.as_bytes());
+    format!("vps{:.12}", HEXLOWER.encode(hash.as_ref()))
+}
+
+fn command(place: &Place, definition: &Definition, volume: &Path) -> Result<Command, Problem> {
+    let has_kernel = image::check(volume)?;
+    let disk = volume.join(DISK);
+    let disk = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
+    let is_isolated = definition.card.as_ref().is_some_and(|card| card.bridge.is_none());
+    let mut command = program::command(if is_isolated { "unshare" } else { PROGRAM });
+    if is_isolated {
+        command.args(["--net", PROGRAM]);
+    }
+    command.current_dir(&place.folder).args(["-name", &place.name, "-uuid", &uuid(place)]);
+    command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "q35", "-sandbox", "on"]);
+    command.args(processor(definition)?).args(["-m", &format!("{}M", definition.memory_bytes >> 20)]);
+    command.args(["-daemonize", "-pidfile"]).arg(place.folder.join(PID_FILE)).args(give_up_root()?);
+    command.args(["-qmp", &format!("unix:{},server=on,wait=off", qmp::SOCKET)]);
+    // In memory, since a guest could fill the host's disk through a file.
+    command.args(["-chardev", "ringbuf,id=console,size=65536", "-serial", "chardev:console"]);
+    command.args(["-blockdev", &qcow2(copy::DISK_NODE, disk).to_string()]);
+    command.args(["-device", &format!("virtio-blk-pci,drive={}", copy::DISK_NODE), "-device", "virtio-rng-pci"]);
+    if let Some(card) = &definition.card {
+        command.args(["-netdev", &format!("tap,id=net,ifname={},script=no,downscript=no", tap(place))]);
+        command.args(["-device", &format!("virtio-net-pci,id=card,netdev=net,romfile=,mac={}", card.mac)]);
+    }
+    if has_kernel {
+        command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
+        command.args(["-append", &kernel_line(definition)]);
+    }
+    Ok(command)
+}
+
+/// A disk whose backing file is never opened, whatever its header says.
+fn qcow2(node: &str, path: &str) -> Value {
+    json!({"driver": "qcow2", "node-name": node, "backing": null, "file": {"driver": "file", "filename": path}})
+}
+
+/// The same on every host, since licences are bound to it.
+fn uuid(place: &Place) -> String {
+    let mut digits = place.vps.to_string();
+    [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
+    digits
+}
+
+fn processor(definition: &Definition) -> Result<[&'static str; 4], Problem> {
+    let result = virtualization::current();
+    if result == Virtualization::Active {
+        Ok(["-accel", "kvm", "-cpu", "host"])
+    } else if definition.may_emulate {
+        Ok(["-accel", "tcg", "-cpu", "qemu64"])
+    } else {
+        Err(missing(format!(
+            "hardware-assisted virtualization is not active on this host: {result}; \
+             turn it on in the firmware, or allow emulation for this server"
+        )))
+    }
+}
+
+/// QEMU 9.1 has renamed the option.
+fn give_up_root() -> Result<[String; 2], Problem> {
+    let help = program::run(program::command(PROGRAM).arg("-help"), &Work::default())?;
+    if help.contains("\n-runas ") {
+        return Ok(["-runas".to_owned(), format!("{USER}:{USER}")]);
+    }
+    Ok(["-run-with".to_owned(), format!("user={USER}:{USER}")])
+}
+
+/// The form of `ip=` is the kernel's, which initramfs-tools and dracut read too.
+fn kernel_line(definition: &Definition) -> String {
+    let (name, card) = (&definition.name, network::CARD);
+    let address = definition.card.as_ref().map(|Card { address, gateway, .. }| match address {
+        IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{card}:off", own.addr(), own.netmask()),
+        IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{card}:off", own.addr(), own.prefix_len()),
+    });
+    format!("console=ttyS0 quiet root=/dev/vda net.ifnames=0{}", address.unwrap_or_default())
+}
+
+impl Machine {
+    fn find(place: &Place) -> Option<Self> {
+        let process = Process::of_file(&place.folder.join(PID_FILE), &place.name, &[0, USER])?;
+        Some(Self { place: place.clone(), process })
+    }
+
+    fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
+        // The socket may be that of a later run.
+        if self.process.has_ended() {
+            return Err(failed("the machine has ended"));
+        }
+        Qmp::connect(&self.place.folder, QUICK_ANSWER)?.ask(command, arguments)
+    }
+}
+
+impl Guest for Machine {
+    fn mac(&self) -> Option<Mac> {
+        self.ask("query-rx-filter", json!({})).ok()?.pointer("/0/main-mac")?.as_str()?.parse().ok()
+    }
+
+    fn announce(&self) -> Result<(), Problem> {
+        // Milliseconds. QEMU sends RARP, and asks the guest's driver for gratuitous ARP, so the
+        // rounds last until a guest has booted.
+        self.ask("announce-self", json!({"initial": 50, "step": 1_000, "max": 5_000, "rounds": 20})).map(drop)
+    }
+
+    fn set_mac(&self, _: Mac) -> Result<(), Problem> {
+        Err(invalid("a virtual machine gets a new MAC address at its next start"))
+    }
+
+    fn shut_down(&self, grace: Duration) -> bool {
+        let start = Instant::now();
+        while start.elapsed() < grace && !self.has_ended() {
+            let _ended_or_busy = self.ask("system_powerdown", json!({}));
+            wait_for(BETWEEN_PRESSES.min(grace.saturating_sub(start.elapsed())), || self.has_ended());
+        }
+        self.has_ended()
+    }
+
+    fn kill(&self) -> Result<(), Problem> {
+        self.process.kill();
+        let has_ended = wait_for(KILL_LIMIT, || self.has_ended());
+        if has_ended { Ok(()) } else { Err(failed("QEMU was killed, but has not ended")) }
+    }
+
+    fn has_ended(&self) -> bool {
+        self.process.has_ended()
+    }
+
+    fn sip_probe(&self, card: Option<&Card>) -> Result<Option<SipProbe>, Problem> {
+        let probe = |card| {
+            network::be_gateway(&tap(&self.place), card)?;
+            network::ip(&format!("link set dev {} up", tap(&self.place)))?;
+            SipProbe::new(Some(card))
+        };
+        card.map(|card| self.process.in_network(|| probe(card))).transpose()
+    }
+
+    fn load(&self) -> Load {
+        Load { memory_bytes: self.process.resident_bytes(), processes: Vec::new() }
+    }
+
+    fn thaw(&self) {}
+}

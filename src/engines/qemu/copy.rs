@@ -1,0 +1,106 @@
+//! Copies a machine's disk as it is at one instant.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::qmp::Qmp;
+use super::{Machine, image, qcow2};
+use crate::engine::{Guest, Place};
+use crate::problem::{Doing, failed};
+use crate::process::wait_for;
+use crate::records;
+use crate::stores::Work;
+
+pub(super) const DISK_NODE: &str = "disk";
+/// The name of the job, and of its target.
+const COPY: &str = "copy";
+/// A start or a stop spoils a copy, which then begins again.
+const MAX_ATTEMPTS: usize = 4;
+/// QEMU answers late while it flushes to a busy disk.
+const PATIENCE: Duration = Duration::from_secs(120);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
+
+pub(super) fn disk(place: &Place, disk: &Path, target: &Path, work: &Work) -> Result<(), Problem> {
+    for _ in 0..MAX_ATTEMPTS {
+        records::remove(target).doing("remove a spoilt copy")?;
+        if let Some(machine) = Machine::find(place) {
+            let copied = of_running(&machine, disk, target, work);
+            // QEMU closes its socket a moment before it ends.
+            if copied.is_ok() || work.check().is_err() || !wait_for(super::QUICK_ANSWER, || machine.has_ended()) {
+                return copied;
+            }
+        } else {
+            let changed = || fs::metadata(disk).and_then(|found| found.modified()).doing("read the disk");
+            let before = changed()?;
+            image::copy(records::open_plain(disk).doing("read the disk")?, target, work)?;
+            if Machine::find(place).is_none() && changed()? == before {
+                return Ok(());
+            }
+        }
+    }
+    Err(failed("the machine started and stopped too often during the snapshot"))
+}
+
+/// A backup job: QEMU copies a block before the guest overwrites it.
+fn of_running(machine: &Machine, disk: &Path, target: &Path, work: &Work) -> Result<(), Problem> {
+    let connect = || Qmp::connect(&machine.place.folder, PATIENCE);
+    // A killed service may have left a job.
+    end_job(&connect)?;
+    image::make_disk(target, image::disk_bytes(disk)?, work)?;
+    let file = File::options().read(true).write(true).open(target).doing("open the copy")?;
+    let begin = || {
+        let mut qmp = connect()?;
+        let name = qmp.hand_over(&file)?;
+        qmp.ask("blockdev-add", qcow2(COPY, &name))?;
+        let job = json!({"job-id": COPY, "device": DISK_NODE, "target": COPY, "sync": "full", "auto-dismiss": false});
+        qmp.ask("blockdev-backup", job)
+    };
+    let copied = begin().and_then(|_| follow(&connect, work));
+    copied.and(end_job(&connect))?;
+    file.sync_all().doing("write the copy")
+}
+
+fn follow(connect: &impl Fn() -> Result<Qmp, Problem>, work: &Work) -> Result<(), Problem> {
+    loop {
+        work.check()?;
+        let job = job(&mut connect()?)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
+        let figure = |name| job.get(name).and_then(Value::as_u64);
+        work.report(figure("current-progress").unwrap_or(0), figure("total-progress"));
+        if let Some(error) = job.get("error") {
+            return Err(failed(format!("QEMU cannot copy the disk: {error}")));
+        }
+        if is_concluded(&job) {
+            return Ok(());
+        }
+        thread::sleep(BETWEEN_LOOKS);
+    }
+}
+
+/// Ends the job if there is one, and closes its target.
+fn end_job(connect: &impl Fn() -> Result<Qmp, Problem>) -> Result<(), Problem> {
+    let ask = |command, arguments| connect()?.ask(command, arguments);
+    if job(&mut connect()?)?.is_some() {
+        let _concluded_already = ask("job-cancel", json!({"id": COPY}));
+        let found = || connect().and_then(|mut qmp| job(&mut qmp)).ok().flatten();
+        wait_for(PATIENCE, || found().is_none_or(|job| is_concluded(&job)));
+        ask("job-dismiss", json!({"id": COPY}))?;
+    }
+    let nodes = ask("query-named-block-nodes", json!({"flat": true}))?;
+    if nodes.as_array().into_iter().flatten().any(|node| node.get("node-name") == Some(&json!(COPY))) {
+        ask("blockdev-del", json!({"node-name": COPY}))?;
+    }
+    Ok(())
+}
+
+fn job(qmp: &mut Qmp) -> Result<Option<Value>, Problem> {
+    Ok(qmp.ask("query-jobs", json!({}))?.get(0).cloned())
+}
+
+fn is_concluded(job: &Value) -> bool {
+    job.get("status").is_some_and(|status| status == "concluded")
+}

@@ -1,0 +1,103 @@
+//! The files of a virtual machine: where they come from, and what they must not be.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use log_format::event::Problem;
+use projections::plan::orders::Contents;
+
+use crate::engine::Filling;
+use crate::problem::{Doing, invalid, quoted};
+use crate::records;
+use crate::stores::{DISK, Work, program};
+
+pub(super) const KERNEL: &str = "vmlinuz";
+pub(super) const INITRD: &str = "initrd";
+/// The empty disk of an image that is only a kernel.
+const EMPTY_DISK_BYTES: u64 = 8 << 30;
+/// Bytes between two reports of progress.
+const STEP_BYTES: u64 = 4 << 20;
+const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
+/// Among the incompatible features of version 3.
+const EXTERNAL_DATA_FILE: u64 = 1 << 2;
+
+pub(super) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+    if filling.password.is_some() {
+        return Err(invalid("the root password of a virtual machine cannot be set from outside; leave it out"));
+    }
+    match filling.contents {
+        Contents::Template(name) => {
+            return Err(invalid(format!("the template {} is no virtual machine; give an image", quoted(name))));
+        }
+        Contents::Image(path) => import(Path::new(path), draft, filling, work)?,
+        Contents::Point { .. } => {}
+    }
+    check(draft).map(drop)
+}
+
+fn import(path: &Path, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+    let is_absent = |path: &Path, kind| filling.reader.open(path).is_err_and(|error| error.kind() == kind);
+    if is_absent(&path.join(KERNEL), io::ErrorKind::NotADirectory) {
+        return copy(filling.reader.open_image(path)?, &draft.join(DISK), work);
+    }
+    for name in [KERNEL, INITRD] {
+        copy(filling.reader.open_image(&path.join(name))?, &draft.join(name), work)?;
+    }
+    if is_absent(&path.join(DISK), io::ErrorKind::NotFound) {
+        return make_disk(&draft.join(DISK), EMPTY_DISK_BYTES, work);
+    }
+    copy(filling.reader.open_image(&path.join(DISK))?, &draft.join(DISK), work)
+}
+
+pub(super) fn make_disk(path: &Path, bytes: u64, work: &Work) -> Result<(), Problem> {
+    let mut command = program::command("qemu-img");
+    program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), work).map(drop)
+}
+
+pub(super) fn copy(source: File, target: &Path, work: &Work) -> Result<(), Problem> {
+    let what = "copy the machine's files";
+    let total = source.metadata().doing(what)?.len();
+    let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);
+    while done < total {
+        work.check()?;
+        match io::copy(&mut (&source).take(STEP_BYTES.min(total - done)), &mut target).doing(what)? {
+            0 => break,
+            bytes => done += bytes,
+        }
+        work.report(done, Some(total));
+    }
+    Ok(())
+}
+
+/// Refuses a volume that would make QEMU open other files of the host. Returns whether it has a
+/// kernel.
+pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
+    disk_bytes(&volume.join(DISK))?;
+    let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
+    for name in [KERNEL, INITRD].into_iter().filter(|_| has_kernel) {
+        records::open_plain(&volume.join(name)).doing(format_args!("read the volume's {name}")).map_err(invalid)?;
+    }
+    Ok(has_kernel)
+}
+
+/// The size of a disk that stands alone, as its guest sees it.
+pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
+    let file = records::open_plain(path).doing("read the machine's disk").map_err(invalid)?;
+    let field = |offset| {
+        let mut bytes = [0; 8];
+        file.read_exact_at(&mut bytes, offset).map_or(0, |()| u64::from_be_bytes(bytes))
+    };
+    let (magic, version) = (field(0) >> 32, field(0) & 0xffff_ffff);
+    let flaw = if magic != MAGIC {
+        "is not in the format qcow2"
+    } else if field(8) != 0 {
+        "has a backing file"
+    } else if version >= 3 && field(72) & EXTERNAL_DATA_FILE != 0 {
+        "has an external data file"
+    } else {
+        return Ok(field(24));
+    };
+    Err(invalid(format!("the disk {flaw}; make a plain one with `qemu-img convert -O qcow2 OLD NEW`")))
+}

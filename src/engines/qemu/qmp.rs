@@ -1,0 +1,85 @@
+//! QEMU's machine protocol: one JSON line for each command and each answer. QEMU serves one
+//! connection at a time, so each is short.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, IoSlice, Read};
+use std::mem::MaybeUninit;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::Duration;
+
+use log_format::event::Problem;
+use rustix::net::{
+    self, AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketAddrUnix, SocketFlags,
+    SocketType,
+};
+use serde_json::{Value, json};
+
+use crate::problem::{Doing, failed};
+use crate::wire::{MAX_LINE, ShortPath};
+
+/// Its name in a machine's folder.
+pub(super) const SOCKET: &str = "qmp.sock";
+/// Events that may come before an answer. A guest can cause them.
+const MAX_EVENTS: usize = 1_000;
+
+pub(super) struct Qmp(BufReader<UnixStream>);
+
+impl Qmp {
+    /// Each step may take as long as `patience`.
+    pub(super) fn connect(folder: &Path, patience: Duration) -> Result<Self, Problem> {
+        let steps = || {
+            let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+            let stream = UnixStream::from(socket);
+            stream.set_read_timeout(Some(patience))?;
+            // This one also limits the wait for a connection.
+            stream.set_write_timeout(Some(patience))?;
+            let path = ShortPath::to(&folder.join(SOCKET))?;
+            net::connect(&stream, &SocketAddrUnix::new(path.as_ref())?)?;
+            io::Result::Ok(Self(BufReader::new(stream)))
+        };
+        let mut qmp = steps().doing("reach QEMU")?;
+        qmp.ask("qmp_capabilities", json!({}))?;
+        Ok(qmp)
+    }
+
+    pub(super) fn ask(&mut self, command: &str, arguments: Value) -> Result<Value, Problem> {
+        self.exchange(command, arguments, None)
+    }
+
+    /// Hands QEMU a file that it may not open, and returns the name under which it knows it.
+    pub(super) fn hand_over(&mut self, file: &File) -> Result<String, Problem> {
+        let set = self.exchange("add-fd", json!({}), Some(file))?;
+        Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
+    }
+
+    fn exchange(&mut self, command: &str, arguments: Value, file: Option<&File>) -> Result<Value, Problem> {
+        let what = format!("ask QEMU for {command}");
+        self.send(&json!({"execute": command, "arguments": arguments}), file).doing(&what)?;
+        for _ in 0..MAX_EVENTS {
+            let mut line = Vec::new();
+            (&mut self.0).take(MAX_LINE).read_until(b'\n', &mut line).doing(&what)?;
+            let mut message: Value = serde_json::from_slice(&line).doing(&what)?;
+            if let Some(answer) = message.get_mut("return") {
+                return Ok(answer.take());
+            }
+            if let Some(error) = message.pointer("/error/desc") {
+                return Err(failed(format!("QEMU refuses {command}: {error}")));
+            }
+        }
+        Err(failed(format!("QEMU does not answer {command}")))
+    }
+
+    fn send(&self, message: &Value, file: Option<&File>) -> io::Result<()> {
+        let line = format!("{message}\n");
+        let files: Vec<_> = file.iter().map(AsFd::as_fd).collect();
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
+        let mut control = SendAncillaryBuffer::new(&mut space);
+        if !files.is_empty() {
+            control.push(SendAncillaryMessage::ScmRights(&files));
+        }
+        let sent = net::sendmsg(self.0.get_ref(), &[IoSlice::new(line.as_bytes())], &mut control, SendFlags::NOSIGNAL)?;
+        if sent == line.len() { Ok(()) } else { Err(io::ErrorKind::WriteZero.into()) }
+    }
+}

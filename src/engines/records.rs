@@ -1,0 +1,101 @@
+//! The service's small files.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use log_format::event::Problem;
+use rustix::fs::{FileType, Mode, OFlags};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::problem::Doing;
+
+/// Maximum bytes of a file that is read whole.
+const MAX_BYTES: u64 = 4 << 20;
+/// Bytes of a log's end that an error shows.
+const TAIL_BYTES: i64 = 300;
+
+/// Reads a record; `None`: there is none.
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
+    let parsed = open_plain(path).and_then(contents).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    match parsed {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some).doing(format_args!("read {}", path.display())),
+    }
+}
+
+/// Replaces a record, so that it survives a power cut.
+pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
+    replace(path, value, File::sync_all)
+}
+
+/// Replaces a record that means nothing after the machine has restarted. It does not wait for a
+/// busy disk.
+pub(crate) fn write_for_this_boot(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
+    replace(path, value, |_| Ok(()))
+}
+
+fn replace(path: &Path, value: &impl Serialize, sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
+    let draft = path.with_extension("new");
+    let steps = || {
+        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
+        file.write_all(&serde_json::to_vec(value)?)?;
+        sync(&file)?;
+        fs::rename(&draft, path)?;
+        path.parent().map_or(Ok(()), |folder| sync(&File::open(folder)?))
+    };
+    steps().doing(format_args!("write {}", path.display()))
+}
+
+/// Opens a regular file, and refuses a link, a device or a pipe in its place.
+pub(crate) fn open_plain(path: &Path) -> io::Result<File> {
+    reopen_plain(&rustix::fs::open(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?)
+}
+
+/// Opens for reading what `O_PATH` has found, if it is a regular file.
+pub(crate) fn reopen_plain(found: &OwnedFd) -> io::Result<File> {
+    if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file"));
+    }
+    File::open(path_of(found))
+}
+
+/// A path that leads to an open file for as long as it stays open.
+pub(crate) fn path_of(file: &impl AsFd) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_fd().as_raw_fd()).into()
+}
+
+/// All of a small file.
+pub(crate) fn contents(file: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if file.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_BYTES {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is larger than 4 MiB"));
+    }
+    Ok(bytes)
+}
+
+/// The end of a log, or nothing.
+pub(crate) fn tail(path: &Path) -> String {
+    let Ok(mut file) = File::open(path) else { return String::new() };
+    let _shorter_than_that = file.seek(SeekFrom::End(-TAIL_BYTES));
+    String::from_utf8_lossy(&contents(file).unwrap_or_default()).trim().to_owned()
+}
+
+/// Removes a file or a whole folder, if it exists. It follows no link.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    match fs::symlink_metadata(path) {
+        Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+        Ok(_) => fs::remove_file(path),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Locks a value that is whole after every step, so a thread's panic does not spoil it.
+pub(crate) fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
+    lock.lock().unwrap_or_else(PoisonError::into_inner)
+}

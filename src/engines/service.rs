@@ -1,0 +1,250 @@
+//! The service: its socket, its threads and its end.
+//!
+//! ```text
+//! socket ─> connection ─> checks ─> fences ─> turns ─> orders ─> engines, stores
+//!           one thread each                   leases <─ watchdog
+//! ```
+
+mod checks;
+mod connection;
+mod fences;
+pub(crate) mod folder;
+mod leases;
+mod orders;
+mod turns;
+mod usage;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::net::UnixListener;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use data_encoding::HEXLOWER;
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::VpsId;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+use self::fences::Fences;
+use self::leases::Leases;
+use self::turns::Turns;
+use self::usage::Meters;
+use crate::engine::{Guest, Place, VpsEngine};
+use crate::lxc::Lxc;
+use crate::problem::Doing;
+use crate::qemu::Qemu;
+use crate::records::held;
+use crate::stores::Pools;
+use crate::user::User;
+
+/// A host sends a few orders at a time, and one long one for each job.
+const MAX_CONNECTIONS: usize = 256;
+/// A host asks every 2 s which servers run.
+const IDLE_LIMIT: Duration = Duration::from_secs(15);
+/// How often the watchdog looks at the leases.
+const WATCH: Duration = Duration::from_millis(100);
+const SWEEP: Duration = Duration::from_secs(3_600);
+/// The grace period at the machine's shutdown, for a server whose lease names none.
+const USUAL_GRACE: Duration = Duration::from_secs(60);
+const ENGINES: [(EngineKind, &dyn VpsEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
+
+/// When the service ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lifetime {
+    /// On a signal.
+    Endless,
+    /// Also once no order has come for 15 s and no leased server runs.
+    UntilIdle,
+}
+
+pub(crate) struct Service {
+    places: Places,
+    user: User,
+    pools: Pools,
+    fences: Fences,
+    leases: Leases,
+    turns: Turns,
+    meters: Meters,
+    activity: Mutex<Activity>,
+}
+
+/// Where this service defines its servers.
+struct Places {
+    directory: PathBuf,
+    /// Tells its servers from those of other services of the machine.
+    tag: String,
+}
+
+struct Activity {
+    connections: usize,
+    last: Instant,
+}
+
+/// Runs the service in its folder for the host of this user. A service that runs there is ended
+/// first. The process must end when this returns.
+pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
+    let directory = folder::prepare(directory, user)?;
+    let _lock = folder::take_over(&directory)?;
+    let places = Places::new(&directory);
+    places.recover();
+    let service = Arc::new(Service {
+        places,
+        user,
+        fences: Fences::new(directory.join(folder::FENCES)),
+        leases: Leases::open(&directory)?,
+        pools: Pools::open(&directory)?,
+        turns: Turns::default(),
+        meters: Meters::default(),
+        activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
+    });
+    let listener = folder::listen(&directory, user)?;
+    background(&service, Service::watch_leases).and(background(&service, Service::sweep))?;
+    tracing::info!(directory = %directory.display(), "the engine service takes orders");
+    while lifetime == Lifetime::Endless || !service.is_idle() {
+        service.accept(&listener);
+    }
+    tracing::info!("the engine service is idle, and ends");
+    fs::remove_file(crate::wire::socket(&directory)).doing("remove the socket")
+}
+
+/// Ends the service of this folder, and stops all its servers gracefully and at the same time.
+pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
+    if !directory.exists() {
+        return Ok(());
+    }
+    let directory = folder::prepare(directory, User::ROOT)?;
+    let _lock = folder::take_over(&directory)?;
+    let (places, leases) = (Places::new(&directory), Leases::open(&directory).ok());
+    places.recover();
+    let stop = |place: &Place| {
+        let grace = leases.as_ref().and_then(|leases| leases.grace(place.vps)).unwrap_or(USUAL_GRACE);
+        let stopped = guest(place).map(|guest| guest.stop(grace)).transpose();
+        clean_up(place);
+        stopped.map(drop)
+    };
+    let all = places.all();
+    thread::scope(|scope| {
+        let stops: Vec<_> = all.iter().map(|place| scope.spawn(|| stop(place))).collect();
+        stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
+    })
+}
+
+impl Service {
+    fn accept(self: &Arc<Self>, listener: &UnixListener) {
+        let second = Timespec { tv_sec: 1, tv_nsec: 0 };
+        if poll(&mut [PollFd::new(listener, PollFlags::IN)], Some(&second)) != Ok(1) {
+            return;
+        }
+        let Ok((stream, _)) = listener.accept() else {
+            // Probably out of files; running orders will close some.
+            return thread::sleep(WATCH);
+        };
+        if !connection::is_from(&stream, self.user) {
+            return;
+        }
+        let mut activity = held(&self.activity);
+        if activity.connections >= MAX_CONNECTIONS {
+            return connection::turn_away(&stream);
+        }
+        let started = background(self, move |service| {
+            connection::serve(service, stream);
+            let mut activity = held(&service.activity);
+            *activity = Activity { connections: activity.connections - 1, last: Instant::now() };
+        });
+        activity.connections += usize::from(started.is_ok());
+    }
+
+    fn is_idle(&self) -> bool {
+        let is_quiet = {
+            let activity = held(&self.activity);
+            activity.connections == 0 && activity.last.elapsed() >= IDLE_LIMIT
+        };
+        is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
+    }
+
+    /// Stops the servers whose leases have run out. It waits for no order's turn: another host
+    /// starts the server when the grace period is over.
+    fn watch_leases(self: &Arc<Self>) {
+        let stopping = Arc::new(Mutex::new(BTreeSet::new()));
+        loop {
+            for (vps, grace) in self.leases.expired() {
+                let Some(guest) = guest(&self.places.of(vps)).filter(|_| held(&stopping).insert(vps)) else {
+                    continue;
+                };
+                let shared = Arc::clone(&stopping);
+                let started = background(self, move |_| {
+                    let stop = guest.stop(grace);
+                    tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out");
+                    held(&shared).remove(&vps);
+                });
+                if started.is_err() {
+                    held(&stopping).remove(&vps);
+                }
+            }
+            thread::sleep(WATCH);
+        }
+    }
+
+    fn sweep(self: &Arc<Self>) {
+        loop {
+            thread::sleep(SWEEP);
+            self.pools.sweep();
+        }
+    }
+}
+
+impl Places {
+    fn new(directory: &Path) -> Self {
+        let hash = ring::digest::digest(&ring::digest::SHA256, directory.as_os_str().as_encoded_bytes());
+        Self { directory: directory.to_owned(), tag: HEXLOWER.encode(hash.as_ref()).chars().take(12).collect() }
+    }
+
+    fn of(&self, vps: VpsId) -> Place {
+        let folder = self.directory.join(folder::SERVERS).join(vps.to_string());
+        Place { vps, folder, name: format!("palisade-{}-{vps}", self.tag) }
+    }
+
+    fn all(&self) -> Vec<Place> {
+        let entries = fs::read_dir(self.directory.join(folder::SERVERS)).into_iter().flatten().flatten();
+        let ids: BTreeSet<_> = entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect();
+        ids.into_iter().map(|vps| self.of(vps)).collect()
+    }
+
+    /// Ends what the orders of a killed service had begun.
+    fn recover(&self) {
+        for place in self.all() {
+            let Some(guest) = guest(&place) else { continue };
+            guest.thaw();
+            if orders::is_trial(&place)
+                && let Err(problem) = guest.kill()
+            {
+                tracing::warn!(vps = %place.vps, "cannot end a trial: {problem}");
+            }
+        }
+    }
+}
+
+fn engine(kind: EngineKind) -> &'static dyn VpsEngine {
+    match kind {
+        EngineKind::Lxc => &Lxc,
+        EngineKind::Qemu => &Qemu,
+    }
+}
+
+fn guest(place: &Place) -> Option<Box<dyn Guest>> {
+    ENGINES.iter().find_map(|(_, engine)| engine.find(place))
+}
+
+fn clean_up(place: &Place) {
+    ENGINES.iter().for_each(|(_, engine)| engine.clean_up(place));
+}
+
+fn background(
+    service: &Arc<Service>,
+    work: impl FnOnce(&Arc<Service>) + Send + 'static,
+) -> Result<(), Problem> {
+    let service = Arc::clone(service);
+    thread::Builder::new().spawn(move || work(&service)).map(drop).doing("start a thread")
+}

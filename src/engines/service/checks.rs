@@ -1,0 +1,87 @@
+//! Refuses the values of an order that could mean more than they should in a configuration file or
+//! on a command line. It is pure, and runs before anything else.
+
+use std::time::Duration;
+
+use log_format::event::{Mac, Problem};
+use projections::plan::orders::{Card, Contents, Definition, Order};
+
+use crate::problem::{invalid, quoted};
+
+const MAX_GRACE_SECONDS: u32 = 600;
+const MAX_LEASE: Duration = Duration::from_secs(24 * 3_600);
+const MEMORY_BYTES: std::ops::RangeInclusive<u64> = 4 << 20..=64 << 40;
+/// As DNS allows for one label.
+const MAX_HOST_NAME: usize = 63;
+/// As Linux allows.
+const MAX_INTERFACE_NAME: usize = 15;
+
+pub(super) fn order(order: &Order) -> Result<(), Problem> {
+    match order {
+        Order::Start(_, given) | Order::Try(_, given) => definition(given),
+        Order::Stop(_, seconds) => grace(*seconds),
+        Order::SetMac(_, given) => mac(*given),
+        Order::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
+            Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
+        }
+        Order::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
+            Err(invalid(format!("a lease of {millis} ms is longer than a day")))
+        }
+        Order::Lease { renewed, .. } => renewed.iter().try_for_each(|(_, seconds)| grace(*seconds)),
+        // Pools check their own names and sites; the rest are numbers.
+        Order::Survey
+        | Order::Observe
+        | Order::Space
+        | Order::Inspect(_)
+        | Order::MakePool { .. }
+        | Order::MakeVolume { .. }
+        | Order::Wipe(_)
+        | Order::Snapshot(..)
+        | Order::DropSnapshot { .. } => Ok(()),
+    }
+}
+
+fn definition(definition: &Definition) -> Result<(), Problem> {
+    if !is_word(&definition.name, MAX_HOST_NAME, "-") {
+        let name = quoted(&definition.name);
+        return Err(invalid(format!("{name} is not a host name; use letters, digits and hyphens, such as pbx1")));
+    }
+    if !MEMORY_BYTES.contains(&definition.memory_bytes) {
+        return Err(invalid(format!("{} bytes of memory are not from 4 MiB to 64 TiB", definition.memory_bytes)));
+    }
+    definition.card.as_ref().map_or(Ok(()), card)
+}
+
+fn card(card: &Card) -> Result<(), Problem> {
+    if let Some(bridge) = card.bridge.as_ref().filter(|name| !is_word(name, MAX_INTERFACE_NAME, "-_.")) {
+        let bridge = quoted(bridge);
+        return Err(invalid(format!("{bridge} is not a bridge's name; use up to 15 letters and digits, such as br0")));
+    }
+    let (address, gateway) = (card.address.addr(), card.gateway);
+    let is_odd = address.is_unspecified() || address.is_loopback() || address.is_multicast();
+    if is_odd || card.address.prefix_len() == 0 {
+        return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", card.address)));
+    }
+    if !card.address.contains(&gateway) || gateway == address {
+        return Err(invalid(format!("the gateway '{gateway}' is not another address of {}", card.address.trunc())));
+    }
+    mac(card.mac)
+}
+
+fn mac(mac: Mac) -> Result<(), Problem> {
+    mac.flaw().map_or(Ok(()), |flaw| Err(invalid(format!("the MAC address '{mac}' {flaw}"))))
+}
+
+fn grace(seconds: u32) -> Result<(), Problem> {
+    if seconds > MAX_GRACE_SECONDS {
+        return Err(invalid(format!("a grace period of {seconds} s is not from 0 to {MAX_GRACE_SECONDS} s")));
+    }
+    Ok(())
+}
+
+/// Letters and digits, and these marks after the first character.
+fn is_word(text: &str, longest: usize, marks: &str) -> bool {
+    text.len() <= longest
+        && text.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && text.chars().all(|character| character.is_ascii_alphanumeric() || marks.contains(character))
+}

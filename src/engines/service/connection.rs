@@ -1,0 +1,84 @@
+//! One connection: a request, reports of progress, a result.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::os::unix::net::UnixStream;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+use projections::plan::orders::{Answer, Order};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+use super::Service;
+use crate::problem::{failed, invalid};
+use crate::records::held;
+use crate::stores::Work;
+use crate::user::User;
+use crate::wire::{MAX_LINE, Reply, Request};
+
+/// How long a client may take to send its request, or to read a line.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// How often progress is sent, and the client is looked for.
+const REPORT: Duration = Duration::from_millis(100);
+
+/// Whether the kernel names root or the user as the client.
+pub(super) fn is_from(stream: &UnixStream, user: User) -> bool {
+    rustix::net::sockopt::socket_peercred(stream).is_ok_and(|peer| [0, user.uid].contains(&peer.uid.as_raw()))
+}
+
+pub(super) fn turn_away(stream: &UnixStream) {
+    let problem = Problem::new(ProblemCode::EnginesUnreachable, "the engine service has too many orders");
+    let _gone = send(stream, &Reply::Result(Err(problem)));
+}
+
+pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
+    let mut reader = BufReader::new(stream);
+    let result = match request(&mut reader) {
+        Ok(Request::Order(order)) => carry_out(service, order, reader.get_ref()),
+        Err(error) => Err(invalid(format!("the engine service cannot read the order: {error}"))),
+    };
+    let _gone = send(reader.get_ref(), &Reply::Result(result));
+}
+
+fn request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
+    reader.get_ref().set_read_timeout(Some(PATIENCE))?;
+    reader.get_ref().set_write_timeout(Some(PATIENCE))?;
+    let mut line = Vec::new();
+    reader.take(MAX_LINE).read_until(b'\n', &mut line)?;
+    Ok(serde_json::from_slice(&line)?)
+}
+
+/// Runs the order on a thread of its own, and cancels it if the client hangs up.
+fn carry_out(service: &Arc<Service>, order: Order, stream: &UnixStream) -> Result<Answer, Problem> {
+    let latest = Arc::new(Mutex::new(None));
+    let reported = Arc::clone(&latest);
+    let work = &Work::new(move |progress| *held(&reported) = Some(progress));
+    let (finish, finished) = mpsc::channel();
+    thread::scope(|scope| {
+        let started = thread::Builder::new().spawn_scoped(scope, move || finish.send(service.carry_out(order, work)));
+        started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
+        loop {
+            let waited = finished.recv_timeout(REPORT);
+            let progress = held(&latest).take();
+            let is_sent = progress.is_none_or(|progress| send(stream, &Reply::Progress(progress)).is_ok());
+            match waited {
+                Ok(result) => return result,
+                Err(RecvTimeoutError::Disconnected) => return Err(failed("the order's thread failed")),
+                Err(RecvTimeoutError::Timeout) if !is_sent || has_hung_up(stream) => work.cancel(),
+                Err(RecvTimeoutError::Timeout) => {}
+            }
+        }
+    })
+}
+
+fn has_hung_up(stream: &UnixStream) -> bool {
+    poll(&mut [PollFd::new(stream, PollFlags::HUP)], Some(&Timespec::default())) == Ok(1)
+}
+
+fn send(mut stream: &UnixStream, reply: &Reply) -> io::Result<()> {
+    let mut line = serde_json::to_vec(reply)?;
+    line.push(b'\n');
+    stream.write_all(&line)
+}

@@ -1,0 +1,86 @@
+//! The highest epoch of each server, on disk.
+
+use std::path::PathBuf;
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{Epoch, VpsId};
+use projections::plan::orders::Fence;
+use serde::{Deserialize, Serialize};
+
+use super::turns::{Lane, Turns};
+use crate::records;
+use crate::stores::Work;
+
+pub(super) struct Fences {
+    folder: PathBuf,
+    /// By server, so that one write to a busy disk holds up no other server.
+    turns: Turns,
+}
+
+/// It stays when the server is wiped: a late order must not bring the server back.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    epoch: Epoch,
+    is_wiped: bool,
+    /// The pool and the epoch of the last volume that was begun.
+    pub(super) volume: Option<(String, Epoch)>,
+}
+
+impl Fences {
+    pub(super) fn new(folder: PathBuf) -> Self {
+        Self { folder, turns: Turns::default() }
+    }
+
+    /// Refuses an order of an earlier epoch, and remembers a later one.
+    pub(super) fn admit(&self, fence: Fence) -> Result<Record, Problem> {
+        self.change(fence, |record| record.refuse_if_wiped(fence))
+    }
+
+    /// The same, and ends the epoch for every other order.
+    pub(super) fn admit_wipe(&self, fence: Fence) -> Result<Record, Problem> {
+        self.change(fence, |record| {
+            record.is_wiped = true;
+            Ok(())
+        })
+    }
+
+    pub(super) fn note_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
+        let note = |record: &mut Record| {
+            record.volume = pool.map(|pool| (pool.to_owned(), fence.epoch));
+            Ok(())
+        };
+        self.change(fence, note).map(drop)
+    }
+
+    fn change(&self, fence: Fence, edit: impl FnOnce(&mut Record) -> Result<(), Problem>) -> Result<Record, Problem> {
+        let _turn = self.turns.take(fence.vps, Lane::Volume, &Work::default())?;
+        let path = self.path(fence.vps);
+        let before: Record = records::read(&path)?.unwrap_or_default();
+        if fence.epoch < before.epoch {
+            let (vps, given, seen) = (fence.vps, fence.epoch, before.epoch);
+            let detail = format!("this host is no longer owner of {vps} (epoch {given} < {seen})");
+            return Err(Problem::new(ProblemCode::Fenced, detail));
+        }
+        let is_wiped = before.is_wiped && fence.epoch == before.epoch;
+        let mut after = Record { epoch: fence.epoch, is_wiped, ..before.clone() };
+        edit(&mut after)?;
+        if after != before {
+            records::write(&path, &after)?;
+        }
+        Ok(after)
+    }
+
+    fn path(&self, vps: VpsId) -> PathBuf {
+        self.folder.join(format!("{vps}.json"))
+    }
+}
+
+impl Record {
+    fn refuse_if_wiped(&self, fence: Fence) -> Result<(), Problem> {
+        if self.is_wiped {
+            let detail = format!("{} was removed from this host in epoch {}", fence.vps, fence.epoch);
+            return Err(Problem::new(ProblemCode::Fenced, detail));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,96 @@
+//! The service's folder: who may change it, which service has it, and its socket.
+
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
+use std::os::unix::net::UnixListener;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use rustix::fs::{FlockOperation, Mode, fcntl_lock};
+use rustix::process::{Flock, FlockType, Signal, fcntl_getlk, geteuid, kill_process, umask};
+
+use crate::problem::{Doing, failed, invalid, missing, quoted};
+use crate::process::wait_for;
+use crate::user::User;
+use crate::{records, wire};
+
+/// One folder for each defined server.
+pub(super) const SERVERS: &str = "servers";
+/// One file for each server that an order has named.
+pub(super) const FENCES: &str = "fences";
+/// Templates that take long to build.
+pub(super) const CACHE: &str = "cache";
+/// A service that ignores `SIGTERM` for so long gets `SIGKILL`.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// A killed service may be waiting for a busy disk.
+const TAKEOVER_LIMIT: Duration = Duration::from_secs(120);
+
+/// Makes the folder, and returns its real path. A user who could replace it could give root any
+/// configuration to run.
+pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> {
+    if !geteuid().is_root() {
+        return Err(missing("the engine service needs root; run it with `sudo`"));
+    }
+    let make = format!("make {}", directory.display());
+    let absolute = std::path::absolute(directory).doing(&make)?;
+    absolute.ancestors().skip(1).try_for_each(|above| check_above(above, user))?;
+    DirBuilder::new().recursive(true).mode(0o711).create(&absolute).doing(&make)?;
+    let real = fs::canonicalize(&absolute).doing(&make)?;
+    real.ancestors().skip(1).try_for_each(|above| check_above(above, user))?;
+    for path in [&absolute, &real] {
+        let found = fs::symlink_metadata(path).doing(&make)?;
+        if found.uid() != 0 || (found.is_dir() && found.mode() & 0o002 != 0) {
+            let path = quoted(path.display());
+            return Err(invalid(format!("the engine service's folder {path} must belong to root alone")));
+        }
+    }
+    fs::set_permissions(&real, Permissions::from_mode(0o711)).doing(&make)?;
+    for name in [SERVERS, FENCES, CACHE] {
+        DirBuilder::new().recursive(true).mode(0o700).create(real.join(name)).doing(&make)?;
+    }
+    Ok(real)
+}
+
+fn check_above(above: &Path, user: User) -> Result<(), Problem> {
+    let Ok(found) = fs::symlink_metadata(above) else { return Ok(()) };
+    let is_sticky = found.mode() & 0o1000 != 0;
+    let is_writable = found.mode() & 0o002 != 0 || (found.mode() & 0o020 != 0 && found.gid() == user.gid);
+    if user.uid != 0 && (found.uid() == user.uid || (found.is_dir() && is_writable && !is_sticky)) {
+        return Err(invalid(format!(
+            "the host's user can change {}, so the engine service's folder cannot be below it; \
+             use a place like /var/lib",
+            quoted(above.display())
+        )));
+    }
+    Ok(())
+}
+
+/// Ends the service that has the folder, and keeps the folder for as long as the file is open.
+pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
+    umask(Mode::RWXG | Mode::RWXO);
+    let lock = File::create(directory.join("service.lock")).doing("open the service's lock")?;
+    let start = Instant::now();
+    let is_ours = wait_for(TAKEOVER_LIMIT, || {
+        // The kernel names the holder of this kind of lock, and children do not inherit it.
+        if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
+            let _ended = kill_process(holder, if start.elapsed() < PATIENCE { Signal::TERM } else { Signal::KILL });
+        }
+        fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
+    });
+    if is_ours { Ok(lock) } else { Err(failed("the engine service that runs in this folder does not end")) }
+}
+
+/// Opens the socket for root and the user.
+pub(super) fn listen(directory: &Path, user: User) -> Result<UnixListener, Problem> {
+    let steps = || {
+        let (path, draft) = (wire::socket(directory), directory.join("new.sock"));
+        records::remove(&draft)?;
+        let listener = UnixListener::bind(wire::ShortPath::to(&draft)?)?;
+        listener.set_nonblocking(true)?;
+        fs::set_permissions(&draft, Permissions::from_mode(0o600))?;
+        std::os::unix::fs::chown(&draft, Some(user.uid), None)?;
+        fs::rename(draft, path).map(|()| listener)
+    };
+    steps().doing("open the socket")
+}

@@ -1,0 +1,113 @@
+//! Leases: for how long a server may run without word from the cluster.
+//!
+//! Which servers need a lease is synced to the disk, and changes seldom. Their ends change every
+//! few seconds and are not synced: they are times of the boot clock, and after a new boot every
+//! lease has run out.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::problem::{Doing, invalid};
+use crate::process::since_boot;
+use crate::records::{self, held};
+
+/// Many times the servers of a full host.
+const MAX_LEASES: usize = 8_192;
+const GRACES: &str = "leased.json";
+const ENDS: &str = "lease-ends.json";
+
+pub(super) struct Leases {
+    directory: PathBuf,
+    boot: String,
+    /// Never locked during a write, so that a busy disk does not hold up the watchdog.
+    current: Mutex<BTreeMap<VpsId, Lease>>,
+    /// What the file of grace periods holds.
+    saved: Mutex<Vec<(VpsId, Duration)>>,
+}
+
+#[derive(Clone, Copy)]
+struct Lease {
+    end: Duration,
+    grace: Duration,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Ends {
+    boot: String,
+    ends: Vec<(VpsId, Duration)>,
+}
+
+impl Leases {
+    pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
+        let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")?;
+        let saved: Vec<(VpsId, Duration)> = records::read(&directory.join(GRACES))?.unwrap_or_default();
+        let ends = records::read::<Ends>(&directory.join(ENDS)).ok().flatten().filter(|ends| ends.boot == boot);
+        let ends: BTreeMap<_, _> = ends.into_iter().flat_map(|ends| ends.ends).collect();
+        let lease = |&(vps, grace)| (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace });
+        let current = Mutex::new(saved.iter().map(lease).collect());
+        Ok(Self { directory: directory.to_owned(), boot, current, saved: Mutex::new(saved) })
+    }
+
+    pub(super) fn renew(&self, length: Duration, renewed: &[(VpsId, u32)], released: &[VpsId]) -> Result<(), Problem> {
+        let end = since_boot() + length;
+        let mut current = held(&self.current);
+        released.iter().for_each(|vps| _ = current.remove(vps));
+        if current.len() + renewed.iter().filter(|(vps, _)| !current.contains_key(vps)).count() > MAX_LEASES {
+            return Err(invalid(format!("a host keeps at most {MAX_LEASES} leases")));
+        }
+        let lease = |&(vps, seconds): &(VpsId, u32)| (vps, Lease { end, grace: Duration::from_secs(seconds.into()) });
+        current.extend(renewed.iter().map(lease));
+        drop(current);
+        self.save()
+    }
+
+    /// Forgets the lease of a wiped server. One that still runs may be meant for its next epoch.
+    pub(super) fn forget_if_expired(&self, vps: VpsId) -> Result<(), Problem> {
+        held(&self.current).retain(|leased, lease| *leased != vps || lease.end > since_boot());
+        self.save()
+    }
+
+    fn save(&self) -> Result<(), Problem> {
+        let mut saved = held(&self.saved);
+        let current = held(&self.current).clone();
+        let ends = current.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
+        records::write_for_this_boot(&self.directory.join(ENDS), &Ends { boot: self.boot.clone(), ends })?;
+        let graces: Vec<_> = current.iter().map(|(vps, lease)| (*vps, lease.grace)).collect();
+        if graces != *saved {
+            records::write(&self.directory.join(GRACES), &graces)?;
+            *saved = graces;
+        }
+        Ok(())
+    }
+
+    pub(super) fn allow_start(&self, vps: VpsId) -> Result<(), Problem> {
+        if held(&self.current).get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
+            let detail = format!("the lease of {vps} has run out; another host may run it now");
+            return Err(Problem::new(ProblemCode::Fenced, detail));
+        }
+        Ok(())
+    }
+
+    /// The leases that have run out, each with what is left of its grace period.
+    pub(super) fn expired(&self) -> Vec<(VpsId, Duration)> {
+        let now = since_boot();
+        let current = held(&self.current);
+        let expired = current.iter().filter(|(_, lease)| lease.end <= now);
+        expired.map(|(vps, lease)| (*vps, (lease.end + lease.grace).saturating_sub(now))).collect()
+    }
+
+    pub(super) fn grace(&self, vps: VpsId) -> Option<Duration> {
+        held(&self.current).get(&vps).map(|lease| lease.grace)
+    }
+
+    pub(super) fn all(&self) -> Vec<VpsId> {
+        held(&self.current).keys().copied().collect()
+    }
+}

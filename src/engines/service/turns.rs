@@ -1,0 +1,55 @@
+//! Orders on one server take turns, in two lanes: a long copy holds up no start and no stop.
+
+use std::collections::BTreeSet;
+use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use crate::records::held;
+use crate::stores::Work;
+
+/// How often a waiting order looks whether it was cancelled.
+const LOOK: Duration = Duration::from_millis(100);
+
+/// An order that needs both takes `Volume` first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    /// Making, copying and removing the volume.
+    Volume,
+    /// Starting, changing and stopping the server.
+    Power,
+}
+
+/// It has an entry for each order that runs.
+#[derive(Default)]
+pub(super) struct Turns {
+    taken: Mutex<BTreeSet<(VpsId, Lane)>>,
+    freed: Condvar,
+}
+
+pub(super) struct Turn<'a> {
+    turns: &'a Turns,
+    key: (VpsId, Lane),
+}
+
+impl Turns {
+    pub(super) fn take(&self, vps: VpsId, lane: Lane, work: &Work) -> Result<Turn<'_>, Problem> {
+        let mut taken = held(&self.taken);
+        loop {
+            work.check()?;
+            if taken.insert((vps, lane)) {
+                return Ok(Turn { turns: self, key: (vps, lane) });
+            }
+            taken = self.freed.wait_timeout(taken, LOOK).unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        held(&self.turns.taken).remove(&self.key);
+        self.turns.freed.notify_all();
+    }
+}

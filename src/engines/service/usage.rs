@@ -1,0 +1,102 @@
+//! Measures what a server uses, with a deadline. A measurement that misses it runs on, and the
+//! answer has the last figures.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+use projections::plan::orders::Usage;
+
+use super::{Service, background, guest};
+use crate::engine::Load;
+use crate::problem::missing;
+use crate::process::{millis, wait_for};
+use crate::records::held;
+use crate::stores::{VolumeSize, Work};
+
+const DEADLINE: Duration = Duration::from_millis(1_500);
+/// Beyond so many servers, figures that are not being measured are forgotten.
+const MAX_METERS: usize = 4_096;
+
+#[derive(Default)]
+pub(super) struct Meters(Mutex<BTreeMap<VpsId, Arc<Meter>>>);
+
+/// Two gauges, so that a busy disk does not hide the processes.
+#[derive(Default)]
+struct Meter {
+    load: Mutex<Gauge<Load>>,
+    size: Mutex<Gauge<Option<Result<VolumeSize, Problem>>>>,
+}
+
+#[derive(Default)]
+struct Gauge<T> {
+    value: T,
+    measured: Option<Instant>,
+    is_measuring: bool,
+}
+
+impl Meters {
+    fn of(&self, vps: VpsId) -> Arc<Meter> {
+        let mut meters = held(&self.0);
+        if meters.len() >= MAX_METERS {
+            meters.retain(|_, meter| Arc::strong_count(meter) > 1);
+        }
+        Arc::clone(meters.entry(vps).or_default())
+    }
+
+    pub(super) fn forget(&self, vps: VpsId) {
+        held(&self.0).remove(&vps);
+    }
+}
+
+impl Service {
+    pub(super) fn inspect(self: &Arc<Self>, vps: VpsId) -> Result<Usage, Problem> {
+        let (meter, start) = (self.meters.of(vps), Instant::now());
+        self.measure(&meter, |meter| &meter.load, move |service| {
+            guest(&service.places.of(vps)).map(|guest| guest.load()).unwrap_or_default()
+        })?;
+        self.measure(&meter, |meter| &meter.size, move |service| Some(service.size(vps)))?;
+        let is_fresh = |measured: Option<Instant>| measured.is_some_and(|at| at >= start);
+        wait_for(DEADLINE, || is_fresh(held(&meter.load).measured) && is_fresh(held(&meter.size).measured));
+        let (load, size) = (held(&meter.load), held(&meter.size));
+        let stale = [load.measured, size.measured].into_iter().filter(|measured| !is_fresh(*measured));
+        let volume = match size.value.clone() {
+            Some(Err(problem)) if is_fresh(size.measured) => return Err(problem),
+            other => other.and_then(Result::ok).unwrap_or_default(),
+        };
+        Ok(Usage {
+            provisioned_bytes: volume.provisioned_bytes,
+            referenced_bytes: volume.referenced_bytes,
+            exclusive_bytes: volume.exclusive_bytes,
+            memory_bytes: load.value.memory_bytes,
+            processes: load.value.processes.clone(),
+            stale_millis: stale.map(|measured| millis(measured.unwrap_or(start).elapsed())).max(),
+        })
+    }
+
+    fn size(&self, vps: VpsId) -> Result<VolumeSize, Problem> {
+        let (store, _) = self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
+        store.size(vps, &Work::default())
+    }
+
+    /// Starts a measurement, unless one runs.
+    fn measure<T: 'static>(
+        self: &Arc<Self>,
+        meter: &Arc<Meter>,
+        gauge_of: fn(&Meter) -> &Mutex<Gauge<T>>,
+        measure: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> Result<(), Problem> {
+        let mut gauge = held(gauge_of(meter));
+        if !gauge.is_measuring {
+            let meter = Arc::clone(meter);
+            background(self, move |service| {
+                let value = measure(service);
+                *held(gauge_of(&meter)) = Gauge { value, measured: Some(Instant::now()), is_measuring: false };
+            })?;
+            gauge.is_measuring = true;
+        }
+        Ok(())
+    }
+}

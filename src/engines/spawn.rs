@@ -1,0 +1,65 @@
+//! Starts the service where systemd does not.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+use projections::plan::orders::Order;
+
+use crate::problem::Doing;
+use crate::process::wait_for;
+use crate::service::folder;
+use crate::wire::{self, Request, ShortPath};
+use crate::{Client, User, records};
+
+/// The service may have to end another one, and to mount pools on a busy disk.
+const START_LIMIT: Duration = Duration::from_secs(180);
+/// A longer log is begun again.
+const MAX_LOG_BYTES: u64 = 1 << 20;
+
+/// Starts `program engines --until-idle` for the client's folder and the user with this id, and
+/// blocks until it answers. It outlives the caller, replaces a service that runs in that folder, and
+/// logs to `service.log` there. The caller must be root.
+pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
+    let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
+    let log = directory.join("service.log");
+    if fs::metadata(&log).is_ok_and(|found| found.len() > MAX_LOG_BYTES) {
+        records::remove(&log).doing("remove the service's log")?;
+    }
+    let output = File::options().append(true).create(true).mode(0o600).open(&log).doing("open the service's log")?;
+    let mut command = Command::new("setsid");
+    command.arg(std::path::absolute(program).doing("find the program")?).current_dir("/");
+    command.args(["engines", "--until-idle", "--user", &uid.to_string(), "--directory"]).arg(&directory);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output);
+    let mut child = command.spawn().doing("start the engine service")?;
+    let mut has_failed = false;
+    let answers = wait_for(START_LIMIT, || {
+        let status = child.try_wait().ok().flatten();
+        has_failed = status.is_some_and(|status| status.code().is_some());
+        // If a signal has ended it, a third service has taken over, which serves as well.
+        has_failed || answering(&directory).is_ok_and(|id| id == child.id() || status.is_some())
+    });
+    thread::spawn(move || child.wait());
+    if answers && !has_failed {
+        return Ok(());
+    }
+    let last_line = records::tail(&log).lines().last().unwrap_or_default().to_owned();
+    Err(Problem::new(ProblemCode::EnginesUnreachable, format!("the engine service did not start: {last_line}")))
+}
+
+/// The process that answers on the socket.
+fn answering(directory: &Path) -> io::Result<u32> {
+    let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
+    stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+    writeln!(stream, "{}", serde_json::to_string(&Request::Order(Order::Observe))?)?;
+    if BufReader::new(&stream).fill_buf()?.is_empty() {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    Ok(rustix::net::sockopt::socket_peercred(&stream)?.pid.as_raw_nonzero().get().unsigned_abs())
+}

@@ -1,0 +1,72 @@
+//! The user of the host: it may give orders, and its rights limit which images are read.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::thread;
+
+use log_format::event::Problem;
+use rustix::fs::{CWD, Gid, Mode, OFlags, ResolveFlags, Uid, openat2};
+use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
+
+use crate::problem::{invalid, quoted};
+use crate::records;
+use crate::stores::{Work, program};
+
+/// The group of a user that has only a number.
+const NO_GROUP: u32 = 65_534;
+
+/// A user of this machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct User {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+}
+
+impl User {
+    /// Root.
+    pub const ROOT: Self = Self { uid: 0, gid: 0 };
+
+    /// Finds a user by name or number.
+    pub fn find(name: &str) -> Result<Self, Problem> {
+        let number = |flag| {
+            let said = program::run(program::command("id").args([flag, "--", name]), &Work::default());
+            said.ok().and_then(|text| text.trim().parse().ok())
+        };
+        let uid = name.parse().ok().or_else(|| number("-u")).filter(|uid| *uid != u32::MAX);
+        let uid = uid.ok_or_else(|| {
+            invalid(format!("{} is not a user of this machine; name one, such as palisade", quoted(name)))
+        })?;
+        Ok(Self { uid, gid: number("-g").unwrap_or(NO_GROUP) })
+    }
+
+    /// Opens a regular file with the rights of this user. With root's rights, an order could copy
+    /// any file of the machine into a volume.
+    pub(crate) fn open(self, path: &Path) -> io::Result<File> {
+        let open = || {
+            if self.uid != 0 {
+                // Linux keeps these for each thread, and this thread ends here.
+                set_thread_groups(&[])?;
+                set_thread_res_gid(Gid::ROOT, Gid::from_raw(self.gid), Gid::ROOT)?;
+                set_thread_res_uid(Uid::ROOT, Uid::from_raw(self.uid), Uid::ROOT)?;
+            }
+            // The links in /proc/self would lead to the service's own files.
+            let flags = OFlags::PATH | OFlags::CLOEXEC;
+            records::reopen_plain(&openat2(CWD, path, flags, Mode::empty(), ResolveFlags::NO_MAGICLINKS)?)
+        };
+        thread::scope(|scope| scope.spawn(open).join()).unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
+    }
+
+    /// The same for a part of an image.
+    pub(crate) fn open_image(self, path: &Path) -> Result<File, Problem> {
+        self.open(path).map_err(|error| {
+            let path = quoted(path.display());
+            if error.kind() == io::ErrorKind::PermissionDenied {
+                let uid = self.uid;
+                invalid(format!("the host's user ({uid}) may not read {path}; put the image where it may"))
+            } else {
+                invalid(format!("cannot read {path} of the image: {error}"))
+            }
+        })
+    }
+}

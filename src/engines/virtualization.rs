@@ -1,0 +1,126 @@
+//! The virtualization check: whether the processor runs virtual machines.
+//!
+//! That `/dev/kvm` opens proves nothing: a module can provide it in software, and runs a small
+//! guest but boots no kernel.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::fd::AsRawFd;
+use std::process::Stdio;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use log_format::event::Virtualization;
+use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::io::Errno;
+
+use crate::process::wait_for;
+use crate::qemu::PROGRAM;
+use crate::records::{self, held};
+use crate::stores::program;
+
+const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
+/// How long a result is used.
+const LIFETIME: Duration = Duration::from_secs(600);
+/// QEMU needs a tenth of a second; a busy host must not fail the check.
+const RUN_LIMIT: Duration = Duration::from_secs(20);
+/// At the processor's first address: `mov al, 0x2a; out 0xf4, al; hlt`.
+const GUEST: [u8; 5] = [0xb0, 0x2a, 0xe6, 0xf4, 0xf4];
+/// QEMU's debug port makes this exit code of the value.
+const GUEST_EXIT: i32 = 0x2a << 1 | 1;
+
+/// What a machine shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Facts {
+    /// The `flags` line of `/proc/cpuinfo`.
+    pub cpu_flags: String,
+    /// The names in `/sys/module` that begin with `kvm`.
+    pub modules: Vec<String>,
+    /// Opening `/dev/kvm` to read and write, with the error number.
+    pub device: Result<(), i32>,
+    /// Running a tiny guest, with the error number; `None`: not tried, since another fact decides
+    /// or QEMU is not installed.
+    pub guest: Option<Result<(), i32>>,
+}
+
+impl Facts {
+    /// The result, or the first reason against it.
+    pub fn judge(&self) -> Virtualization {
+        let has_hardware_module = self.modules.iter().any(|name| HARDWARE_MODULES.contains(&name.as_str()));
+        let other_module = self.modules.iter().find(|name| name.starts_with("kvm_"));
+        if let Some(module) = other_module.filter(|_| !has_hardware_module) {
+            return Virtualization::SoftwareKvm(module.clone());
+        }
+        if !self.cpu_flags.split_whitespace().any(|flag| flag == "vmx" || flag == "svm") {
+            return Virtualization::CpuFlagMissing;
+        }
+        match (self.device.map_err(Errno::from_raw_os_error), self.guest) {
+            (Err(Errno::ACCESS | Errno::PERM), _) => Virtualization::KvmPermissionDenied,
+            (Err(_), _) => Virtualization::KvmDeviceMissing,
+            (Ok(()), _) if !has_hardware_module => Virtualization::SoftwareKvm("unknown".to_owned()),
+            (Ok(()), Some(Err(number))) => Virtualization::KvmRunFailed(number),
+            (Ok(()), Some(Ok(())) | None) => Virtualization::Active,
+        }
+    }
+
+    fn probe() -> Self {
+        let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+        let names = fs::read_dir("/sys/module").into_iter().flatten().flatten();
+        let names = names.filter_map(|entry| entry.file_name().into_string().ok());
+        let mut modules: Vec<_> = names.filter(|name| name.starts_with("kvm")).collect();
+        modules.sort();
+        let mut facts = Self {
+            cpu_flags: processors.lines().find(|line| line.starts_with("flags")).unwrap_or_default().to_owned(),
+            modules,
+            device: File::options().read(true).write(true).open("/dev/kvm").map(drop).map_err(number),
+            guest: None,
+        };
+        if facts.judge() == Virtualization::Active && program::is_installed(PROGRAM) {
+            facts.guest = Some(run_guest("kvm"));
+        }
+        facts
+    }
+}
+
+/// The result for this machine, at most ten minutes old.
+pub(crate) fn current() -> Virtualization {
+    static LAST: Mutex<Option<(Instant, Virtualization)>> = Mutex::new(None);
+    let mut last = held(&LAST);
+    last.take_if(|(at, _)| at.elapsed() > LIFETIME);
+    last.get_or_insert_with(|| (Instant::now(), Facts::probe().judge())).1.clone()
+}
+
+/// Runs a guest of three instructions with this accelerator of QEMU, and returns the error number.
+/// QEMU does it, since giving memory to KVM needs unsafe code.
+pub fn run_guest(accelerator: &str) -> Result<(), i32> {
+    let mut firmware = vec![0; 0xfff0];
+    firmware.extend(GUEST);
+    firmware.resize(0x1_0000, 0);
+    let mut file = File::from(memfd_create("firmware", MemfdFlags::CLOEXEC).map_err(Errno::raw_os_error)?);
+    file.write_all(&firmware).map_err(number)?;
+    let mut command = program::command(PROGRAM);
+    command.args(["-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-m", "16"]);
+    command.args(["-accel", accelerator, "-device", "isa-debug-exit,iobase=0xf4", "-bios"]);
+    command.arg(format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd()));
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(number)?;
+    let is_in_time = wait_for(RUN_LIMIT, || !matches!(child.try_wait(), Ok(None)));
+    let _ended = child.kill();
+    if child.wait().map_err(number)?.code() == Some(GUEST_EXIT) {
+        return Ok(());
+    }
+    let said = child.stderr.and_then(|pipe| records::contents(pipe).ok()).unwrap_or_default();
+    let fallback = if is_in_time { Errno::IO } else { Errno::TIMEDOUT };
+    Err(number_in(&String::from_utf8_lossy(&said)).unwrap_or(fallback.raw_os_error()))
+}
+
+/// QEMU ends its complaint with the text of the error number.
+fn number_in(said: &str) -> Option<i32> {
+    (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
+        let text = io::Error::from_raw_os_error(*number).to_string();
+        text.split_once(" (").is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))
+    })
+}
+
+fn number(error: io::Error) -> i32 {
+    error.raw_os_error().unwrap_or(Errno::IO.raw_os_error())
+}
