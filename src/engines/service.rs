@@ -13,6 +13,7 @@ mod leases;
 mod orders;
 mod turns;
 mod usage;
+mod watchdog;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -43,8 +44,8 @@ use crate::user::User;
 const MAX_CONNECTIONS: usize = 256;
 /// A host asks every 2 s which servers run.
 const IDLE_LIMIT: Duration = Duration::from_secs(15);
-/// How often the watchdog looks at the leases.
-const WATCH: Duration = Duration::from_millis(100);
+/// The pause after a connection could not be accepted.
+const BACK_OFF: Duration = Duration::from_millis(100);
 const SWEEP: Duration = Duration::from_secs(3_600);
 /// The grace period at the machine's shutdown, for a server whose lease names none.
 const USUAL_GRACE: Duration = Duration::from_secs(60);
@@ -64,13 +65,14 @@ pub(crate) struct Service {
     user: User,
     pools: Pools,
     fences: Fences,
-    leases: Leases,
+    leases: Arc<Leases>,
     turns: Turns,
     meters: Meters,
     activity: Mutex<Activity>,
 }
 
 /// Where this service defines its servers.
+#[derive(Clone)]
 struct Places {
     directory: PathBuf,
     /// Tells its servers from those of other services of the machine.
@@ -87,20 +89,22 @@ struct Activity {
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
-    let places = Places::new(&directory);
+    let (places, leases) = (Places::new(&directory), Arc::new(Leases::open(&directory)?));
+    // First of all: pools can take long to open.
+    watchdog::start(places.clone(), Arc::clone(&leases))?;
     places.recover();
     let service = Arc::new(Service {
         places,
         user,
         fences: Fences::new(directory.join(folder::FENCES)),
-        leases: Leases::open(&directory)?,
+        leases,
         pools: Pools::open(&directory)?,
         turns: Turns::default(),
         meters: Meters::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
     let listener = folder::listen(&directory, user)?;
-    background(&service, Service::watch_leases).and(background(&service, Service::sweep))?;
+    background(&service, Service::sweep)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
         service.accept(&listener);
@@ -139,7 +143,7 @@ impl Service {
         }
         let Ok((stream, _)) = listener.accept() else {
             // Probably out of files; running orders will close some.
-            return thread::sleep(WATCH);
+            return thread::sleep(BACK_OFF);
         };
         if !connection::is_from(&stream, self.user) {
             return;
@@ -162,29 +166,6 @@ impl Service {
             activity.connections == 0 && activity.last.elapsed() >= IDLE_LIMIT
         };
         is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
-    }
-
-    /// Stops the servers whose leases have run out. It waits for no order's turn: another host
-    /// starts the server when the grace period is over.
-    fn watch_leases(self: &Arc<Self>) {
-        let stopping = Arc::new(Mutex::new(BTreeSet::new()));
-        loop {
-            for (vps, grace) in self.leases.expired() {
-                let Some(guest) = guest(&self.places.of(vps)).filter(|_| held(&stopping).insert(vps)) else {
-                    continue;
-                };
-                let shared = Arc::clone(&stopping);
-                let started = background(self, move |_| {
-                    let stop = guest.stop(grace);
-                    tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out");
-                    held(&shared).remove(&vps);
-                });
-                if started.is_err() {
-                    held(&stopping).remove(&vps);
-                }
-            }
-            thread::sleep(WATCH);
-        }
     }
 
     fn sweep(self: &Arc<Self>) {

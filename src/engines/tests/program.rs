@@ -1,0 +1,38 @@
+//! Stands in for `palisade` in the tests, with the two commands that the service itself starts.
+
+#![expect(clippy::disallowed_methods, clippy::print_stderr, reason = "this is a command line")]
+
+use std::error::Error;
+use std::net::UdpSocket;
+use std::path::Path;
+use std::process::ExitCode;
+
+use engines::{Lifetime, User};
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    run(&arguments).map_or_else(
+        |error| {
+            eprintln!("{error}");
+            ExitCode::FAILURE
+        },
+        |()| ExitCode::SUCCESS,
+    )
+}
+
+fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
+    let has = |word: &str| arguments.iter().any(|given| given == word);
+    let value = |flag: &str| arguments.iter().skip_while(|given| *given != flag).nth(1).ok_or(flag.to_owned());
+    if has("registrar") {
+        let socket = UdpSocket::bind("0.0.0.0:5060")?;
+        loop {
+            socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", socket.recv_from(&mut [0; 8])?.1)?;
+        }
+    }
+    let lifetime = if has("--until-idle") { Lifetime::UntilIdle } else { Lifetime::Endless };
+    let directory = Path::new(value("--directory")?);
+    if has("--stop-servers") {
+        return Ok(engines::stop_servers(directory)?);
+    }
+    Ok(engines::serve(directory, User::find(value("--user")?)?, lifetime)?)
+}
