@@ -1,0 +1,38 @@
+//! Stops the servers whose leases have run out. It waits for no order's turn: another host starts
+//! the server when the grace period is over.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread::{self, Builder, JoinHandle};
+use std::time::Duration;
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::leases::Leases;
+use super::{Places, guest};
+use crate::problem::Doing;
+
+const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
+
+pub(super) fn start(places: Places, leases: Arc<Leases>) -> Result<(), Problem> {
+    Builder::new().spawn(move || watch(&places, &leases)).map(drop).doing("start the watchdog")
+}
+
+fn watch(places: &Places, leases: &Leases) {
+    let mut stopping: BTreeMap<VpsId, JoinHandle<()>> = BTreeMap::new();
+    loop {
+        stopping.retain(|_, stop| !stop.is_finished());
+        for (vps, grace) in leases.expired() {
+            let Some(guest) = guest(&places.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
+                continue;
+            };
+            let started = Builder::new().spawn(move || {
+                let stop = guest.stop(grace);
+                tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out");
+            });
+            stopping.extend(started.map(|stop| (vps, stop)));
+        }
+        thread::sleep(BETWEEN_LOOKS);
+    }
+}
