@@ -2,18 +2,20 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
 use projections::plan::orders::{Answer, Order, Progress};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::wire::{self, MAX_LINE, Reply, Request};
+use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 
 /// Gives orders to the engine service of this host.
 #[derive(Debug, Clone)]
 pub struct Client {
     directory: PathBuf,
+    pub(crate) copy_timeout: Duration,
 }
 
 impl Client {
@@ -22,7 +24,13 @@ impl Client {
     pub fn beside(data: &Path) -> Self {
         let mut directory = data.components().as_path().as_os_str().to_owned();
         directory.push("-engines");
-        Self { directory: directory.into() }
+        Self { directory: directory.into(), copy_timeout: crate::streams::COPY_TIMEOUT }
+    }
+
+    /// With another time after which a transfer without progress fails.
+    #[must_use]
+    pub fn with_copy_timeout(self, copy_timeout: Duration) -> Self {
+        Self { copy_timeout, ..self }
     }
 
     /// The service's folder.
@@ -47,12 +55,17 @@ impl Client {
         })
     }
 
+    pub(crate) async fn connect(&self) -> io::Result<UnixStream> {
+        let socket = ShortPath::to(&wire::socket(&self.directory))?;
+        UnixStream::connect(&socket).await
+    }
+
     async fn exchange(
         &self,
         request: &Request,
         mut report: impl FnMut(Progress),
     ) -> io::Result<Result<Answer, Problem>> {
-        let mut stream = BufReader::new(UnixStream::connect(wire::socket(&self.directory)).await?);
+        let mut stream = BufReader::new(self.connect().await?);
         let mut line = serde_json::to_vec(request)?;
         line.push(b'\n');
         stream.write_all(&line).await?;

@@ -1,0 +1,220 @@
+//! A host with one pool. The test fills and reads its volumes; a service does its transfers.
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::Arc;
+use std::time::Duration;
+
+use engines::stores::{DISK, Pools, VolumeStore, Work};
+use engines::{Client, streams};
+use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
+use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+use projections::plan::orders::{Fence, Order, Shipment};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::machine::{SCRATCH, noise, sh};
+
+pub(crate) const POOL: &str = "main";
+pub(crate) const VPS: VpsId = VpsId::new([0xa1; 16]);
+/// Holds the volumes that a test makes to read a snapshot.
+const READER: VpsId = VpsId::new([0xee; 16]);
+pub(crate) const MIB: usize = 1 << 20;
+
+pub(crate) fn point(number: u16) -> PointId {
+    PointId::new((u128::from(number) * 0x1_0001).to_be_bytes())
+}
+
+pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> Shipment {
+    Shipment {
+        job: JobId::default(),
+        fence: Fence { vps: VPS, epoch: Epoch::new(1) },
+        point: point(number),
+        from_pool: POOL.to_owned(),
+        to_host: HostId::new(2),
+        to_pool: POOL.to_owned(),
+        expected_base: expected_base.map(point),
+        limit_mbps: None,
+    }
+}
+
+pub(crate) struct Host {
+    pub(crate) client: Client,
+    pub(crate) store: Arc<dyn VolumeStore>,
+    service: Option<Child>,
+}
+
+impl Host {
+    /// Without a service.
+    pub(crate) fn new(name: &str, kind: StoreKind, site: &PoolSite) -> Self {
+        let client = Client::beside(&Path::new(SCRATCH).join(name));
+        let pools = Pools::open(client.directory()).unwrap();
+        pools.make(POOL, kind, site, &Work::default()).unwrap();
+        Self { client, store: pools.get(POOL).unwrap(), service: None }
+    }
+
+    pub(crate) async fn serving(name: &str, kind: StoreKind) -> Self {
+        let mut host = Self::new(name, kind, &PoolSite::Loop(512 << 20));
+        host.start(&[]).await;
+        host
+    }
+
+    /// Starts the service under these programs.
+    pub(crate) async fn start(&mut self, wrapper: &[&str]) {
+        let mut service = Command::new("env");
+        service.args(wrapper).args([
+            env!("CARGO_BIN_EXE_engines-under-test"),
+            "engines",
+            "--user",
+            "0",
+            "--directory",
+        ]);
+        let service = self.service.insert(service.arg(self.client.directory()).spawn().unwrap());
+        let mut tries = tokio::time::interval(Duration::from_millis(10));
+        while self.client.order(Order::Observe).await.is_err() {
+            assert_eq!(service.try_wait().unwrap(), None);
+            tries.tick().await;
+        }
+    }
+
+    pub(crate) fn kill(&mut self) {
+        let mut service = self.service.take().unwrap();
+        service.kill().unwrap();
+        service.wait().unwrap();
+    }
+
+    /// Makes the volume, with so many bytes of data, and returns them.
+    pub(crate) fn create(&self, length: usize) -> Vec<u8> {
+        let (draft, data) = (self.store.draft(VPS, None, &Work::default()).unwrap(), noise(0, length));
+        fs::write(draft.join("launch.json"), "small").unwrap();
+        self.write(&draft, 0, &data);
+        self.store.finish(VPS).unwrap();
+        data
+    }
+
+    pub(crate) fn volume(&self) -> PathBuf {
+        self.store.volume(VPS).unwrap().unwrap()
+    }
+
+    /// Overwrites a part of the volume's data, takes a snapshot, and returns all data.
+    pub(crate) fn change(&self, offset: usize, bytes: &[u8], number: u16) -> Vec<u8> {
+        self.write(&self.volume(), offset, bytes);
+        self.snapshot(number);
+        self.read(&self.volume())
+    }
+
+    pub(crate) fn snapshot(&self, number: u16) {
+        self.store.snapshot(VPS, point(number), None, &Work::default()).unwrap();
+    }
+
+    pub(crate) fn restore(&self, vps: VpsId, number: u16) -> PathBuf {
+        self.store.draft(vps, Some((VPS, point(number))), &Work::default()).unwrap();
+        self.store.finish(vps).unwrap()
+    }
+
+    pub(crate) fn points(&self) -> Vec<u16> {
+        self.store
+            .snapshots(VPS)
+            .unwrap()
+            .iter()
+            .map(|snapshot| u128::from_be_bytes(snapshot.point.get()) as u16)
+            .collect()
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_holds(&self, number: u16, data: &[u8]) {
+        assert!(self.read(&self.restore(READER, number)) == data, "snapshot {number} has other data");
+        self.store.wipe(READER).unwrap();
+    }
+
+    pub(crate) async fn drop_point(&self, number: u16) {
+        let order = Order::DropSnapshot { vps: VPS, pool: POOL.to_owned(), point: point(number) };
+        self.client.order(order).await.unwrap();
+    }
+
+    /// All that the pool has of virtual servers.
+    pub(crate) fn contents(&self) -> String {
+        let folder = self.client.directory().join("pools").join(POOL).display().to_string();
+        let files = sh(&format!("find {folder} | grep -E '[0-9a-f]{{32}}' || true"));
+        match self.store.kind() {
+            StoreKind::Zfs => {
+                files
+                    + &sh(&format!(
+                        "cd {folder}; zfs list -Hr -t all -o name $(findmnt -no source mount) | tail -n +2"
+                    ))
+            }
+            StoreKind::Btrfs | StoreKind::Qcow2 => files,
+        }
+    }
+
+    pub(crate) fn write(&self, folder: &Path, offset: usize, bytes: &[u8]) {
+        let (raw, disk) = (self.raw(folder), folder.join(DISK));
+        File::options()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(&raw)
+            .unwrap()
+            .write_all_at(bytes, offset as u64)
+            .unwrap();
+        if self.store.kind() == StoreKind::Qcow2 {
+            sh(&format!("qemu-img convert -f raw -O qcow2 {0} {1}; rm {0}", raw.display(), disk.display()));
+        }
+    }
+
+    pub(crate) fn read(&self, folder: &Path) -> Vec<u8> {
+        assert_eq!(fs::read(folder.join("launch.json")).unwrap(), b"small");
+        fs::read(self.raw(folder)).unwrap()
+    }
+
+    /// The data of a volume as a plain file.
+    fn raw(&self, folder: &Path) -> PathBuf {
+        if self.store.kind() != StoreKind::Qcow2 {
+            return folder.join("data");
+        }
+        let (raw, disk) = (Path::new(SCRATCH).join("raw"), folder.join(DISK));
+        sh(&format!(
+            "rm -f {1}; [ ! -e {0} ] || qemu-img convert -f qcow2 -O raw {0} {1}",
+            disk.display(),
+            raw.display()
+        ));
+        raw
+    }
+
+    pub(crate) async fn ship(&self, target: &Self, shipment: &Shipment) -> Result<Transfer, Problem> {
+        ship(&self.client, &target.client, connection().await, shipment).await
+    }
+}
+
+pub(crate) async fn connection() -> (TcpStream, TcpStream) {
+    connect(TcpListener::bind("127.0.0.1:0").await.unwrap()).await
+}
+
+pub(crate) async fn connect(listener: TcpListener) -> (TcpStream, TcpStream) {
+    let near = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let far = listener.accept().await.unwrap().0;
+    near.set_nodelay(true).and(far.set_nodelay(true)).unwrap();
+    (near, far)
+}
+
+pub(crate) async fn ship(
+    source: &Client,
+    target: &Client,
+    (near, far): (TcpStream, TcpStream),
+    shipment: &Shipment,
+) -> Result<Transfer, Problem> {
+    /// The host process runs both sides as tasks.
+    fn sendable<F: Send>(future: F) -> F {
+        future
+    }
+    let mut done_bytes = 0;
+    let sending =
+        sendable(streams::send(source, near, shipment, |progress| done_bytes = progress.done_bytes));
+    let (sent, received) =
+        tokio::join!(sending, sendable(streams::receive(target, far, |_| async { Ok(()) })));
+    if let Ok(transfer) = &sent {
+        assert_eq!((received, done_bytes), (Ok(()), transfer.resumed_from + transfer.rate.bytes));
+    }
+    sent
+}

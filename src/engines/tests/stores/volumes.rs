@@ -1,0 +1,93 @@
+//! What every store promises about volumes and snapshots.
+
+use engines::stores::{DISK, Pools, Work};
+use log_format::event::{PoolSite, ProblemCode, StoreKind};
+use log_format::ids::VpsId;
+
+use crate::host::{Host, MIB, POOL, VPS, point};
+use crate::machine::{isolated, noise, sh};
+
+const CLONE: VpsId = VpsId::new([0xc1; 16]);
+
+for_every_store!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
+
+async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
+    let (host, work) = (Host::new("a", kind, &PoolSite::Loop(256 << 20)), Work::default());
+    let draft = host.store.draft(VPS, None, &work).unwrap();
+    std::fs::write(draft.join("half"), "made").unwrap();
+    assert_eq!(host.store.volume(VPS), Ok(None));
+    assert_eq!(host.store.snapshot(VPS, point(1), None, &work).unwrap_err().code, ProblemCode::Missing);
+    let data = host.create(MIB);
+    assert!(!host.volume().join("half").exists());
+    assert_eq!(host.store.finish(VPS), Ok(host.volume()));
+    assert_eq!(host.store.draft(VPS, None, &work).unwrap_err().code, ProblemCode::Invalid);
+    assert_eq!(host.store.draft(CLONE, Some((VPS, point(9))), &work).unwrap_err().code, ProblemCode::Missing);
+
+    let size = host.store.size(VPS, &work).unwrap();
+    assert!((MIB as u64..2 * MIB as u64).contains(&size.referenced_bytes.unwrap()), "{size:?}");
+    assert!(
+        MIB as u64 <= size.provisioned_bytes && size.exclusive_bytes == size.referenced_bytes,
+        "{size:?}"
+    );
+
+    // As after a restart of the machine.
+    let folder = host.client.directory().join("pools").join(POOL).display().to_string();
+    match kind {
+        StoreKind::Zfs => sh("zpool export $(zpool list -Ho name)"),
+        StoreKind::Btrfs | StoreKind::Qcow2 => sh(&format!("umount {folder}/mount")),
+    };
+    let pools = Pools::open(host.client.directory()).unwrap();
+    let (store, volume) = pools.find_volume(VPS).unwrap().unwrap();
+    assert!(host.read(&volume) == data);
+    let space = pools.space().remove(0);
+    assert!(0 < space.free_bytes && space.free_bytes < space.total_bytes && space.total_bytes <= 256 << 20);
+    store.wipe(VPS).and(store.wipe(VPS)).unwrap();
+    assert_eq!(host.contents(), "");
+}
+
+async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
+    let host = Host::new("a", kind, &PoolSite::Loop(256 << 20));
+    host.create(MIB);
+    for (first, order) in [(1, [1, 0, 2]), (4, [0, 2, 1])] {
+        let data =
+            [0, 1, 2].map(|step| host.change(step * 4_096, &noise(first.into(), 4_096), first + step as u16));
+        host.snapshot(first);
+        host.store.wipe(VPS).unwrap();
+        assert_eq!(host.points(), [first, first + 1, first + 2]);
+        let (clone, volume) = (host.restore(CLONE, first), host.restore(VPS, first + 1));
+        for step in order {
+            host.assert_holds(first + step, &data[usize::from(step)]);
+            for _ in 0..2 {
+                host.store.drop_snapshot(VPS, point(first + step)).unwrap();
+            }
+        }
+        assert!(host.points().is_empty() && host.read(&volume) == data[1]);
+        if first == 4 {
+            host.store.wipe(VPS).unwrap();
+            assert!(!host.contents().contains(&VPS.to_string()), "{}", host.contents());
+        }
+        assert!(host.read(&clone) == data[0]);
+        host.store.wipe(CLONE).unwrap();
+    }
+    assert_eq!(host.contents(), "");
+}
+
+#[test]
+fn the_disk_of_a_running_machine_comes_from_its_engine() {
+    isolated(async {
+        let host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
+        let data = host.create(MIB);
+        sh(&format!("cp {} /mnt/instant", host.volume().join(DISK).display()));
+        host.write(&host.volume(), 0, b"later");
+        let work = Work::default();
+        let mut copy = |path: &std::path::Path| {
+            sh(&format!("cp /mnt/instant {}", path.display()));
+            Ok(())
+        };
+        host.store.snapshot(VPS, point(1), Some(&mut copy), &work).unwrap();
+        host.assert_holds(1, &data);
+        work.cancel();
+        assert!(host.store.snapshot(VPS, point(2), Some(&mut copy), &work).is_err());
+        assert!(!host.contents().contains(&point(2).to_string()));
+    });
+}
