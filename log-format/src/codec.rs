@@ -11,6 +11,10 @@ use crate::upcast;
 /// Maximum bytes of one payload: bounds what a decoder may allocate.
 pub const MAX_PAYLOAD: usize = 65_536;
 
+/// The decoder counts a number at its full width, up to 16 bytes, where the encoder wrote one byte.
+/// With this room it reads whatever fits into a payload.
+const DECODER_ROOM: usize = 16 * MAX_PAYLOAD;
+
 /// Maximum bytes of one projection's state: several times the largest state at its own bounds.
 pub const MAX_STATE: usize = 1 << 30;
 
@@ -40,8 +44,13 @@ pub enum StateError {
 /// Encodes a projection's state. Unlike a payload, its format may change: raise the projection's
 /// version then, and hosts rebuild the state from the log.
 pub fn encode_state<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
-    bincode::serde::encode_to_vec(state, state_configuration())
-        .map_err(|error| StateError::TooLarge { detail: error.to_string() })
+    let bytes = bincode::serde::encode_to_vec(state, state_configuration())
+        .map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
+    // The encoder ignores the limit.
+    if MAX_STATE < bytes.len() {
+        return Err(StateError::TooLarge { detail: format!("it has {}", bytes.len()) });
+    }
+    Ok(bytes)
 }
 
 /// Decodes a projection's state; the whole slice must be used.
@@ -108,9 +117,9 @@ pub enum CodecError {
 const fn configuration() -> bincode::config::Configuration<
     bincode::config::LittleEndian,
     bincode::config::Varint,
-    bincode::config::Limit<MAX_PAYLOAD>,
+    bincode::config::Limit<DECODER_ROOM>,
 > {
-    bincode::config::standard().with_limit::<MAX_PAYLOAD>()
+    bincode::config::standard().with_limit::<DECODER_ROOM>()
 }
 
 /// The schema number of an erased payload, which has nothing to decode.
@@ -138,10 +147,32 @@ pub(crate) fn pack<T: Serialize>(kind: Kind, value: &T) -> Result<Vec<u8>, Codec
 
 /// Decodes one struct of one schema; the whole slice must be used.
 pub(crate) fn unpack<T: DeserializeOwned>(kind: Kind, payload: &[u8]) -> Result<T, CodecError> {
+    if MAX_PAYLOAD < payload.len() {
+        return Err(CodecError::TooLarge { kind, detail: format!("it has {}", payload.len()) });
+    }
     let (value, used) = bincode::serde::decode_from_slice(payload, configuration())
         .map_err(|error| CodecError::Payload { kind, detail: error.to_string() })?;
     match payload.len().checked_sub(used) {
         Some(0) => Ok(value),
         left => Err(CodecError::TrailingBytes { kind, left: left.unwrap_or(0) }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_largest_payload_is_read_again_and_a_larger_one_is_not_written() {
+        const KIND: Kind = Kind::StrikesCounted;
+        // Three bytes for the length, and one for each of the widest numbers.
+        let mut numbers = vec![1_u128; MAX_PAYLOAD - 3];
+        let mut bytes = pack(KIND, &numbers).unwrap();
+        assert_eq!(bytes.len(), MAX_PAYLOAD);
+        assert_eq!(unpack(KIND, &bytes).as_ref(), Ok(&numbers));
+        numbers.push(1);
+        bytes.push(1);
+        assert!(matches!(pack(KIND, &numbers), Err(CodecError::TooLarge { .. })));
+        assert!(matches!(unpack::<Vec<u128>>(KIND, &bytes), Err(CodecError::TooLarge { .. })));
     }
 }
