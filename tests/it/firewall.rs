@@ -513,6 +513,19 @@ fn ten_thousand_blocks_are_added_and_renewed() {
 }
 
 #[test]
+fn many_networks_reach_a_table_with_the_longest_name() {
+    isolated("firewall::many_networks_reach_a_table_with_the_longest_name", |_| {
+        let table = actuators::firewall::TableName::try_new(&"t".repeat(31)).unwrap();
+        let mut firewall =
+            open_with(Layout::try_new(&[WIRE], table, &[PortRange { first: 5060, last: 5060 }]).unwrap());
+        let networks: Vec<Change> =
+            (0..1_600).map(|number| deny(&format!("2001:db8:{:x}::/48", 2 * number))).collect();
+        assert!(firewall.apply(&networks, NOW).unwrap().refused.is_empty());
+        assert_eq!(nft(&["list", "ruleset"]).matches("2001:db8:").count(), 1_600);
+    });
+}
+
+#[test]
 fn a_full_set_keeps_its_elements_and_refuses_new_ones() {
     const TEST: &str = "firewall::a_full_set_keeps_its_elements_and_refuses_new_ones";
     isolated(TEST, |_| {

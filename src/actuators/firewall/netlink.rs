@@ -30,6 +30,8 @@ pub(super) mod errno {
     pub(crate) const EXISTS: i32 = 17;
     /// `ENFILE`: the set is full.
     pub(crate) const FULL: i32 = 23;
+    /// `EMSGSIZE`: more bytes than the socket sends at once.
+    pub(crate) const TOO_LONG: i32 = 90;
     /// `ENOBUFS`: answers were lost.
     pub(crate) const NO_BUFFERS: i32 = 105;
 }
@@ -79,7 +81,8 @@ pub(super) enum Reply {
     Committed,
     /// None of it holds: which steps the kernel refused, and the error's number.
     Refused(Vec<(usize, i32)>),
-    /// None of it holds, for so many reasons that they did not fit into the socket's buffer.
+    /// None of it holds: the steps, or the reasons for refusing them, did not fit into the socket's
+    /// buffers.
     Overflow,
 }
 
@@ -135,8 +138,12 @@ impl Netlink {
             let sequence = self.next_sequence();
             self.request.element(place, *step, sequence, answer);
         }
-        self.end_batch()?;
-        self.verdict(first, steps.len())
+        match self.end_batch() {
+            Err(NetlinkError::Send(error)) if error.raw_os_error() == Some(errno::TOO_LONG) => {
+                Ok(Reply::Overflow)
+            }
+            sent => sent.and_then(|()| self.verdict(first, steps.len())),
+        }
     }
 
     /// The same for many single addresses of each set; a message, whose attributes hold 64 KiB,

@@ -19,8 +19,8 @@ use super::ranges::Range;
 use super::sets::{Holds, SetId};
 use super::wire::{ElementStep, Place, Step};
 
-/// Edits of one transaction: three steps of at most 128 bytes each stay below the 208 KiB that a
-/// socket sends at once.
+/// Edits of one transaction: three steps of 128 bytes each stay below the 208 KiB that a socket
+/// usually sends at once. A transaction with more bytes than the socket takes is halved.
 pub(super) const MAX_EDITS: usize = 500;
 /// The same where all of them are about ranges, which take a single step each. The kernel sorts all
 /// of a set's ranges after each transaction, so a large set loads faster in few.
