@@ -1,7 +1,8 @@
 //! What all requests share: ports, sessions, limits and the host's name.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, RwLock};
 
 use ipnet::IpNet;
@@ -128,6 +129,14 @@ impl App {
     /// Takes one of a ration, if one is left.
     pub(crate) fn take(&self, ration: Ration) -> bool {
         lock(&self.rations).take(ration, self.clock())
+    }
+
+    /// Counts a connection that found no place, and logs that once a minute.
+    pub(crate) fn count_refused(&self, remote: SocketAddr) {
+        let total = self.refused_connections.fetch_add(1, Ordering::Relaxed).saturating_add(1);
+        if self.take(Ration::ConnectionWarnings) {
+            tracing::warn!(%remote, total, "too many connections to the console; new ones are refused");
+        }
     }
 
     /// The monotonic clock of sessions and back-off.

@@ -113,6 +113,8 @@ codes! {
     VersionRequired = "version_required", PRECONDITION_REQUIRED, "If-Match is missing";
     /// A field's value is not allowed.
     InvalidField = "invalid_field", UNPROCESSABLE_ENTITY, "A value is not allowed";
+    /// The `Idempotency-Key` was sent before, with another body or query.
+    KeyReused = "idempotency_key_reused", UNPROCESSABLE_ENTITY, "This key belongs to another request";
     /// Too many attempts to sign in.
     TooManyAttempts = "too_many_attempts", TOO_MANY_REQUESTS, "Too many attempts";
     /// Too many event streams.

@@ -36,6 +36,7 @@ mod searches;
 mod server;
 mod sign_in_reporter;
 mod sign_ins;
+mod spare;
 mod stall;
 mod streams;
 #[cfg(test)]

@@ -11,6 +11,8 @@ pub struct Limits {
     /// Connections at once from one address (one /64 for IPv6): a browser opens six, an office
     /// behind one address ten times that. Beyond it, new ones are closed at once.
     pub connections_per_address: usize,
+    /// Further connections of this machine, which serve only its command line and its monitoring.
+    pub spare_connections: usize,
     /// A TLS handshake must end within this.
     pub handshake_time: Duration,
     /// A request's headers must arrive within this, counted from the connection's last answer.
@@ -53,6 +55,7 @@ impl Default for Limits {
         Self {
             connections: 1_024,
             connections_per_address: 64,
+            spare_connections: 32,
             handshake_time: Duration::from_secs(5),
             header_time: Duration::from_secs(5),
             header_bytes: 16 * 1_024,

@@ -20,6 +20,8 @@ pub(crate) enum Ration {
     /// Right passwords and links that end a back-off. Without a limit, one user could take all
     /// attempts that the host allows.
     Pardons(UserId),
+    /// Lines in the host's log about refused connections.
+    ConnectionWarnings,
 }
 
 impl Ration {
@@ -30,6 +32,7 @@ impl Ration {
             Self::Refusals(_) => (20, 1),
             Self::Records(_) => (1_000, 1),
             Self::Pardons(_) => (60, 1),
+            Self::ConnectionWarnings => (1, 60),
         }
     }
 }

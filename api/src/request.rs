@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 
 use crate::error::{ApiError, Code};
 use crate::limits::Limits;
+use crate::spare::Spare;
 
 /// The connection of a request; the accept loop adds it as an extension.
 #[derive(Debug, Clone)]
@@ -27,6 +28,8 @@ pub(crate) struct Connection {
     pub(crate) is_local: bool,
     /// Notified to close the connection at once, if its client reads an event stream too slowly.
     pub(crate) cut: Arc<Notify>,
+    /// Its place, if that is one of the spare ones.
+    pub(crate) spare: Option<Arc<Spare>>,
 }
 
 /// Whether a proxy says that it passed the request on.
@@ -195,7 +198,11 @@ impl Request {
 
     /// Reads the body: its bytes, and the JSON in them.
     pub(crate) async fn json<T: DeserializeOwned>(&mut self) -> Result<(Bytes, T), ApiError> {
-        self.body.declared(&self.headers, &["application/json"])?;
+        let kinds: &[&str] = match self.method {
+            Method::PATCH => &["application/json", "application/merge-patch+json"],
+            _ => &["application/json"],
+        };
+        self.body.declared(&self.headers, kinds)?;
         let bytes = self.body.read().await?;
         let parsed = serde_json::from_slice(&bytes)
             .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))?;

@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -33,6 +32,7 @@ use crate::ports::{NoRandomness, Ports};
 use crate::request::Connection;
 use crate::routes;
 use crate::sign_in_reporter::SignInReporter;
+use crate::spare::Spares;
 use crate::stall::StallGuard;
 use crate::tls::{self, Transport, TransportError};
 
@@ -177,7 +177,7 @@ impl AcceptLoop {
     {
         // This machine has places of its own, so that strangers cannot hold up its command line.
         let [local, strangers] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
-        let places = Places::default();
+        let (places, mut spares) = (Places::default(), Spares::default());
         loop {
             let accepted = tokio::select! {
                 accepted = accept(&listener) => accepted,
@@ -188,16 +188,27 @@ impl AcceptLoop {
             let permit = Arc::clone(if is_local { &local } else { &strangers }).try_acquire_owned();
             let place =
                 places.take((is_local, Neighbourhood::of(remote.ip())), self.limits.connections_per_address);
-            let Some(held) = permit.ok().zip(place) else {
-                app.refused_connections.fetch_add(1, Ordering::Relaxed);
-                tracing::debug!(%remote, "connection refused: too many connections");
+            let held = permit.ok().zip(place);
+            let spare =
+                (held.is_none() && is_local).then(|| spares.take(self.limits.spare_connections)).flatten();
+            if held.is_none() && spare.is_none() {
+                app.count_refused(remote);
                 continue;
-            };
-            let (accept_loop, service) = (self.clone(), service.clone());
+            }
+            let (accept_loop, service, app) = (self.clone(), service.clone(), Arc::clone(&app));
             tokio::spawn(async move {
                 let _held = held;
-                let known = Connection { remote, is_local, cut: Arc::new(Notify::new()) };
-                accept_loop.accept_tls(socket, known, service).await;
+                let known =
+                    Connection { remote, is_local, cut: Arc::new(Notify::new()), spare: spare.clone() };
+                let served = accept_loop.accept_tls(socket, known, service);
+                let Some(spare) = spare else { return served.await };
+                tokio::select! {
+                    () = served => {}
+                    () = spare.evicted() => {}
+                }
+                if !spare.is_kept() {
+                    app.count_refused(remote);
+                }
             });
         }
         drop(listener);

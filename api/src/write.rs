@@ -1,19 +1,23 @@
 //! Writes that clients may repeat: a request that is sent again with the same `Idempotency-Key`
-//! takes effect once.
+//! takes effect once. Another request with that key is refused by the host that took the first.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 use log_format::ids::{CommandId, LogIndex};
 use projections::decide::{Caller, CommandBody};
 
-use crate::auth::{self, digest};
+use crate::auth::{self, digest, lock};
 use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Ports, Random, SubmitError};
 
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// Characters of a key: room for a UUID and a prefix.
 const LONGEST_KEY: usize = 128;
+/// A host remembers at least so many keys of clients, and at most twice as many: about 2 MiB.
+const REMEMBERED: usize = 8_192;
 
 /// Keys for requests without one. They must be unique, not secret: a random text for each run of
 /// the process and a counter, so that a write needs no system call for randomness.
@@ -21,12 +25,13 @@ const LONGEST_KEY: usize = 128;
 pub(crate) struct IdempotencyKeys {
     run: String,
     next: AtomicU64,
+    used: Arc<Mutex<UsedKeys>>,
 }
 
 impl IdempotencyKeys {
     /// Draws this run's text.
     pub(crate) fn new(random: &Random) -> Result<Self, NoRandomness> {
-        Ok(Self { run: auth::random_text(random)?, next: AtomicU64::new(1) })
+        Ok(Self { run: auth::random_text(random)?, next: AtomicU64::new(1), used: Arc::default() })
     }
 
     /// The id of a command that the server submits by itself.
@@ -39,8 +44,47 @@ impl IdempotencyKeys {
     }
 }
 
+/// For the hash of a key with its caller, method and path: the hash of the request that used it.
+#[derive(Debug, Default)]
+struct UsedKeys {
+    newer: BTreeMap<[u8; 32], [u8; 32]>,
+    older: BTreeMap<[u8; 32], [u8; 32]>,
+}
+
+/// A client's key, and the request for which it stands.
+#[derive(Debug, Clone)]
+struct Claim {
+    key: [u8; 32],
+    request: [u8; 32],
+    used: Arc<Mutex<UsedKeys>>,
+}
+
+impl Claim {
+    /// Whether the key is unused; an error if another request has used it.
+    fn is_free(&self, used: &UsedKeys) -> Result<bool, ApiError> {
+        match used.newer.get(&self.key).or_else(|| used.older.get(&self.key)) {
+            Some(request) if *request != self.request => Err(ApiError::new(
+                Code::KeyReused,
+                "this Idempotency-Key was used with another body or query; send a new key with a new request",
+            )),
+            known => Ok(known.is_none()),
+        }
+    }
+
+    /// Marks the key as used; returns whether it was free.
+    fn take(&self) -> Result<bool, ApiError> {
+        let mut used = lock(&self.used);
+        let is_free = self.is_free(&used)?;
+        if REMEMBERED <= used.newer.len() {
+            used.older = std::mem::take(&mut used.newer);
+        }
+        used.newer.insert(self.key, self.request);
+        Ok(is_free)
+    }
+}
+
 /// The identity of a write, made of its key and of the request itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(crate) struct IdempotentWrite {
     /// The command's id: the leader applies a command once.
     pub(crate) id: CommandId,
@@ -48,6 +92,8 @@ pub(crate) struct IdempotentWrite {
     key: String,
     /// The client, with its credential.
     by: Caller,
+    /// `None` if the key is not the client's.
+    claim: Option<Claim>,
 }
 
 impl IdempotentWrite {
@@ -59,16 +105,26 @@ impl IdempotentWrite {
         by: Caller,
         request: [&[u8]; 5],
     ) -> Result<Self, ApiError> {
-        let key = match headers.get(IDEMPOTENCY_KEY) {
-            Some(value) => {
-                value.to_str().ok().filter(|key| is_key(key)).map(str::to_owned).ok_or_else(|| {
-                    let reason = format!("send 1 to {LONGEST_KEY} visible ASCII characters");
-                    ApiError::invalid_parameter(IDEMPOTENCY_KEY, reason)
-                })?
-            }
-            None => keys.next(),
-        };
-        Ok(Self { id: command_id(&[&digest(&request), key.as_bytes()]), key, by })
+        let given = headers.get(IDEMPOTENCY_KEY).map(read_key).transpose()?;
+        let ([caller, method, path, ..], request) = (request, digest(&request));
+        let claim = given.as_ref().map(|key| Claim {
+            key: digest(&[caller, method, path, key.as_bytes()]),
+            request,
+            used: Arc::clone(&keys.used),
+        });
+        let key = given.unwrap_or_else(|| keys.next());
+        Ok(Self { id: command_id(&[&request, key.as_bytes()]), key, by, claim })
+    }
+
+    /// Refuses a key that another request has used, before anything is done.
+    pub(crate) fn checked(self) -> Result<Self, ApiError> {
+        self.claim.as_ref().map(|claim| claim.is_free(&lock(&claim.used))).transpose()?;
+        Ok(self)
+    }
+
+    /// For a request that cannot be compared with an earlier one: it leaves its key free.
+    pub(crate) fn unchecked(self) -> Self {
+        Self { claim: None, ..self }
     }
 
     /// The identity of one part, for a write that needs several commands.
@@ -79,7 +135,13 @@ impl IdempotentWrite {
 
     /// Submits a command and waits until this host has applied its events; returns their entry.
     pub(crate) async fn submit(&self, ports: &Ports, command: CommandBody) -> Result<LogIndex, ApiError> {
+        let was_free = self.claim.as_ref().map(Claim::take).transpose()? == Some(true);
         let submitted = ports.submit.submit(self.id, self.by.clone(), command).await;
+        // A request without effect may be corrected under the same key.
+        let is_void = submitted.as_ref().is_err_and(|error| !matches!(error, SubmitError::Unknown));
+        if let Some(claim) = self.claim.as_ref().filter(|_| was_free && is_void) {
+            lock(&claim.used).newer.remove(&claim.key);
+        }
         submitted.map(|accepted| accepted.index).map_err(|error| self.problem(error, ports))
     }
 
@@ -114,15 +176,46 @@ fn command_id(parts: &[&[u8]]) -> CommandId {
     CommandId::new(id)
 }
 
+/// Reads a key, bare or as a quoted string of a structured field (RFC 8941, 3.3.3).
+fn read_key(value: &HeaderValue) -> Result<String, ApiError> {
+    let text = value.to_str().unwrap_or_default();
+    let key = match text.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
+        Some(quoted) => {
+            let parts = quoted.split("\\\\").map(|part| part.replace("\\\"", "\""));
+            parts.collect::<Vec<_>>().join("\\")
+        }
+        None => text.to_owned(),
+    };
+    let reason = || format!("send 1 to {LONGEST_KEY} visible ASCII characters");
+    Some(key).filter(|key| is_key(key)).ok_or_else(|| ApiError::invalid_parameter(IDEMPOTENCY_KEY, reason()))
+}
+
 fn is_key(key: &str) -> bool {
     (1..=LONGEST_KEY).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
+
+    #[test]
+    fn quotes_are_no_part_of_a_key() {
+        let read = |text| read_key(&HeaderValue::from_static(text)).ok();
+        assert_eq!(read(r#""a\"b\\c""#).as_deref(), Some(r#"a"b\c"#));
+        assert_eq!([read("\"a\""), read("\"\"")], [read("a"), None]);
+    }
+
+    #[test]
+    fn old_keys_are_forgotten() {
+        let used = Arc::<Mutex<UsedKeys>>::default();
+        let claim = |number: usize| Claim {
+            key: digest(&[&number.to_be_bytes()]),
+            request: [0; 32],
+            used: used.clone(),
+        };
+        assert!((0..=2 * REMEMBERED).all(|number| claim(number).take().unwrap()));
+        assert_eq!([0, REMEMBERED].map(|number| claim(number).is_free(&lock(&used)).unwrap()), [true, false]);
+    }
 
     #[test]
     fn generated_keys_are_unique_and_valid() {

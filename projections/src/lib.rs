@@ -37,6 +37,7 @@ pub mod plan;
 pub mod projection;
 mod ranked;
 pub mod read;
+pub mod times;
 pub mod url;
 
 pub use address::{NeverBlocked, canonical, canonical_network};

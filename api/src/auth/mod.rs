@@ -119,6 +119,11 @@ impl Auth {
         bearer(headers).is_some_and(|token| self.metrics_token.is(token))
     }
 
+    /// Whether a request has the token of this host's command line.
+    pub(crate) fn is_command_line(&self, headers: &HeaderMap) -> bool {
+        bearer(headers).is_some_and(|token| self.token.is(token))
+    }
+
     /// Notes the address from which a session was used.
     pub(crate) fn used_from(&self, key: &SessionKey, source: Option<IpAddr>) {
         lock(&self.sessions).used_from(key, source);

@@ -10,8 +10,9 @@ use log_format::time::Timestamp;
 use projections::decide::{Preset, Settings};
 use projections::url::WebUrl;
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 
-use crate::error::ApiError;
+use crate::error::{ApiError, Code};
 
 /// `GET /settings/firewall`.
 #[derive(Debug, Serialize)]
@@ -191,6 +192,34 @@ impl FirewallSettings {
             preset: Preset::of(settings).map(Preset::name),
             version: *version,
         }
+    }
+
+    /// These settings with the members of a merge patch (RFC 7396). No setting can be removed.
+    pub(crate) fn patched(&self, patch: Map<String, Value>) -> Result<PutFirewallSettings, ApiError> {
+        let Value::Object(mut whole) = json!(self) else {
+            return Err(ApiError::new(Code::Internal, "cannot encode the settings"));
+        };
+        for (name, value) in patch {
+            match (whole.get_mut(&name), value) {
+                (Some(held), value) if *held == value => {}
+                (Some(_), _) if name == "preset" => {
+                    return Err(ApiError::invalid_field(
+                        &name,
+                        "choose one with PUT /settings/firewall/preset",
+                    ));
+                }
+                (Some(_), Value::Null) => {
+                    return Err(ApiError::invalid_field(
+                        &name,
+                        "null is not a value; send one, or leave it out",
+                    ));
+                }
+                (Some(Value::Object(held)), Value::Object(members)) => held.extend(members),
+                (_, value) => drop(whole.insert(name, value)),
+            }
+        }
+        serde_json::from_value(whole.into())
+            .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))
     }
 }
 

@@ -7,6 +7,7 @@ use projections::read::{AttackFilter, AttackLog, KnownNames};
 use serde::Deserialize;
 
 use super::call::Call;
+use super::past;
 use super::read_context::ReadContext;
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
@@ -90,7 +91,7 @@ fn filter(
 
 fn time(name: &'static str, text: Option<&str>) -> Result<Option<Timestamp>, ApiError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
-    Timestamp::parse(text).map(Some).ok_or_else(|| {
+    past::instant(text).map(Some).ok_or_else(|| {
         ApiError::invalid_parameter(name, format!("'{text}' is not a time such as 2026-01-02T03:04:05Z"))
     })
 }

@@ -29,6 +29,8 @@ pub(crate) struct Call {
     path_values: PathValues,
     /// The body or its hash, once it was read: it tells a repeated write from another one.
     body: Bytes,
+    /// Whether random bytes stand in for the body.
+    is_body_secret: bool,
 }
 
 impl Call {
@@ -39,7 +41,7 @@ impl Call {
         path_values: PathValues,
         asked: HttpRequest,
     ) -> Self {
-        Self { app, request, asked, caller, path_values, body: Bytes::new() }
+        Self { app, request, asked, caller, path_values, body: Bytes::new(), is_body_secret: false }
     }
 
     /// Who is calling; an error on a route that let the caller in without credentials.
@@ -113,12 +115,13 @@ impl Call {
     /// guesses could be tested against that. So each such request is a command of its own.
     pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
         self.set_body_hash(auth::draw(&self.app.ports.random)?);
+        self.is_body_secret = true;
         Ok(self.request.json().await?.1)
     }
 
     /// Notes the hash of a file that the handler has read from the body.
     pub(super) fn set_body_hash(&mut self, hash: [u8; 32]) {
-        self.body = Bytes::copy_from_slice(&hash);
+        (self.body, self.is_body_secret) = (Bytes::copy_from_slice(&hash), false);
     }
 
     /// The identity of this request as a write. Call it after the body was read.
@@ -126,7 +129,8 @@ impl Call {
         let Request { method, path, query, headers, .. } = &self.request;
         let (caller, method) = (&self.caller()?.name, method.as_str());
         let request = [caller.as_bytes(), method.as_bytes(), path.as_bytes(), query.as_bytes(), &self.body];
-        IdempotentWrite::new(headers, &self.app.keys, self.by()?, request)
+        let write = IdempotentWrite::new(headers, &self.app.keys, self.by()?, request)?;
+        if self.is_body_secret { Ok(write.unchecked()) } else { write.checked() }
     }
 
     /// Submits the one command that this request asks for; returns the entry with its events.

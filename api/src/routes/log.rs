@@ -35,6 +35,8 @@ struct Query {
     until: Option<String>,
     sort: Option<String>,
     per: Option<usize>,
+    #[serde(default)]
+    only_matching: bool,
 }
 
 /// The matching entries, and the index at which the next page begins.
@@ -49,7 +51,7 @@ struct Entries {
 /// `at` only bounds the entries here: no read model is needed.
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let at = consistency::wait(&call.app, &mut call.request).await?;
-    let Query { kind, source, host, command, since, until, sort, per } = call.query()?;
+    let Query { kind, source, host, command, since, until, sort, per, only_matching } = call.query()?;
     let page = page::parse(None, per)?;
     let ((), order) = page::parse_sort(sort.as_deref(), "-index", &[("index", ())])?;
     let filter = EntryFilter {
@@ -62,8 +64,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (since, until) = (place("since", since)?, place("until", until)?);
     let reads = &call.app.ports.reads;
     let now = reads.now().to_string();
-    let found = reads.entries(EntryQuery { since, until, at, order, most: page.take, filter }).await;
-    let EntriesFound { mut entries, next, as_of } = found.map_err(past::problem)?;
+    let query = EntryQuery { since, until, at, order, most: page.take, filter: filter.clone() };
+    let EntriesFound { mut entries, next, as_of } = reads.entries(query).await.map_err(past::problem)?;
+    if only_matching {
+        for (_, envelope) in &mut entries {
+            envelope.events.retain(|recorded| filter.fits_event(&recorded.event));
+        }
+    }
     let rights = call.rights()?;
     // Events about people concern every partition.
     if !(rights.reaches_all() && rights.has(Privilege::AuditRead)) {

@@ -134,7 +134,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
     let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
     let named = if is_monitoring { Ok(()) } else { names().check(&request.headers) };
-    let result = match named {
+    let result = match check_place(&app, &request).and(named) {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,
         Ok(()) if !matches!(request.method, Method::GET | Method::HEAD) => {
@@ -153,6 +153,17 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
         response.headers_mut().insert(REQUEST_ID, value);
     }
     response
+}
+
+/// A spare place serves only the command line and the monitoring of this machine.
+fn check_place(app: &App, request: &Request) -> Result<(), ApiError> {
+    let Some(spare) = &request.connection.spare else { return Ok(()) };
+    if app.auth.is_command_line(&request.headers) || app.auth.is_monitoring(&request.headers) {
+        spare.keep();
+        return Ok(());
+    }
+    let advice = "too many connections from this machine are open; close some, or try again";
+    Err(ApiError::new(Code::Busy, advice).retry_soon().closing())
 }
 
 fn problem(error: ApiError, id: &RequestId) -> Response {

@@ -9,11 +9,16 @@ use crate::ports::{At, PastError};
 /// Reads a parameter that names a place in the log.
 pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<At, ApiError> {
     let index = text.parse().ok().map(|index| At::Index(LogIndex::new(index)));
-    index.or_else(|| Timestamp::parse(text).map(At::Time)).ok_or_else(|| {
+    index.or_else(|| instant(text).map(At::Time)).ok_or_else(|| {
         let advice =
             format!("'{text}' is neither the number of an entry nor a time such as 2026-01-02T03:04:05Z");
         ApiError::invalid_parameter(parameter, advice)
     })
+}
+
+/// The instant at which a time begins; for a day, its midnight in UTC.
+pub(super) fn instant(text: &str) -> Option<Timestamp> {
+    projections::times::read(text).ok().map(|span| span.first)
 }
 
 /// The problem that the client gets.

@@ -42,13 +42,17 @@ impl Route {
         Self::new(Method::GET, path, Audit::Nothing, handler)
     }
 
-    /// A write that becomes an event, as do the next two.
+    /// A write that becomes an event, as do the next three.
     pub(super) const fn post(path: &'static str, handler: Handler) -> Self {
         Self::new(Method::POST, path, Audit::Event, handler)
     }
 
     pub(super) const fn put(path: &'static str, handler: Handler) -> Self {
         Self::new(Method::PUT, path, Audit::Event, handler)
+    }
+
+    pub(super) const fn patch(path: &'static str, handler: Handler) -> Self {
+        Self::new(Method::PATCH, path, Audit::Event, handler)
     }
 
     pub(super) const fn delete(path: &'static str, handler: Handler) -> Self {

@@ -23,6 +23,7 @@ use crate::error::{ApiError, Code};
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/settings/firewall", |call| Box::pin(show(call))).may(Privilege::SipRead),
     Route::put("/settings/firewall", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
+    Route::patch("/settings/firewall", |call| Box::pin(patch(call))).may(Privilege::SettingsEdit),
     Route::put("/settings/firewall/preset", |call| Box::pin(change_to_preset(call)))
         .may(Privilege::SettingsEdit),
     Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call))).may(Privilege::SettingsEdit),
@@ -49,17 +50,42 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     put.check_version(expected)?;
     let wanted = Wanted::try_from(put)?;
     let app = Arc::clone(&call.app);
+    submit(call, expected, |current| changes(&app, (remote, confirm), wanted, current)).await
+}
+
+/// Changes the settings that the body names. It overwrites no others, so `If-Match` is optional.
+async fn patch(mut call: Call) -> Result<Response, ApiError> {
+    let (ChangeQuery { confirm }, remote) = (call.query()?, call.request.address());
+    let (patch, app) = (call.json().await?, Arc::clone(&call.app));
+    let expected = if call.request.headers.contains_key(IF_MATCH) {
+        expected_version(&call.request.headers)?
+    } else {
+        // Another host may just have changed them.
+        app.ports.reads.confirm().await;
+        app.ports.reads.views().settings.current().version
+    };
     submit(call, expected, |current| {
-        let mut changes = wanted.changes(current);
-        check_countries_exist(&changes, current)?;
-        if let Some(geo) = geo_of(&changes)
-            && !locks_out(&app, (remote, confirm), geo)?
-        {
-            changes.iter_mut().for_each(without_trial);
-        }
-        Ok(changes)
+        let put = FirewallSettings::at(current, app.ports.reads.now()).patched(patch)?;
+        put.check_version(expected)?;
+        changes(&app, (remote, confirm), Wanted::try_from(put)?, current)
     })
     .await
+}
+
+fn changes(
+    app: &App,
+    caller: (IpAddr, bool),
+    wanted: Wanted,
+    current: &Settings,
+) -> Result<Vec<SettingChange>, ApiError> {
+    let mut changes = wanted.changes(current);
+    check_countries_exist(&changes, current)?;
+    if let Some(geo) = geo_of(&changes)
+        && !locks_out(app, caller, geo)?
+    {
+        changes.iter_mut().for_each(without_trial);
+    }
+    Ok(changes)
 }
 
 async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {

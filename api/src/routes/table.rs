@@ -19,8 +19,10 @@ pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {
     RESOURCES.into_iter().flatten()
 }
 
-/// The route for a request, and the values in its path.
+/// The route for a request, and the values in its path. `HEAD` takes the route of `GET`, and the
+/// server leaves out the body.
 pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathValues), ApiError> {
+    let method = if method == Method::HEAD { &Method::GET } else { method };
     let path = path.strip_prefix(PREFIX).unwrap_or_default();
     let matching = routes().filter_map(|route| Some((route, path_values(route.path, path)?)));
     let mut matching: Vec<(&Route, PathValues)> = matching.collect();
@@ -32,7 +34,7 @@ pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathV
         return Err(ApiError::new(Code::NotFound, advice));
     }
     let allowed: Vec<&str> = matching.iter().map(|(route, _)| route.method.as_str()).collect();
-    let allowed = allowed.join(", ");
+    let allowed = allowed.join(", ").replace("GET", "GET, HEAD");
     Err(ApiError::new(Code::MethodNotAllowed, format!("this path takes {allowed}")).allowing(allowed))
 }
 

@@ -130,9 +130,9 @@ async fn unknown_paths_and_methods_are_told_apart() {
         assert_eq!((answer.status, answer.code().as_str()), (StatusCode::NOT_FOUND, "not_found"), "{path}");
     }
     for (method, path, allow) in [
-        (Method::PUT, "/api/v1/session", "POST, GET, DELETE"),
-        (Method::OPTIONS, "/api/v1/blocks", "GET, POST"),
-        (Method::HEAD, "/api/v1/events", "GET"),
+        (Method::PUT, "/api/v1/session", "POST, GET, HEAD, DELETE"),
+        (Method::OPTIONS, "/api/v1/blocks", "GET, HEAD, POST"),
+        (Method::HEAD, "/api/v1/blocks/192.0.2.1", "DELETE"),
         (Method::POST, "/ip/192.0.2.1", "GET, HEAD"),
     ] {
         let is_head = method == Method::HEAD;
@@ -176,17 +176,46 @@ async fn unreadable_queries_and_bodies_are_explained() {
 }
 
 #[tokio::test]
-async fn one_address_cannot_take_every_connection() {
-    let limits = Limits { connections_per_address: 2, ..Limits::default() };
-    let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
-    let mut held = Vec::new();
-    for _ in 0..2 {
-        let mut stream = TcpStream::connect(host.server.address()).await.unwrap();
-        stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
-        assert_ne!(stream.read_u8().await.unwrap(), 0, "served");
-        held.push(stream);
+async fn head_answers_as_get_does_without_a_body() {
+    let host = Host::start();
+    for path in ["/api/v1/settings/firewall", "/api/v1/events", "/api/v1/attacks/export"] {
+        let head = host.local().send(Method::HEAD, path, "").await;
+        let get = host.local().open(Method::GET, path, "").await;
+        assert_eq!((head.status, head.body.as_str()), (StatusCode::OK, ""), "{path}");
+        assert_eq!(head.headers["content-type"], get.headers()["content-type"], "{path}");
+        assert_eq!(host.client().send(Method::HEAD, path, "").await.status, StatusCode::UNAUTHORIZED);
     }
-    assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await, "", "closed at once");
+}
+
+/// A host with two places for each address, whose silent clients may stay.
+fn host_with_few_places() -> Host {
+    let header_time = std::time::Duration::from_secs(3_600);
+    let limits =
+        Limits { connections_per_address: 2, spare_connections: 2, header_time, ..Limits::default() };
+    Host::start_with(Transport::PlainOnLoopback, limits, vec![])
+}
+
+#[tokio::test]
+async fn one_address_cannot_take_every_connection() {
+    let host = host_with_few_places();
+    let stranger = host.client().elsewhere(2);
+    let _held = [stranger.connect().await, stranger.connect().await];
+    assert!(stranger.connect().await.read_u8().await.is_err(), "closed at once");
+    assert_eq!(host.client().elsewhere(3).get("/api/v1/summary").await.status, StatusCode::UNAUTHORIZED);
+}
+
+#[tokio::test]
+async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
+    let host = host_with_few_places();
+    let mut held = Vec::new();
+    for _ in 0..5 {
+        held.push(host.client().connect().await);
+    }
+    assert!(held[2].read_u8().await.is_err(), "the oldest silent one makes room");
+    let metrics = host.local().get("/metrics").await.body;
+    assert!(metrics.contains("\npalisade_api_connections_refused_total 2\n"), "{metrics}");
+    let other = host.client().get("/api/v1/summary").await;
+    assert_eq!((other.code().as_str(), other.header("connection")), ("busy", "close"));
 }
 
 #[tokio::test]

@@ -46,8 +46,18 @@ async fn the_same_idempotency_key_takes_effect_once() {
     let again = block(&client, json!({ "address": "192.0.2.1" })).await;
     assert_eq!((again.status, again.json()), (StatusCode::CREATED, first.json()));
     assert_eq!(host.world.applied(), applied, "nothing new was written");
+    let quoted = host.local().with("idempotency-key", "\"key-1\"");
+    assert_eq!(block(&quoted, json!({ "address": "192.0.2.1" })).await.json(), first.json());
     let other = block(&client, json!({ "address": "192.0.2.2" })).await;
-    assert_ne!(other.json()["block_id"], first.json()["block_id"], "another body is another write");
+    assert_eq!((other.status.as_u16(), other.code().as_str()), (422, "idempotency_key_reused"));
+    assert_eq!(host.world.applied(), applied);
+    let second = host.local().with("idempotency-key", "key-2");
+    assert_eq!(
+        block(&second, json!({ "address": "192.0.2.1", "seconds": 60 })).await.code(),
+        "already_blocked"
+    );
+    let corrected = block(&second, json!({ "address": "192.0.2.2" })).await;
+    assert_eq!(corrected.status, StatusCode::CREATED, "a refused request leaves its key free");
     let unkeyed = block(&host.local(), json!({ "address": "192.0.2.1", "seconds": 60 })).await;
     assert_eq!((unkeyed.status, unkeyed.code().as_str()), (StatusCode::CONFLICT, "already_blocked"));
 }
@@ -70,6 +80,7 @@ async fn a_batch_is_blocked_together_and_names_a_refused_item() {
         let row = &listed["items"][place];
         assert_eq!((&row["address"], &row["block_id"]), (&json!(address), &first.json()["block_ids"][place]));
     }
+    let client = host.local();
     for (items, status, code, field) in [
         (
             json!([{ "address": "192.0.2.3" }, { "address": "192.0.2" }]),
@@ -327,4 +338,35 @@ async fn countries_that_lock_out_known_addresses_need_two_confirmations() {
             .unwrap()
             .contains("'XX' is not a country code; use two letters, such as CN")
     );
+}
+
+#[tokio::test]
+async fn a_patch_changes_only_what_it_names() {
+    let host = Host::start();
+    let client = host.local().with("content-type", "application/merge-patch+json");
+    let patch = async |client: &Client, body: Value| {
+        client.send(http::Method::PATCH, SETTINGS, &body.to_string()).await
+    };
+    let mut expected = client.get(SETTINGS).await.json();
+    let wanted =
+        json!({ "block_threshold": 5, "rules": { "sweep": "observe" }, "geo": { "countries": ["PL"] } });
+    assert_eq!(patch(&client, wanted.clone()).await.header("etag"), "\"1\"");
+    assert_eq!(patch(&client, wanted).await.header("etag"), "\"1\"", "repeating it changes nothing");
+    expected["block_threshold"] = json!(5);
+    expected["rules"]["sweep"] = json!("observe");
+    expected["geo"]["countries"] = json!(["PL"]);
+    (expected["version"], expected["preset"]) = (json!(1), Value::Null);
+    for (wrong, code) in [
+        (json!([]), "invalid_json"),
+        (json!({ "treshold": 5 }), "invalid_json"),
+        (json!({ "block_threshold": "5" }), "invalid_json"),
+        (json!({ "block_threshold": 33 }), "invalid_field"),
+        (json!({ "webhook": null }), "invalid_field"),
+        (json!({ "preset": "standard" }), "invalid_field"),
+    ] {
+        assert_eq!(patch(&client, wrong.clone()).await.code(), code, "{wrong}");
+    }
+    let late = client.clone().with("if-match", "\"0\"");
+    assert_eq!(patch(&late, json!({ "mode": "watch" })).await.code(), "changed_meanwhile");
+    assert_eq!(client.get(SETTINGS).await.json(), expected);
 }

@@ -28,17 +28,19 @@ impl EntryFilter {
     /// Whether an entry meets all conditions. One event must match both kind and source.
     pub fn fits(&self, envelope: &Envelope) -> bool {
         let Self { kinds, source, host, command } = self;
-        let fits = |event: &Event| {
-            (kinds.is_empty() || kinds.contains(&event.kind()))
-                && source.is_none_or(|source| is_about(event, source))
-        };
         let is_free = kinds.is_empty() && source.is_none();
         command.is_none_or(|command| command == envelope.command)
             && host.is_none_or(|host| {
                 host == envelope.origin.host
                     || envelope.events.iter().any(|recorded| host_of(&recorded.event) == Some(host))
             })
-            && (is_free || envelope.events.iter().any(|recorded| fits(&recorded.event)))
+            && (is_free || envelope.events.iter().any(|recorded| self.fits_event(&recorded.event)))
+    }
+
+    /// Whether an event matches both kind and source.
+    pub fn fits_event(&self, event: &Event) -> bool {
+        (self.kinds.is_empty() || self.kinds.contains(&event.kind()))
+            && self.source.is_none_or(|source| is_about(event, source))
     }
 }
 

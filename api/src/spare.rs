@@ -1,0 +1,70 @@
+//! Keeps the command line's way to its host open when a proxy on the same machine holds all places.
+//!
+//! A connection shows whose it is only with its first request. So a further connection of this
+//! machine gets a spare place on trial: it keeps the place if it brings a token of this host, and
+//! the oldest one that has not makes room for the next.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+use tokio::sync::Notify;
+
+/// One spare place, free again when its connection drops it.
+#[derive(Debug, Default)]
+pub(crate) struct Spare {
+    is_kept: AtomicBool,
+    evicted: Notify,
+}
+
+impl Spare {
+    /// Ends the trial: the connection has brought a token.
+    pub(crate) fn keep(&self) {
+        self.is_kept.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_kept(&self) -> bool {
+        self.is_kept.load(Ordering::Relaxed)
+    }
+
+    /// Waits until a newer connection has taken the place.
+    pub(crate) async fn evicted(&self) {
+        self.evicted.notified().await;
+    }
+}
+
+/// The spare places that are taken, the oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct Spares(VecDeque<Weak<Spare>>);
+
+impl Spares {
+    /// Takes one of `most` places; `None` if connections with a token have them all.
+    pub(crate) fn take(&mut self, most: usize) -> Option<Arc<Spare>> {
+        self.0.retain(|spare| 0 < spare.strong_count());
+        if most <= self.0.len() {
+            let oldest =
+                self.0.iter().position(|spare| spare.upgrade().is_none_or(|spare| !spare.is_kept()))?;
+            if let Some(spare) = self.0.remove(oldest).and_then(|spare| spare.upgrade()) {
+                spare.evicted.notify_one();
+            }
+        }
+        let spare = Arc::default();
+        self.0.push_back(Arc::downgrade(&spare));
+        Some(spare)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_connection_with_a_token_keeps_its_place() {
+        let mut spares = Spares::default();
+        let kept = spares.take(1).unwrap();
+        kept.keep();
+        assert!(spares.take(1).is_none());
+        drop(kept);
+        assert!(spares.take(1).is_some());
+    }
+}
