@@ -9,6 +9,7 @@ mod print;
 
 mod access;
 mod address;
+mod attacks;
 mod audit;
 mod backtest;
 mod bench;
@@ -24,6 +25,7 @@ mod explain;
 mod feeds;
 mod finding;
 mod geo;
+mod history;
 mod host;
 mod license;
 mod lists;
@@ -45,10 +47,13 @@ mod selftest;
 mod serve;
 mod settings;
 mod setup;
+mod status;
 mod support;
 mod table;
 mod token;
+mod top;
 mod user;
+mod when;
 
 use std::process::ExitCode;
 
@@ -82,6 +87,14 @@ enum Command {
     Check(check::Arguments),
     /// Run this host
     Serve(serve::Arguments),
+    /// Show the hosts, what is dropped, and what needs attention
+    Status(status::Arguments),
+    /// List attacks, the newest first
+    Attacks(attacks::Arguments),
+    /// Show who attacks most, who is attacked most, and from where
+    Top(top::Arguments),
+    /// Show everything that the log says of an address, the oldest first
+    History(history::Arguments),
     /// Find attacks in capture files
     Capture(capture::Arguments),
     /// Read a host's log
@@ -109,6 +122,7 @@ enum Command {
     /// Unblock addresses on every host
     Unblock(address::Unblock),
     /// Add networks to the allowlist, or manage the list
+    #[command(mut_arg("confirm", hide), mut_subcommand("import", |import| import.mut_arg("confirm", hide)))]
     Allow(lists::Arguments),
     /// Add networks to the denylist, or manage the list
     Deny(lists::Arguments),
@@ -167,6 +181,11 @@ enum Command {
     Completions(manual::Completions),
     /// Write the manual pages of these commands
     Manual(manual::Manual),
+}
+
+/// For an option that `allow` shares with `deny` and does not need: allowing locks out no caller.
+fn hide(argument: clap::Arg) -> clap::Arg {
+    argument.hide(true)
 }
 
 /// Output format of lists.
@@ -268,6 +287,10 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Setup(arguments) => setup::run(&arguments),
         Command::Check(arguments) => check::run(&arguments),
         Command::Serve(arguments) => serve::run(&arguments),
+        Command::Status(arguments) => status::run(&arguments),
+        Command::Attacks(arguments) => attacks::run(&arguments),
+        Command::Top(arguments) => top::run(&arguments),
+        Command::History(arguments) => history::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),
         Command::Replay(arguments) => replay::run(&arguments),

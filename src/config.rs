@@ -286,6 +286,15 @@ pub enum OnStop {
 /// A configuration that cannot be used.
 #[derive(Debug, Error)]
 pub enum ConfigError {
+    /// The file is not text in a known encoding.
+    #[error("read configuration {}", path.display())]
+    Encoding {
+        /// The file.
+        path: PathBuf,
+        /// Why.
+        #[source]
+        source: std::io::Error,
+    },
     /// The file cannot be read.
     #[error("read configuration {} (give yours with --config FILE)", path.display())]
     Read {

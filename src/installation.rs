@@ -91,7 +91,7 @@ impl Installation {
     pub(crate) fn adopt(&self, folder: &Path) -> Result<Option<PathBuf>, InstallError> {
         let folder = folder.canonicalize().with_context(|| format!("open {}", folder.display()))?;
         let file = folder.join(CONFIGURATION);
-        let text = fs::read_to_string(&file).with_context(|| format!("read {}", file.display()))?;
+        let text = crate::text_file::read_toml(&file).with_context(|| format!("read {}", file.display()))?;
         let config = config::parse(&file, &text)?;
         let is_in_place = self.configuration.canonicalize().is_ok_and(|own| own == file);
         if is_in_place && config.cluster.key.starts_with(self.keys()) {

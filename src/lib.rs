@@ -15,3 +15,4 @@ pub mod runtime;
 mod secret_files;
 pub mod shared_files;
 mod support;
+mod text_file;

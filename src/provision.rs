@@ -21,11 +21,18 @@ use sha2::{Digest, Sha256};
 use thiserror::Error;
 
 use crate::config::{ClusterConfig, is_device, is_name};
+use crate::runtime::system;
 
 /// Name of a host's configuration file.
 pub(crate) const CONFIGURATION: &str = "palisade.toml";
-/// Years for which the certificates of an authority and of a cluster's first hosts are valid.
-const VALID_YEARS: i32 = 10;
+/// Years for which an authority is valid.
+const VALID_YEARS: u32 = 10;
+/// Days for which the certificates of a cluster's first hosts are valid: the most that all browsers
+/// accept.
+const FIRST_VALID_DAYS: u32 = 397;
+/// A cluster's first certificates are dated back so far. They are then due for renewal, so a host
+/// replaces the key that was copied to it at its first start.
+const FIRST_AGE: Duration = Duration::from_secs(31 * 24 * 60 * 60);
 /// Days for which a certificate from a running cluster is valid.
 const VALID_DAYS: u32 = 90;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -38,8 +45,6 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
 pub struct NewCluster {
     /// Its random id, chosen by the caller.
     pub id: ClusterId,
-    /// The year from which its certificates are valid.
-    pub year: i32,
     /// Its hosts, numbered from 1 in this order.
     pub hosts: Vec<NewHost>,
 }
@@ -184,11 +189,6 @@ pub struct Credentials {
     pub key_pem: String,
     /// The authorities.
     pub ca_pem: Vec<u8>,
-}
-
-/// The year of a time, by years of 365.2425 days: exact enough for the validity of certificates.
-pub fn year_of(time: Timestamp) -> i32 {
-    1970 + i32::try_from(time.nanos() / 1_000_000_000 / 31_556_952).unwrap_or(0)
 }
 
 /// Creates an authority for a cluster of one host, and the host's certificate. Never overwrites a
@@ -355,9 +355,10 @@ impl Authority {
         let failed = |source| ProvisionError::Certificate { subject: authority_name(cluster), source };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster);
+        params.use_authority_key_identifier_extension = true;
         let (epoch, since_1970) = (rcgen::date_time_ymd(1970, 1, 1), Duration::from_nanos(now.nanos()));
         params.not_before = epoch + since_1970.saturating_sub(CLOCK_TOLERANCE);
-        params.not_after = epoch + since_1970 + VALID_YEARS.unsigned_abs() * YEAR;
+        params.not_after = epoch + since_1970 + VALID_YEARS * YEAR;
         let certificate = params.signed_by(&key, &self.issuer).map_err(failed)?;
         Ok(Successor { certificate: certificate.der().to_vec(), key_pem: key.serialize_pem() })
     }
@@ -382,7 +383,7 @@ impl Authority {
     /// Certificate and key of a cluster's first authority.
     #[cfg(test)]
     pub(crate) fn first(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
-        let made = Self::new(&NewCluster { id: cluster, year: 2026, hosts: Vec::new() })?;
+        let made = Self::new(&NewCluster { id: cluster, hosts: Vec::new() })?;
         Ok((made.certificate_pem, made.key_pem))
     }
 
@@ -391,8 +392,7 @@ impl Authority {
         let failed = |source| ProvisionError::Certificate { subject: subject.clone(), source };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster.id);
-        params.not_before = rcgen::date_time_ymd(cluster.year, 1, 1);
-        params.not_after = rcgen::date_time_ymd(cluster.year + VALID_YEARS, 12, 31);
+        date_back(&mut params, FIRST_AGE + VALID_YEARS * YEAR);
         let certificate_pem = params.self_signed(&key).map_err(failed)?.pem();
         let key_pem = key.serialize_pem();
         Ok(Self { issuer: Issuer::new(params, key), certificate_pem, key_pem })
@@ -413,11 +413,17 @@ impl Authority {
             addresses: vec![host.address.ip(), host.console.ip()],
         };
         let mut params = host_params(&subject).map_err(failed)?;
-        params.not_before = rcgen::date_time_ymd(cluster.year, 1, 1);
-        params.not_after = rcgen::date_time_ymd(cluster.year + VALID_YEARS, 12, 31);
+        date_back(&mut params, FIRST_VALID_DAYS * DAY);
         let certificate = params.signed_by(&key, &self.issuer).map_err(failed)?;
         Ok((certificate.pem(), key.serialize_pem()))
     }
+}
+
+/// Makes a first certificate valid from [`FIRST_AGE`] ago, for this long.
+fn date_back(params: &mut CertificateParams, lasts: Duration) {
+    params.not_before =
+        rcgen::date_time_ymd(1970, 1, 1) + system::now().before(FIRST_AGE).since(Timestamp::ZERO);
+    params.not_after = params.not_before + lasts;
 }
 
 fn host_params(subject: &Subject) -> Result<CertificateParams, rcgen::Error> {
@@ -431,6 +437,8 @@ fn host_params(subject: &Subject) -> Result<CertificateParams, rcgen::Error> {
     params.subject_alt_names.extend(addresses.into_iter().map(SanType::IpAddress));
     params.distinguished_name.push(DnType::CommonName, name.clone());
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    // Strict clients, such as Python 3.13, refuse a certificate without it (RFC 5280, 4.2.1.1).
+    params.use_authority_key_identifier_extension = true;
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     Ok(params)
@@ -509,7 +517,7 @@ mod tests {
     #[test]
     fn written_files_can_be_read_and_are_never_overwritten() {
         let out = std::env::temp_dir().join(format!("palisade-provision-{}", std::process::id()));
-        let cluster = NewCluster { id: ClusterId::new([7; 16]), year: 2026, hosts: vec![host(1), host(2)] };
+        let cluster = NewCluster { id: ClusterId::new([7; 16]), hosts: vec![host(1), host(2)] };
         let made = provision(&cluster, &out).unwrap();
         let config = config::load(&made[1].configuration).unwrap();
         assert_eq!((config.host, config.name.as_str()), (HostId::new(2), "host2"));
@@ -521,7 +529,7 @@ mod tests {
 
     #[test]
     fn a_name_given_twice_is_refused() {
-        let cluster = NewCluster { id: ClusterId::new([7; 16]), year: 2026, hosts: vec![host(1), host(1)] };
+        let cluster = NewCluster { id: ClusterId::new([7; 16]), hosts: vec![host(1), host(1)] };
         let error = provision(&cluster, Path::new("/nonexistent")).unwrap_err();
         assert!(error.to_string().contains("'host1'"), "{error}");
     }

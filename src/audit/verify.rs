@@ -15,6 +15,7 @@ use thiserror::Error;
 
 use super::entries::Entries;
 use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name, unhex};
+use crate::text_file::{self, NOT_UTF8};
 
 /// Maximum length of a line: the record of an import with a thousand different notes has 2 MiB.
 const MAX_LINE: u64 = 8 << 20;
@@ -108,24 +109,31 @@ pub enum AuditError {
 
 /// Verifies an export.
 pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified, AuditError> {
-    let mut file = file;
+    let mut file = text_file::reader(file);
     let mut reader = Reader::new(check);
     let mut number = 0;
     loop {
-        let mut text = String::new();
-        let read = std::io::Read::take(&mut file, MAX_LINE).read_line(&mut text);
+        let mut bytes = Vec::new();
+        let read = std::io::Read::take(&mut file, MAX_LINE).read_until(b'\n', &mut bytes);
         let length = read.map_err(|source| AuditError::Read { line: number + 1, source })?;
+        if length == 0 && number == 0 {
+            return Err(AuditError::Wrong { line: 1, what: "the file is empty".to_owned() });
+        }
         if length == 0 {
             return if reader.is_ended { Ok(reader.verified) } else { Err(AuditError::Cut { line: number }) };
         }
         number += 1;
         let wrong = |what: String| AuditError::Wrong { line: number, what };
-        let not_ours = |error: serde_json::Error| {
-            wrong(format!("column {} is not in the format of an export", error.column()))
+        let not_ours = |error: serde_json::Error| match error.column() {
+            0 => wrong("its fields are not in the format of an export".to_owned()),
+            column => wrong(format!("column {column} is not in the format of an export")),
         };
-        // Editors add a byte-order mark and carriage returns.
-        let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-        if number == 1 && text.starts_with("{\"seq\":") {
+        let text = str::from_utf8(&bytes).map_err(|_| wrong(NOT_UTF8.to_owned()))?.trim_ascii();
+        // Editors add empty lines; they prove nothing and hide nothing.
+        if text.is_empty() {
+            continue;
+        }
+        if reader.wanted.is_none() && text.starts_with("{\"seq\":") {
             return Err(wrong(NO_PROOF.to_owned()));
         }
         let line = serde_json::from_str(text).map_err(not_ours)?;

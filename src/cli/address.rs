@@ -11,6 +11,7 @@ use clap::Args;
 use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
 use serde_json::{Value, json};
 
+use super::table::each_item;
 use super::{Failure, Format, Host, ask};
 
 #[derive(Args)]
@@ -43,6 +44,9 @@ pub(super) struct Unblock {
 
 #[derive(Args)]
 pub(super) struct List {
+    /// Show only so many, the newest first [default: all]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -54,27 +58,16 @@ pub(super) struct List {
 pub(super) const PAGE: u32 = 200;
 
 pub(super) fn list(arguments: &List) -> Result<(), Failure> {
-    // Later pages show the list as of the first one, so that no row is shown twice.
-    let (mut page, mut as_of) = (1_u64, String::new());
-    loop {
-        let path = format!("/blocks?page={page}&per={PAGE}{as_of}");
-        let answer = ask(&arguments.host, "GET", &path, None)?;
-        let items = answer["items"].as_array().map(Vec::as_slice).unwrap_or_default();
-        if arguments.format == Format::Text && page == 1 {
-            println!("{}", if items.is_empty() { "no address is blocked".to_owned() } else { header() });
-        }
-        for block in items {
-            match arguments.format {
-                Format::Jsonl => println!("{block}"),
-                Format::Text => println!("{}", row(block)),
-            }
-        }
-        if answer["total"].as_u64().unwrap_or_default() <= page * u64::from(PAGE) {
-            return Ok(());
-        }
-        as_of = format!("&as_of={}", answer["as_of"]);
-        page += 1;
+    let mut is_first = true;
+    each_item(&arguments.host, "/blocks?", arguments.limit, |block| match arguments.format {
+        Format::Jsonl => println!("{block}"),
+        Format::Text if std::mem::take(&mut is_first) => println!("{}\n{}", header(), row(block)),
+        Format::Text => println!("{}", row(block)),
+    })?;
+    if arguments.format == Format::Text && is_first {
+        println!("no address is blocked");
     }
+    Ok(())
 }
 
 fn header() -> String {
@@ -194,20 +187,37 @@ pub(super) fn address(text: &str) -> Result<IpAddr, String> {
     text.parse().map_err(|_| "not an IP address, such as 192.0.2.7 or 2001:db8::7".to_owned())
 }
 
-/// Reads `90s`, `15m`, `1h`, `7d` or bare seconds.
+/// Reads a length of time: `90s`, `15m`, `1h30m`, or in words, as in `2 days`.
 pub(super) fn seconds(text: &str) -> Result<u64, String> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let number: u64 = digits.parse().map_err(|_| "not a time, such as 90s, 15m, 1h or 7d".to_owned())?;
-    let unit = match text.get(digits.len()..).unwrap_or_default() {
-        "" | "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        other => return Err(format!("'{other}' is not a unit; use s, m, h or d, as in 15m")),
-    };
-    match number.checked_mul(unit) {
-        Some(seconds) if (1..=MAX_BLOCK_SECONDS).contains(&seconds) => Ok(seconds),
-        Some(_) | None => Err("a time is between 1 second and a year (365d)".to_owned()),
+    let (mut rest, mut sum) = (text.trim(), 0_u64);
+    loop {
+        let (digits, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
+        let after = after.trim_start();
+        let (unit, after) = after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
+        let length = match unit {
+            "" if !digits.is_empty() && after.is_empty() => {
+                return Err(format!(
+                    "{digits} has no unit; write {digits}s, {digits}m, {digits}h or {digits}d"
+                ));
+            }
+            _ if digits.is_empty() || unit.is_empty() => {
+                return Err("not a time, such as 90s, 15m, 1h or 7d".to_owned());
+            }
+            "s" | "sec" | "second" | "seconds" => 1,
+            "m" | "min" | "minute" | "minutes" => 60,
+            "h" | "hour" | "hours" => 3_600,
+            "d" | "day" | "days" => 86_400,
+            "w" | "week" | "weeks" => 7 * 86_400,
+            other => return Err(format!("'{other}' is not a unit; use s, m, h or d, as in 15m")),
+        };
+        sum = sum.saturating_add(digits.parse().unwrap_or(u64::MAX).saturating_mul(length));
+        rest = after.trim_start();
+        if rest.is_empty() {
+            let is_allowed = (1..=MAX_BLOCK_SECONDS).contains(&sum);
+            return is_allowed
+                .then_some(sum)
+                .ok_or_else(|| "a time is between 1 second and a year (365d)".to_owned());
+        }
     }
 }
 
@@ -254,10 +264,11 @@ mod tests {
 
     #[test]
     fn times_are_read_with_their_unit() {
-        assert_eq!(seconds("90"), Ok(90));
+        assert_eq!(seconds("3"), Err("3 has no unit; write 3s, 3m, 3h or 3d".to_owned()));
+        assert_eq!([seconds("90s"), seconds("1h30m"), seconds("2 days")], [Ok(90), Ok(5_400), Ok(172_800)]);
         assert_eq!(seconds("15m"), Ok(900));
         assert_eq!(seconds("7d"), Ok(604_800));
-        for wrong in ["", "m", "0s", "5w", "-1h", "99999999999999999999d", "366d"] {
+        for wrong in ["", "m", "0s", "5M", "1.5h", "1h30", "-1h", "99999999999999999999d", "366d"] {
             assert!(seconds(wrong).is_err(), "{wrong}");
         }
     }

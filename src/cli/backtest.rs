@@ -22,7 +22,7 @@ use projections::decide::{Model, Settings};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::log::{Until, until};
+use super::log::{Until, since};
 use super::policy::Other;
 use super::replay::{check_reached, plain};
 use super::{DocumentFormat, Failure, Host, ask};
@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     policy: PathBuf,
     /// Start of the period: a log index, or a time such as 2026-01-02T03:04:05Z [default: a day
     /// ago; with --data, the start of the log]
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[arg(long, value_name = "N|TIME", value_parser = since)]
     since: Option<Until>,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]

@@ -2,7 +2,6 @@
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
 
-use std::fs;
 use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -217,7 +216,7 @@ fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
 }
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
-    fs::read(path).with_context(|| format!("read {} as the host's user", path.display()))
+    crate::text_file::read(path).with_context(|| format!("read {} as the host's user", path.display()))
 }
 
 fn writable(folder: &Path) -> anyhow::Result<()> {

@@ -1,9 +1,6 @@
 //! `palisade cluster`: creates a cluster, shows it, and changes its hosts.
 
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the command line is a shell: it draws an identity and reads the clock"
-)]
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it draws an identity")]
 #![expect(
     clippy::indexing_slicing,
     reason = "indexing a JSON value gives null where nothing is, and never panics"
@@ -14,7 +11,7 @@ mod membership;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use log_format::ids::ClusterId;
@@ -47,7 +44,7 @@ pub(super) enum Command {
     Exclude(membership::SetMode),
     /// Protect an excluded host again
     Include(membership::SetMode),
-    /// Remove a host from the cluster, even if it does not answer
+    /// Remove a host from the cluster, even if it does not answer. This cannot be undone
     Remove(membership::Remove),
 }
 
@@ -108,7 +105,7 @@ fn init(arguments: Init) -> Result<(), Failure> {
         firewall: FirewallSwitch::On,
     };
     let hosts = arguments.hosts.into_iter().map(host).collect();
-    let cluster = NewCluster { id: ClusterId::new(id), year: current_year(), hosts };
+    let cluster = NewCluster { id: ClusterId::new(id), hosts };
     let made = provision::provision(&cluster, &arguments.out)?;
     for host in &made {
         println!("host {}: {}", host.host, host.configuration.display());
@@ -124,12 +121,6 @@ fn init(arguments: Init) -> Result<(), Failure> {
         arguments.out.join("ca.key").display()
     );
     Ok(())
-}
-
-/// The current year.
-pub(super) fn current_year() -> i32 {
-    let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
-    provision::year_of(Timestamp::from_seconds(seconds))
 }
 
 fn named_address(text: &str) -> Result<(String, SocketAddr), String> {
@@ -151,10 +142,15 @@ fn status(arguments: &Status) -> Result<(), Failure> {
         print_protection(&hosts);
         print_alerts(&hosts);
     }
+    verdict(&cluster)
+}
+
+/// Fails unless the host is part of a working cluster.
+pub(super) fn verdict(cluster: &Value) -> Result<(), Failure> {
     if cluster.get("removed") == Some(&Value::Bool(true)) {
         return Err(Failure::Removed);
     }
-    if cluster.get("leader").is_none_or(Value::is_null) { Err(Failure::NoLeader) } else { diverged(&cluster) }
+    if cluster.get("leader").is_none_or(Value::is_null) { Err(Failure::NoLeader) } else { diverged(cluster) }
 }
 
 /// Fails if a projection of the host has ever differed from the log, even if it is right again.
@@ -214,7 +210,7 @@ fn cluster_line(cluster: &Value) -> String {
 }
 
 /// Since when a silent host's state is unknown: its last report may be wrong by now.
-fn unknown_since(host: &Value) -> Option<String> {
+pub(super) fn unknown_since(host: &Value) -> Option<String> {
     let since = Timestamp::parse(host["unknown_since"].as_str()?)?;
     let heard = match host["last_heard_ms"].as_u64() {
         Some(ago) => format!("last heard {} ago", span(Duration::from_millis(ago))),

@@ -13,6 +13,7 @@ macro_rules! println {
     ($($text:tt)*) => { $crate::cli::print::try_line(format_args!($($text)*)) };
 }
 
+mod countries;
 mod hosts;
 mod stage;
 mod traffic;
@@ -29,14 +30,15 @@ use self::hosts::Hosts;
 use self::stage::Stage;
 use self::traffic::Traffic;
 use super::Failure;
+use super::address::seconds;
 
 /// How often the demo prints its progress.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Stop after this many seconds [default: at Ctrl-C]
-    #[arg(long = "for", value_name = "SECONDS")]
+    /// Stop after this many seconds, or a time such as 5m [default: at Ctrl-C]
+    #[arg(long = "for", value_name = "SECONDS", value_parser = |text: &str| text.parse().or_else(|_| seconds(text)))]
     seconds: Option<u64>,
     /// Where the console listens; loopback addresses only
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:8443")]
@@ -63,6 +65,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
     let stage = Stage::set(folder, arguments.console, arguments.unprivileged)?;
     println!("{}", stage.description());
+    countries::give(stage.hosts(), folder)?;
     let mut hosts = Hosts::start(&stage, folder)?;
     if !hosts.wait_for_leader(stop)? {
         return hosts.stop();
@@ -91,7 +94,7 @@ fn watch(arguments: &Arguments, hosts: &mut Hosts, stop: &Stop) -> anyhow::Resul
     }
     let mut last = String::new();
     while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
-        hosts.check_alive()?;
+        hosts.report_ended()?;
         let progress = hosts.progress();
         if progress != last {
             println!("{:>4} s  {progress}", started.elapsed().as_secs());

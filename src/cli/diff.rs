@@ -1,24 +1,22 @@
 //! `palisade diff`: what changed between two times of a log.
 
-use std::path::PathBuf;
-
 use anyhow::Context;
 use clap::Args;
 use log_format::disk::StdDisk;
 use log_format::verify::LogView;
 use serde_json::{Value, json};
 
-use super::log::{Until, until};
+use super::host::Files;
+use super::log::{Until, since, until};
 use super::replay::{Replayed, check_reached, members, plain, replay};
 use super::{DocumentFormat, Failure};
 
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Data directory of a host, or a copy
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
-    /// First time: a log index, or a time such as 2026-01-02T03:04:05Z
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[command(flatten)]
+    files: Files,
+    /// First time: a log index, or a time such as yesterday, 2h (ago) or 2026-01-02T03:04:05Z
+    #[arg(long, value_name = "N|TIME", value_parser = since)]
     from: Until,
     /// Second time [default: the end of the log]
     #[arg(long, value_name = "N|TIME", value_parser = until)]
@@ -29,7 +27,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let data = &arguments.data;
+    let data = &arguments.files.data()?;
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, Some(arguments.from), "--from")?;
     check_reached(&log, arguments.until, "--until")?;

@@ -22,8 +22,8 @@ pub(super) struct Arguments {
     /// Port of the address, to ask about one phone behind a shared address
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
-    /// Explain the past: a log index, or a time such as 2026-01-02T03:04:05Z. A host on this
-    /// machine need not run for that
+    /// Explain the past: a log index, or a time such as 2h (ago) or "2026-01-02 03:04:05 UTC". A
+    /// host on this machine need not run for that
     #[arg(long, value_name = "N|TIME", value_parser = until)]
     at: Option<Until>,
     /// Output format

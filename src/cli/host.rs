@@ -3,7 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the environment")]
 
 use std::ffi::OsString;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 
@@ -12,6 +14,8 @@ use super::{Failure, secret};
 use crate::config::{self, Config};
 
 pub(super) const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
+/// How long to wait for a sign that a host does not run.
+const LOOK_TIME: Duration = Duration::from_secs(1);
 /// The heading of [`Remote`] in help texts.
 pub(super) const REMOTE: &str = "From any machine";
 
@@ -44,6 +48,30 @@ pub(super) struct Remote {
     read: std::sync::OnceLock<String>,
 }
 
+/// The host whose files are read. It need not run.
+#[derive(Args)]
+pub(super) struct Files {
+    /// Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Data directory of a host, or a copy, in place of a configuration
+    #[arg(long, value_name = "DIR", conflicts_with = "config")]
+    data: Option<PathBuf>,
+}
+
+impl Files {
+    pub(super) fn data(&self) -> Result<PathBuf, Failure> {
+        let usual = Path::new(USUAL_CONFIG);
+        match (&self.data, &self.config) {
+            (Some(data), _) => Ok(data.clone()),
+            (None, None) if matches!(usual.try_exists(), Ok(false)) => Err(Failure::Usage(format!(
+                "there is no {USUAL_CONFIG}; name a host with --config FILE, or its data directory with --data DIR"
+            ))),
+            (None, config) => Ok(config::load(config.as_deref().unwrap_or(usual))?.data),
+        }
+    }
+}
+
 impl Host {
     /// The host that an option names; `None` if only the environment or the default does.
     pub(super) fn named(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
@@ -66,6 +94,16 @@ impl Host {
                 "{failure}; name a host on this machine with --config, or any host with --server and --token-file"
             ))
         })
+    }
+
+    /// The data directory of the host, if that is on this machine and does not run.
+    pub(super) fn stopped(&self) -> Result<Option<PathBuf>, Failure> {
+        if self.is_remote() {
+            return Ok(None);
+        }
+        let config = self.load()?;
+        let tried = std::net::TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), LOOK_TIME);
+        Ok(tried.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused).then_some(config.data))
     }
 
     pub(super) fn client(&self) -> Result<Client, Failure> {

@@ -7,7 +7,7 @@
 )]
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
@@ -23,8 +23,9 @@ use log_format::wal::LogEntry;
 use node::witness;
 use serde_json::json;
 
+use super::host::Files;
 use super::print::Output;
-use super::{Failure, Format};
+use super::{Failure, Format, when};
 use crate::audit::{self, Wanted};
 
 #[derive(Subcommand)]
@@ -43,9 +44,8 @@ pub(super) enum Command {
 
 #[derive(Args)]
 pub(super) struct Which {
-    /// Data directory of a host
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    #[command(flatten)]
+    files: Files,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -58,16 +58,15 @@ pub(super) struct Dump {
     /// First log index
     #[arg(long, value_name = "N", default_value_t = 1)]
     from: u64,
-    /// Last entry: a log index, or a time such as 2026-01-02T03:04:05Z
+    /// Last entry: a log index, or a time such as yesterday, 2h (ago) or 2026-01-02T03:04:05Z
     #[arg(long, value_name = "N|TIME", value_parser = until)]
     until: Option<Until>,
 }
 
 #[derive(Args)]
 pub(super) struct Export {
-    /// Data directory of a host
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    #[command(flatten)]
+    files: Files,
     /// Class of the events
     #[arg(long, value_enum)]
     class: ClassName,
@@ -104,19 +103,28 @@ pub(super) enum Until {
     Time(Timestamp),
 }
 
+/// Reads a log index, or the last instant of a time.
 pub(super) fn until(text: &str) -> Result<Until, String> {
+    place(text, when::end)
+}
+
+/// Reads a log index, or the first instant of a time.
+pub(super) fn since(text: &str) -> Result<Until, String> {
+    place(text, when::beginning)
+}
+
+fn place(text: &str, time: fn(&str) -> Result<Timestamp, String>) -> Result<Until, String> {
     if let Ok(index) = text.parse() {
         return Ok(Until::Index(LogIndex::new(index)));
     }
-    let wrong = || "not a log index or a time such as 2026-01-02T03:04:05Z".to_owned();
-    Timestamp::parse(text).map(Until::Time).ok_or_else(wrong)
+    time(text).map(Until::Time).map_err(|wrong| wrong.replace("not a time", "not a log index or a time"))
 }
 
 impl fmt::Display for Until {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Index(index) => write!(f, "{index}"),
-            Self::Time(time) => write!(f, "{time}"),
+            Self::Time(time) => f.write_str(&when::exact(*time)),
         }
     }
 }
@@ -143,13 +151,16 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Dump(arguments) => dump(arguments),
         Command::Verify(arguments) => verify(arguments),
         Command::Stats(arguments) => stats(arguments),
-        Command::Export(arguments) => export(&arguments.data, arguments.class.class(), &arguments.range),
+        Command::Export(arguments) => {
+            export(&arguments.files.data()?, arguments.class.class(), &arguments.range)
+        }
     }
 }
 
 fn report(arguments: &Which) -> Result<Report, Failure> {
-    Ok(verify::verify(&StdDisk, &arguments.data, &witness::is_signed)
-        .with_context(|| format!("read the log in {}", arguments.data.display()))?)
+    let data = arguments.files.data()?;
+    Ok(verify::verify(&StdDisk, &data, &witness::is_signed)
+        .with_context(|| format!("read the log in {}", data.display()))?)
 }
 
 fn verify(arguments: &Which) -> Result<(), Failure> {
@@ -233,7 +244,7 @@ fn numbers(report: &Report) -> serde_json::Value {
 }
 
 fn dump(arguments: &Dump) -> Result<(), Failure> {
-    let data = &arguments.which.data;
+    let data = &arguments.which.files.data()?;
     let view =
         LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     for entry in view.entries(LogIndex::new(arguments.from.max(1))) {
@@ -312,6 +323,6 @@ mod tests {
         assert_eq!(until("17"), Ok(Until::Index(LogIndex::new(17))));
         let time = Timestamp::parse("2026-01-02T03:04:05Z").unwrap();
         assert_eq!(until("2026-01-02T03:04:05Z"), Ok(Until::Time(time)));
-        assert!(until("yesterday").unwrap_err().contains("not a log index or a time"));
+        assert!(until("soon").unwrap_err().contains("not a log index or a time"));
     }
 }

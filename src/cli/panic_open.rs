@@ -3,20 +3,18 @@
 #![expect(clippy::disallowed_methods, reason = "a shell: reads the user's name and writes the order")]
 
 use std::path::PathBuf;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use actuators::firewall::Firewall;
 use anyhow::Context;
 use clap::Args;
 use log_format::event::{EnforcementMode, Text};
-use log_format::time::Timestamp;
 use node::panic_open::{self, Switch};
 
 use super::Failure;
 use super::host::USUAL_CONFIG;
 use crate::config;
-use crate::runtime::firewall_layout;
 use crate::runtime::storage::data_dir::DataDirectory;
+use crate::runtime::{firewall_layout, system};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -41,7 +39,7 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     // them.
     let before = data.text(panic_open::FILE).unwrap_or_default();
     let before = Some(before).filter(|text| !text.is_empty()).map(|text| Switch::read(&text));
-    let now = Timestamp::ZERO.after(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
+    let now = system::now();
     let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
     data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
     // A table in the kernel is then another host's.

@@ -160,12 +160,8 @@ pub(super) fn read(path: &Path) -> Result<Policy, Failure> {
     parse(&text_of(path)?).map_err(|reason| refuse(path, reason))
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the command line is a shell: it reads the file that it is given"
-)]
 fn text_of(path: &Path) -> Result<String, Failure> {
-    std::fs::read_to_string(path).map_err(|error| refuse(path, error))
+    crate::text_file::read_toml(path).map_err(|error| refuse(path, error))
 }
 
 fn refuse(path: &Path, reason: impl Display) -> Failure {

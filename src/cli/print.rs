@@ -55,6 +55,11 @@ pub(super) fn number(value: &Value) -> String {
     value.as_u64().map_or_else(|| "-".to_owned(), |number| number.to_string())
 }
 
+/// A number with its noun, such as `1 attack` or `2 attacks`.
+pub(super) fn counted(count: u64, one: &str, many: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { many })
+}
+
 /// A time of the API for a column; "never" if there is none.
 pub(super) fn time(value: &Value) -> String {
     Timestamp::parse(text(value)).map_or_else(|| "never".to_owned(), moment)

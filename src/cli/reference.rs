@@ -156,7 +156,9 @@ fn write_sections(command: &mut Command, text: &mut String) {
                 usage.trim_start_matches("Usage:").lines().map(str::trim).collect::<Vec<_>>().join("\n");
             text.push_str(&format!("\n## {name}\n\n{about}\n\n```\n{usage}\n```\n"));
             // The introduction explains the options for other machines once.
-            let is_own = |arg: &&Arg| arg.get_id() != "help" && arg.get_help_heading() != Some(host::REMOTE);
+            let is_own = |arg: &&Arg| {
+                arg.get_id() != "help" && !arg.is_hide_set() && arg.get_help_heading() != Some(host::REMOTE)
+            };
             let rows: String = command.get_arguments().filter(is_own).map(row).collect();
             if !rows.is_empty() {
                 text.push_str(&format!("\n| argument | meaning |\n|---|---|\n{rows}"));

@@ -1,8 +1,6 @@
 //! `palisade replay`: rebuilds the state from a log and prints it, without a host, a lock or a
 //! write.
 
-use std::path::PathBuf;
-
 use anyhow::{Context, anyhow};
 use clap::Args;
 use log_format::disk::StdDisk;
@@ -13,16 +11,16 @@ use log_format::verify::{self, LogView};
 use projections::projection::Folded;
 use serde_json::{Value, json};
 
+use super::host::Files;
 use super::log::{Until, until};
 use super::{DocumentFormat, Failure};
 
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Data directory of a host, or a copy
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
-    /// End of the replay: a log index, or a time such as 2026-01-02T03:04:05Z [default: the end of
-    /// the log]
+    #[command(flatten)]
+    files: Files,
+    /// End of the replay: a log index, or a time such as yesterday, 2h (ago) or
+    /// 2026-01-02T03:04:05Z [default: the end of the log]
     #[arg(long, value_name = "N|TIME", value_parser = until)]
     until: Option<Until>,
     /// View to show, instead of the hashes of the state
@@ -43,7 +41,7 @@ pub(super) struct Replayed {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let data = &arguments.data;
+    let data = &arguments.files.data()?;
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.until, "--until")?;
     let replayed = replay(&log, arguments.until)?;

@@ -4,7 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Read};
+use std::io::{self, BufRead, IsTerminal, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -48,7 +48,7 @@ fn from_file(path: &Path) -> io::Result<String> {
     if file.metadata()?.permissions().mode() & 0o044 != 0 {
         eprintln!("warning: other users can read {}", path.display());
     }
-    first_line(BufReader::new(file))
+    first_line(crate::text_file::reader(file))
 }
 
 /// Asks for it, and does not show what is typed.

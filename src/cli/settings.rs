@@ -1,5 +1,7 @@
 //! `palisade settings`: shows and changes the cluster's settings through the API.
 
+mod set;
+
 use clap::{Args, Subcommand};
 use log_format::event::{Rule, RuleMode};
 use projections::decide::Preset;
@@ -13,6 +15,8 @@ const PATH: &str = "/settings/firewall";
 pub(super) enum Command {
     /// Show the settings
     Show(Show),
+    /// Change one setting
+    Set(set::Arguments),
     /// Change the settings to those of a preset
     Preset(ToPreset),
     /// Set a detection rule to off, observe or enforce
@@ -134,13 +138,8 @@ pub(super) struct Confirm {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Show(arguments) => show(arguments),
-        Command::Preset(ToPreset { preset, host }) => {
-            let (_, version) = read(host)?;
-            let body = json!({ "preset": preset.name() });
-            let answer = ask_if_unchanged(host, ("PUT", "/settings/firewall/preset"), &body, version)?;
-            println!("preset: {} (version {})", preset.name(), number(&answer, "version"));
-            Ok(())
-        }
+        Command::Set(arguments) => set::run(arguments),
+        Command::Preset(ToPreset { preset, host }) => to_preset(host, *preset),
         Command::Rule(OfRule { rule, mode, host }) => {
             let (rule, mode) = (rule.name(), mode.name());
             change(host, ("rules", json!({ rule: mode })), &format!("{rule}: {mode}"))
@@ -168,23 +167,36 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
+fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
+    let (_, version) = read(host)?;
+    let body = json!({ "preset": preset.name() });
+    let answer = ask_if_unchanged(host, ("PUT", "/settings/firewall/preset"), &body, version)?;
+    println!("preset: {} (version {})", preset.name(), number(&answer, "version"));
+    Ok(())
+}
+
 fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failure> {
     if let Some(form) = form {
         ask(host, "PUT", "/notifications", Some(&json!({ "webhook_form": form })))?;
         println!("webhook form: {form}");
     }
     if let Some(url) = url {
-        let wanted = if url == "off" { "" } else { url };
-        change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
-        // Only its configuration says where a host may connect; the host raises an alert, too.
-        if !host.is_remote()
-            && !wanted.is_empty()
-            && let Some(reason) = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
-        {
-            eprintln!("warning: the webhook will get no incidents: {reason}");
-        }
+        to_webhook(host, url)?;
     }
     if *test { super::mail::report(&ask(host, "POST", "/webhook/test", None)?) } else { Ok(()) }
+}
+
+fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
+    let wanted = if url == "off" { "" } else { url };
+    change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
+    // Only its configuration says where a host may connect; the host raises an alert, too.
+    if !host.is_remote()
+        && !wanted.is_empty()
+        && let Some(reason) = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
+    {
+        eprintln!("warning: the webhook will get no incidents: {reason}");
+    }
+    Ok(())
 }
 
 /// Changes one setting, leaves the others, and prints the result.
@@ -203,8 +215,12 @@ fn with(mut settings: Value, field: &str, value: Value) -> Value {
 }
 
 fn geo(ToGeo { policy, countries, confirm, host }: &ToGeo) -> Result<(), Failure> {
+    to_countries(host, if *confirm { "/settings/firewall?confirm=true" } else { PATH }, policy, countries)
+}
+
+fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> Result<(), Failure> {
     let (settings, version) = read(host)?;
-    let wanted = match (policy.as_str(), countries.as_slice()) {
+    let wanted = match (policy, countries) {
         ("off", []) => {
             let held = settings.get("geo");
             let kept = |name: &str| held.and_then(|geo| geo.get(name)).cloned().unwrap_or_default();
@@ -229,7 +245,6 @@ fn geo(ToGeo { policy, countries, confirm, host }: &ToGeo) -> Result<(), Failure
             json!({ "enabled": true, "policy": policy, "countries": countries })
         }
     };
-    let path = if *confirm { "/settings/firewall?confirm=true" } else { PATH };
     ask_if_unchanged(host, ("PUT", path), &with(settings, "geo", wanted), version)?;
     let (settings, _) = read(host)?;
     let now = settings.get("geo").unwrap_or(&Value::Null);
@@ -238,7 +253,7 @@ fn geo(ToGeo { policy, countries, confirm, host }: &ToGeo) -> Result<(), Failure
 }
 
 /// The countries that get through, as text.
-fn countries_of(geo: &Value) -> String {
+pub(super) fn countries_of(geo: &Value) -> String {
     let is_on = geo.get("enabled").and_then(Value::as_bool).unwrap_or_default();
     let text = |name: &str| geo.get(name).map(plain).unwrap_or_default();
     let countries =
@@ -275,6 +290,9 @@ fn text(settings: &Value) -> Vec<String> {
 /// A value as text; a range of ports as `5060-5089`.
 fn plain(value: &Value) -> String {
     if let Some(items) = value.as_array() {
+        if items.is_empty() {
+            return "none".to_owned();
+        }
         return items.iter().map(plain).collect::<Vec<_>>().join(", ");
     }
     let end = |key: &str| value.get(key).and_then(Value::as_u64);

@@ -20,7 +20,7 @@ use ipnet::IpNet;
 use log_format::ids::ClusterId;
 
 use self::answers::Cluster;
-use super::cluster::{current_year, enrol};
+use super::cluster::enrol;
 use super::finding::report;
 use super::host::USUAL_CONFIG;
 use super::print::plain;
@@ -129,8 +129,7 @@ fn ask_for_host(console_port: u16) -> Result<NewHost, Failure> {
 /// Writes the only host of a new cluster into `folder`.
 fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
     let (all, name) = (folder.with_extension("cluster"), host.name.clone());
-    let cluster =
-        NewCluster { id: ClusterId::new(system::random()?), year: current_year(), hosts: vec![host] };
+    let cluster = NewCluster { id: ClusterId::new(system::random()?), hosts: vec![host] };
     provision::provision(&cluster, &all)?;
     let moved = fs::rename(all.join(name), folder).and_then(|()| fs::remove_dir_all(&all));
     Ok(moved.with_context(|| format!("write {}", folder.display()))?)

@@ -16,7 +16,7 @@ use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use super::host::USUAL_CONFIG;
 use super::{Failure, address};
 use crate::config;
-use crate::runtime::system;
+use crate::runtime::system::{self, now};
 use crate::support::{Note, Step};
 
 const PORT: u16 = 2_244;
@@ -269,10 +269,6 @@ fn is_open() -> bool {
 fn administrator() -> String {
     let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
     user.unwrap_or_else(|| "root".to_owned())
-}
-
-fn now() -> Timestamp {
-    Timestamp::ZERO.after(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 fn file(name: &str) -> PathBuf {

@@ -28,6 +28,29 @@ pub(super) fn all_pages(host: &Host, path: &str, filter: &str) -> Result<Vec<Val
     Ok(all)
 }
 
+/// Passes on the first `limit` items of a list, or all; returns how many the list has. `path` ends
+/// with `?` or `&`.
+pub(super) fn each_item(
+    host: &Host,
+    path: &str,
+    limit: Option<u64>,
+    mut take: impl FnMut(&Value),
+) -> Result<u64, Failure> {
+    let mut left = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+    // Later pages show the list as of the first one, so that no row is shown twice.
+    let (per, mut page, mut as_of) = (left.min(PER_PAGE), 1_usize, String::new());
+    loop {
+        let list = ask(host, "GET", &format!("{path}page={page}&per={per}{as_of}"), None)?;
+        let number = |name: &str| list.get(name).and_then(Value::as_u64).unwrap_or_default();
+        items(&list).iter().take(left).for_each(&mut take);
+        left = left.saturating_sub(per);
+        if left == 0 || number("total") <= page.saturating_mul(per) as u64 {
+            return Ok(number("total"));
+        }
+        (page, as_of) = (page + 1, format!("&as_of={}", number("as_of")));
+    }
+}
+
 /// The texts of an array with commas between them, or `empty`.
 pub(super) fn joined(array: &Value, empty: &str) -> String {
     let texts: Vec<&str> = items(array).iter().filter_map(Value::as_str).collect();
@@ -51,7 +74,7 @@ impl<const N: usize> Table<N> {
         }
     }
 
-    fn lines(&self, items: &[Value]) -> Vec<String> {
+    pub(super) fn lines(&self, items: &[Value]) -> Vec<String> {
         let mut rows = vec![self.headings.map(str::to_owned)];
         let shown = |cell: String| if cell.is_empty() { "-".to_owned() } else { plain(&cell) };
         rows.extend(items.iter().map(|item| (self.row)(item).map(shown)));

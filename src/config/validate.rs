@@ -43,10 +43,13 @@ const KEY_LENGTHS: RangeInclusive<usize> = 12..=64;
 const SYSLOG_PORT: u16 = 6_514;
 
 /// Reads and validates a configuration file. Paths in it are relative to the file.
-#[expect(clippy::disallowed_methods, reason = "start-up reads its one file here")]
 pub fn load(path: &Path) -> Result<Config, ConfigError> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+    let text = crate::text_file::read_toml(path).map_err(|source| {
+        match source.kind() == std::io::ErrorKind::InvalidData {
+            true => ConfigError::Encoding { path: path.to_owned(), source },
+            false => ConfigError::Read { path: path.to_owned(), source },
+        }
+    })?;
     parse(path, &text)
 }
 

@@ -89,8 +89,10 @@ pub struct Forced {
 /// Makes a new cluster of the stopped host with this configuration, and switches the configuration
 /// to it.
 pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
-    let read =
-        || fs::read_to_string(configuration).with_context(|| format!("read {}", configuration.display()));
+    let read = || {
+        crate::text_file::read_toml(configuration)
+            .with_context(|| format!("read {}", configuration.display()))
+    };
     let text = read()?;
     let config = config::parse(configuration, &text).map_err(anyhow::Error::from)?;
     let cluster = ClusterId::new(system::random()?);
@@ -365,8 +367,7 @@ fn make_identity(config: &Config) -> anyhow::Result<()> {
         playback: None,
         firewall: FirewallSwitch::On,
     };
-    let cluster =
-        NewCluster { id: config.cluster.id, year: provision::year_of(past::now()), hosts: vec![host] };
+    let cluster = NewCluster { id: config.cluster.id, hosts: vec![host] };
     provision::provision_alone(&cluster, config.host, &config.cluster)?;
     let files = &config.cluster;
     for path in [&files.ca, &files.certificate, &files.key, &files.ca_key] {

@@ -1,9 +1,6 @@
 //! The state that a stopped host's log adds up to, and the entries that a recovery appends.
 
-#![expect(clippy::disallowed_methods, reason = "offline work makes random ids and reads the clock")]
-
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
 use consensus::core::members_after;
@@ -80,7 +77,7 @@ pub(super) fn entry(
     after: Timestamp,
     events: Vec<Event>,
 ) -> anyhow::Result<LogEntry> {
-    let now = now();
+    let now = system::now();
     let accepted_at = now.max(Timestamp::from_nanos(after.nanos().saturating_add(1)));
     let recorded = |event| Recorded { observed_at: now, salt: Salt::default(), event };
     let envelope = Envelope {
@@ -116,11 +113,6 @@ pub(super) fn setup(identity: WalIdentity) -> WalSetup {
 pub(super) fn stamps() -> Stamps {
     Box::new(|| FileStamp {
         nonce: system::random().map(u64::from_le_bytes).unwrap_or_default(),
-        created_at: now(),
+        created_at: system::now(),
     })
-}
-
-pub(super) fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Timestamp::from_nanos(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
 }

@@ -117,7 +117,7 @@ impl Stopped {
     fn new(name: &str, hosts: u16, own: usize) -> Self {
         let folder = std::env::temp_dir().join(format!("palisade-recover-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&folder); // It is mostly not there.
-        let cluster = NewCluster { id: OLD, year: 2026, hosts: (1..=hosts).map(new_host).collect() };
+        let cluster = NewCluster { id: OLD, hosts: (1..=hosts).map(new_host).collect() };
         let configuration = provision(&cluster, &folder).unwrap().swap_remove(own - 1).configuration;
         let config = config::load(&configuration).unwrap();
         fill(&config);

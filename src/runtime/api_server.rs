@@ -1,7 +1,7 @@
 //! Starts the server of API and console, with the tokens that this machine's command line and
 //! monitoring use.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the console's certificate and draws tokens")]
+#![expect(clippy::disallowed_methods, reason = "this shell draws tokens")]
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use super::audit_log::AuditReader;
 use super::storage::data_dir::{DataDirectory, LOCAL_TOKEN, METRICS_TOKEN};
 use super::system::machine_name;
 use crate::config::{Config, ConsoleSecurity};
+use crate::text_file;
 
 /// Starts the server; it ends when `stop` turns true. Must be called within a Tokio runtime.
 pub(crate) fn start(
@@ -61,7 +62,7 @@ pub(crate) fn names(config: &Config) -> Vec<String> {
 
 /// Reads the console's certificate and key.
 pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
-    let read = |path: &Path| std::fs::read(path).with_context(|| format!("read {}", path.display()));
+    let read = |path: &Path| text_file::read(path).with_context(|| format!("read {}", path.display()));
     let (certificate, key) = match &config.console.security {
         ConsoleSecurity::PlainOnLoopback => return Ok(Transport::PlainOnLoopback),
         ConsoleSecurity::Files { certificate, key } => (certificate, key),
@@ -70,14 +71,19 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
     Ok(Transport::Tls { certificates_pem: read(certificate)?, key_pem: read(key)? })
 }
 
-/// The token of `/metrics`, made at the first start.
+/// The token of `/metrics`, made at the first start. A damaged one is replaced: monitoring must not
+/// keep a host from protecting.
 fn metrics_token(data: &DataDirectory, draw: &Random) -> anyhow::Result<LocalToken> {
-    let kept = data.text(METRICS_TOKEN)?;
-    if kept.is_empty() {
-        let (token, text) = LocalToken::draw(draw)?;
-        data.replace(METRICS_TOKEN, &text)?;
+    let kept = data.text(METRICS_TOKEN).ok();
+    if let Some(token) =
+        kept.as_deref().and_then(|text| LocalToken::from_text(text.trim_start_matches('\u{feff}')).ok())
+    {
         return Ok(token);
     }
-    LocalToken::from_text(&kept)
-        .with_context(|| format!("{METRICS_TOKEN} is damaged; remove it, and the next start makes another"))
+    if kept.as_deref() != Some("") {
+        tracing::warn!("{METRICS_TOKEN} was damaged and is replaced; give the new one to your monitoring");
+    }
+    let (token, text) = LocalToken::draw(draw)?;
+    data.replace(METRICS_TOKEN, &text)?;
+    Ok(token)
 }

@@ -10,6 +10,7 @@ use toml::{Table, Value};
 use super::api_server;
 use super::start::Host;
 use crate::config::{self, Config, ConsoleSecurity};
+use crate::text_file;
 
 /// Keys that take effect without a restart.
 const RELOADED: [&str; 2] = ["console.names", "firewall.never_block"];
@@ -24,7 +25,7 @@ impl<'a> Reloader<'a> {
     pub(crate) fn new(started: &'a Config) -> Self {
         // A pipe cannot be read twice; a reload then reports that.
         let is_file = started.file.is_file();
-        let text = is_file.then(|| std::fs::read_to_string(&started.file).ok()).flatten();
+        let text = is_file.then(|| text_file::read_toml(&started.file).ok()).flatten();
         Self { started, text: text.unwrap_or_default() }
     }
 
@@ -59,7 +60,7 @@ impl<'a> Reloader<'a> {
     fn reload_configuration(&self, host: &Host, transport: Option<&Transport>) -> anyhow::Result<()> {
         let file = &self.started.file;
         anyhow::ensure!(file.is_file(), "{} is not a file", file.display());
-        let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
+        let text = text_file::read_toml(file).with_context(|| format!("read {}", file.display()))?;
         let config = config::parse(file, &text)?;
         if let Some(transport) = transport {
             host.server.set_names(api_server::names(&config), transport);

@@ -1,13 +1,15 @@
-//! What the process asks of its system: priorities of threads, random bytes, signals, the kernel's
-//! release.
+//! What the process asks of its system: priorities of threads, the time, random bytes, signals,
+//! the kernel's release.
 
 #![expect(
     clippy::disallowed_methods,
-    reason = "this shell draws random bytes and reads the kernel's release"
+    reason = "this shell draws random bytes, and reads the clock and the kernel's release"
 )]
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
+use std::time::SystemTime;
 
+use log_format::time::Timestamp;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -46,6 +48,11 @@ pub(crate) fn machine_name() -> String {
 pub(crate) fn has_address(mut address: SocketAddr) -> bool {
     address.set_port(0);
     !UdpSocket::bind(address).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
+/// The system's time, for commands. A running host has clocks of its own.
+pub(crate) fn now() -> Timestamp {
+    Timestamp::ZERO.after(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
 }
 
 /// Random bytes of the system.

@@ -73,11 +73,7 @@ impl Cluster {
     /// Creates hosts without starting them.
     pub(crate) fn make(hosts: usize) -> Self {
         let folder = Scratch::new("cluster");
-        let new = NewCluster {
-            id: ClusterId::new([5; 16]),
-            year: 2026,
-            hosts: (1..=hosts).map(new_host).collect(),
-        };
+        let new = NewCluster { id: ClusterId::new([5; 16]), hosts: (1..=hosts).map(new_host).collect() };
         let made = provision::provision(&new, &folder.path().join("hosts")).unwrap();
         let hosts = made.into_iter().map(|made| Host {
             config: config::load(&made.configuration).unwrap(),

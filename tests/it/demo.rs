@@ -72,6 +72,23 @@ fn without_privileges_the_demo_only_watches() {
         demo.wait_for("every host lists the attacker", |demo| demo.blocks(host).contains("198.51.100.66"));
         assert!(!demo.blocks(host).contains("198.51.100.50"), "the office is blocked");
     }
+    let blocks = demo.blocks(1);
+    assert!(
+        blocks.lines().any(|line| line.starts_with("198.51.100.66") && line.contains(" NL ")),
+        "{blocks}"
+    );
+
+    // The demo outlives a host, and a long denylist does not make its lines long.
+    demo.kill_host(1);
+    demo.wait_for_line("host1 ended");
+    let configuration = demo.folder().join("cluster/host2/palisade.toml");
+    let mut deny = Command::new(binary());
+    deny.arg("deny")
+        .args((1..=64).map(|last| format!("203.0.113.{last}")))
+        .arg("--config")
+        .arg(configuration);
+    demo.wait_for("the others accept a change", |_| deny.output().unwrap().status.success());
+    assert!(demo.wait_for_line("203.0.113.").ends_with(", and more"));
     demo.signal("-INT");
     let ended = demo.wait_for_exit();
     assert!(ended.success(), "{ended}");
@@ -184,6 +201,15 @@ impl Demo {
         let status: Value = serde_json::from_slice(&output.stdout).unwrap();
         let said = status["hosts"][usize::from(host - 1)]["firewall"]["reason"].as_str().unwrap();
         dropped_early(said) + dropped_by_rules(&output_of(&mut inside(&["/usr/sbin/nft", "list", "ruleset"])))
+    }
+
+    fn kill_host(&self, host: u8) {
+        let parent = self.process.id().to_string();
+        let children =
+            output_of(Command::new("/usr/bin/ps").args(["-ww", "-o", "pid,args", "--ppid", &parent]));
+        let is_it = |line: &&str| line.contains(" serve ") && line.contains(&format!("/host{host}/"));
+        let pid = children.lines().find(is_it).and_then(|line| line.split_whitespace().next()).unwrap();
+        output_of(Command::new("/usr/bin/kill").args(["-KILL", pid]));
     }
 
     fn signal(&self, signal: &str) {

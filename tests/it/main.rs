@@ -9,6 +9,7 @@ mod chapters;
 mod clocks;
 mod cluster;
 mod console;
+mod daily;
 mod demo;
 mod detection;
 mod end_to_end;

@@ -54,7 +54,7 @@ impl WireCluster {
     pub(crate) fn start_on(network: Namespaces, change: impl Fn(String) -> String) -> Self {
         let folder = Scratch::new("wire-cluster");
         let hosts = Place::HOSTS.map(new_host).to_vec();
-        let cluster = NewCluster { id: ClusterId::new([9; 16]), year: 2026, hosts };
+        let cluster = NewCluster { id: ClusterId::new([9; 16]), hosts };
         let made = provision::provision(&cluster, &folder.path().join("cluster")).unwrap();
         let hosts = Place::HOSTS.into_iter().zip(made).map(|(place, provisioned)| {
             let configuration = fs::read_to_string(&provisioned.configuration).unwrap();

@@ -1,4 +1,4 @@
-//! Writes small databases for tests and the fuzzer.
+//! Writes small databases for the demo, tests and the fuzzer.
 
 use std::net::Ipv6Addr;
 

@@ -13,11 +13,11 @@ use log_format::verify::LogView;
 use projections::audit::{Index, Log, kept_since};
 use serde_json::Value;
 
-use super::search::{Search, now};
+use super::search::Search;
 use crate::audit::{self, StoredLog, Survey};
 use crate::cli::print::Output;
 use crate::cli::{Failure, Host, ask, block_on, checked};
-use crate::runtime::system::random;
+use crate::runtime::system::{now, random};
 
 #[derive(Args)]
 pub(in crate::cli) struct Arguments {
@@ -58,8 +58,14 @@ fn formats() -> impl TypedValueParser<Value = Format> {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    match &arguments.data {
-        Some(data) => Ok(read(data, arguments)?),
+    if let Some(data) = &arguments.data {
+        return Ok(read(data, arguments)?);
+    }
+    match arguments.host.stopped()?.filter(|_| !arguments.follow) {
+        Some(data) => {
+            eprintln!("the host does not run, so the export is read from {}", data.display());
+            Ok(read(&data, arguments)?)
+        }
         None => fetch(arguments),
     }
 }

@@ -1,16 +1,10 @@
 //! The options with which `audit list` and `audit export` choose records.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: 7d counts back from its clock")]
-
-use std::time::{Duration, SystemTime};
-
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use log_format::ids::LogIndex;
-use log_format::time::Timestamp;
 use projections::audit::{Filter, Outcome, Query, Sought};
 
-use crate::cli::address::seconds;
 use crate::cli::client::escaped;
 use crate::cli::log::{self, Until};
 
@@ -22,12 +16,12 @@ pub(super) struct Search {
     /// Only what this user did, also with tokens: an e-mail address or a name
     #[arg(long, value_name = "EMAIL")]
     user: Option<String>,
-    /// From then on: 7d or 2h ago, a day in UTC (2026-01-02), a time (2026-01-02T03:04:05Z), or a
-    /// log index
-    #[arg(long, value_name = "T", value_parser = |text: &str| place(text, "00:00:00"))]
+    /// From then on: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade prints
+    /// it, or a log index
+    #[arg(long, value_name = "T", value_parser = log::since)]
     since: Option<Until>,
-    /// Up to then, in the same forms; a day counts to its end
-    #[arg(long, value_name = "T", value_parser = |text: &str| place(text, "23:59:59.999999"))]
+    /// Up to then, in the same forms; a day counts to its end, but today means last midnight
+    #[arg(long, value_name = "T", value_parser = log::until)]
     pub(super) until: Option<Until>,
     /// Only records with this result
     #[arg(long, value_parser = PossibleValuesParser::new(Outcome::ALL.map(Outcome::name)))]
@@ -86,17 +80,4 @@ impl Search {
         }
         query
     }
-}
-
-/// Reads a place in the log; a day stands for this time of it.
-fn place(text: &str, time_of_day: &str) -> Result<Until, &'static str> {
-    let day = || Timestamp::parse(&format!("{text}T{time_of_day}Z"));
-    let ago = || seconds(text).ok().map(|seconds| now().before(Duration::from_secs(seconds)));
-    let place = log::until(text).ok().or_else(|| day().or_else(ago).map(Until::Time));
-    place.ok_or("not a log index or a time such as 7d (up to 365d), 2026-01-02 or 2026-01-02T03:04:05Z")
-}
-
-/// This machine's time.
-pub(super) fn now() -> Timestamp {
-    Timestamp::ZERO.after(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
 }

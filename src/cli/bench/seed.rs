@@ -4,7 +4,6 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use anyhow::Context;
 use log_format::disk::StdDisk;
@@ -39,10 +38,9 @@ pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
         playback: None,
         firewall: FirewallSwitch::Off,
     };
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let now = crate::runtime::system::now().since(Timestamp::ZERO);
     let now = Timestamp::from_seconds(now.as_secs());
-    let cluster =
-        NewCluster { id: ClusterId::new([0x5e; 16]), year: provision::year_of(now), hosts: vec![host] };
+    let cluster = NewCluster { id: ClusterId::new([0x5e; 16]), hosts: vec![host] };
     let made = provision::provision(&cluster, folder)?;
     let configuration = &made.first().context("a cluster has a host")?.configuration;
     let config = config::load(configuration)?;

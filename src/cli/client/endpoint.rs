@@ -78,6 +78,10 @@ impl Endpoint {
         })
     }
 
+    pub(in crate::cli) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
     /// Connects to the first address that answers.
     pub(super) async fn open(&self, from: Option<IpAddr>) -> Result<Box<dyn Stream>, ClientError> {
         let mut opened = self.open_at(self.address, from).await;

@@ -17,7 +17,8 @@ const GIVE_CA: &str = "give --ca or PALISADE_CA a current copy of ca.pem from a 
 /// Accepts certificates from the authorities in a file; without one, from those of the system.
 pub(super) fn authorities(file: Option<&Path>) -> Result<ClientConfig, String> {
     let path = file.unwrap_or_else(|| system_authorities());
-    let pem = std::fs::read(path).map_err(|error| format!("read {}: {error}; {GIVE_CA}", path.display()))?;
+    let pem = crate::text_file::read(path)
+        .map_err(|error| format!("read {}: {error}; {GIVE_CA}", path.display()))?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&pem).map_while(Result::ok));
     if roots.is_empty() {

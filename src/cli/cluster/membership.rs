@@ -1,6 +1,7 @@
 //! `palisade cluster token`, `join`, `transfer`, `exclude`, `include` and `remove`: the cluster's
 //! hosts and its leader.
 
+use std::io::{self, IsTerminal};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +15,7 @@ use node::wire::{JoinAnswer, JoinDetails};
 use serde_json::{Value, json};
 
 use crate::cli::host::USUAL_CONFIG;
+use crate::cli::print::plain;
 use crate::cli::{Failure, Format, Host, ask, block_on, secret, setup};
 use crate::installation::{Installation, USUAL_STATE};
 use crate::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
@@ -131,6 +133,9 @@ pub(in crate::cli) struct Remove {
     /// Id or name of the host, as `palisade cluster status` shows them
     #[arg(value_name = "HOST")]
     id: String,
+    /// Do not ask first. Without a terminal, as in a script, nothing is asked
+    #[arg(long, visible_alias = "yes")]
+    confirm: bool,
     #[command(flatten)]
     host: Host,
 }
@@ -204,6 +209,9 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
+    if !arguments.confirm && io::stdin().is_terminal() {
+        confirm_removal(&arguments.host, &id)?;
+    }
     ask(&arguments.host, "DELETE", &format!("/hosts/{id}"), None)?;
     println!("host {id} is removed; its id is never used again");
     println!(
@@ -211,6 +219,27 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
          (leader and followers)."
     );
     Ok(())
+}
+
+fn confirm_removal(host: &Host, id: &str) -> Result<(), Failure> {
+    let cluster = ask(host, "GET", "/cluster", None)?;
+    let mut rows = cluster.get("hosts").and_then(Value::as_array).into_iter().flatten();
+    let row = rows.find(|row| row.get("id").is_some_and(|own| own == id));
+    let cell =
+        |key: &str| plain(row.and_then(|row| row.get(key)).and_then(Value::as_str).unwrap_or("unknown"));
+    eprint!(
+        "Host {id} is {} ({}, {}). Removing it cannot be undone: the machine would have to join as a new host.\n\
+         Remove it? [y/N] ",
+        cell("name"),
+        cell("role"),
+        cell("status"),
+    );
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("read the answer")?;
+    match answer.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(anyhow!("host {id} is not removed").into()),
+    }
 }
 
 pub(super) fn exclude(arguments: &SetMode) -> Result<(), Failure> {

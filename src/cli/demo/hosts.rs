@@ -25,11 +25,15 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 const STOP_WITHIN: Duration = Duration::from_secs(15);
 /// Lines of a host's log shown when it fails.
 const LAST_LINES: usize = 20;
+/// Blocks in a line of progress, the newest first.
+const MAX_SHOWN: usize = 8;
 
 struct Host {
     configuration: PathBuf,
     log: PathBuf,
     process: Child,
+    /// Whether it ended while the demo went on.
+    has_ended: bool,
 }
 
 /// The three processes; killed when dropped, if they have not ended.
@@ -57,7 +61,7 @@ impl<'a> Hosts<'a> {
                 .spawn()
                 .context("start a host")?;
             let configuration = provisioned.configuration.clone();
-            hosts.hosts.push(Host { configuration, log, process });
+            hosts.hosts.push(Host { configuration, log, process, has_ended: false });
         }
         Ok(hosts)
     }
@@ -105,12 +109,14 @@ impl<'a> Hosts<'a> {
 
     /// The state of the demo in one line.
     pub(super) fn progress(&self) -> String {
-        let Some(cluster) = self.cluster(0) else { return "the first host does not answer".to_owned() };
+        let asked = self.hosts.iter().position(|host| !host.has_ended).unwrap_or_default();
+        let Some(cluster) = self.cluster(asked) else { return format!("host{} does not answer", asked + 1) };
         let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
         let messages: u64 = hosts.iter().filter_map(|host| host["sensor"]["sip_messages"].as_u64()).sum();
-        let Some(blocks) = self.blocked() else { return format!("{messages} SIP messages seen") };
+        let Some(blocks) = self.blocked(asked) else { return format!("{messages} SIP messages seen") };
         let list: Vec<String> = blocks
             .iter()
+            .take(MAX_SHOWN)
             .map(|block| {
                 let enforced = block["enforced_on"].as_array().map_or(0, Vec::len);
                 format!(
@@ -125,7 +131,11 @@ impl<'a> Hosts<'a> {
         if list.is_empty() {
             "no address is blocked".to_owned()
         } else {
-            format!("blocked: {}", list.join(", "))
+            format!(
+                "blocked: {}{}",
+                list.join(", "),
+                if MAX_SHOWN < blocks.len() { ", and more" } else { "" }
+            )
         }
     }
 
@@ -134,8 +144,10 @@ impl<'a> Hosts<'a> {
         serde_json::from_slice(&output.stdout).ok()
     }
 
-    fn blocked(&self) -> Option<Vec<Value>> {
-        let output = self.palisade(0, &["blocks", "--format", "jsonl"]).output().ok()?;
+    fn blocked(&self, host: usize) -> Option<Vec<Value>> {
+        let limit = (MAX_SHOWN + 1).to_string();
+        let output =
+            self.palisade(host, &["blocks", "--limit", &limit, "--format", "jsonl"]).output().ok()?;
         let lines = String::from_utf8(output.stdout).ok()?;
         Some(lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
     }
@@ -150,8 +162,26 @@ impl<'a> Hosts<'a> {
         command
     }
 
+    /// Says once of each host that it has ended. The others go on, as in a real cluster; it fails
+    /// when none is left.
+    pub(super) fn report_ended(&mut self) -> anyhow::Result<()> {
+        for (number, host) in (1..).zip(&mut self.hosts).filter(|(_, host)| !host.has_ended) {
+            if let Ok(Some(status)) = host.process.try_wait() {
+                host.has_ended = true;
+                let console = if number == 1 { ", and the console with it" } else { "" };
+                println!("host{number} ended ({status}){console}; its log is {}", host.log.display());
+            }
+        }
+        anyhow::ensure!(
+            self.hosts.iter().any(|host| !host.has_ended),
+            "all hosts ended\n{}",
+            self.last_lines()
+        );
+        Ok(())
+    }
+
     /// Fails if a host has ended.
-    pub(super) fn check_alive(&mut self) -> anyhow::Result<()> {
+    fn check_alive(&mut self) -> anyhow::Result<()> {
         for number in 0..self.hosts.len() {
             let ended = self.hosts.get_mut(number).and_then(|host| host.process.try_wait().ok().flatten());
             if let Some(status) = ended {
@@ -194,7 +224,8 @@ impl<'a> Hosts<'a> {
 
     /// Stops the hosts with the signal that an operator would use.
     pub(super) fn stop(mut self) -> anyhow::Result<()> {
-        for host in &mut self.hosts {
+        // The id of a process that has ended may be another's by now.
+        for host in self.hosts.iter().filter(|host| !host.has_ended) {
             let pid = i32::try_from(host.process.id()).ok().and_then(rustix::process::Pid::from_raw);
             if let Some(pid) = pid {
                 let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM); // It may be gone.
@@ -202,7 +233,7 @@ impl<'a> Hosts<'a> {
         }
         let started = Instant::now();
         let mut failed = Vec::new();
-        for (number, host) in self.hosts.iter_mut().enumerate() {
+        for (number, host) in self.hosts.iter_mut().enumerate().filter(|(_, host)| !host.has_ended) {
             loop {
                 match host.process.try_wait().context("wait for a host")? {
                     Some(status) if status.success() || was_ended(status) => break,

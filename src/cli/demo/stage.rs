@@ -12,7 +12,6 @@ use traffic::relay;
 use traffic::stop::Stop;
 use traffic::tap::{AddressMap, Tap};
 
-use crate::cli::cluster::current_year;
 use crate::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 
 /// Hosts of the demo.
@@ -201,7 +200,7 @@ pub(super) fn report<T, E: std::error::Error + Send + Sync + 'static>(result: Re
 fn new_cluster(hosts: Vec<NewHost>) -> anyhow::Result<NewCluster> {
     let mut id = [0; 16];
     getrandom::fill(&mut id).map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
-    Ok(NewCluster { id: ClusterId::new(id), year: current_year(), hosts })
+    Ok(NewCluster { id: ClusterId::new(id), hosts })
 }
 
 fn wire_host(number: u8, place: Place) -> NewHost {

@@ -4,7 +4,6 @@ use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
@@ -12,6 +11,7 @@ use log_format::event::LicenseTerms;
 use log_format::time::Timestamp;
 use projections::license::{LicenseFile, fingerprint, read_customer, read_key};
 use projections::read::moment;
+use projections::times::{self, Span};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use rustls_pki_types::PrivatePkcs8KeyDer;
 use rustls_pki_types::pem::PemObject as _;
@@ -51,13 +51,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Err(Failure::Usage(format!("--not-before ({start}) must be earlier than --expires ({end})")));
     }
     let signer = load_or_create(authority)?;
-    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).context("read the clock")?;
     let terms = LicenseTerms {
         key: key.clone().map_or_else(new_key, Ok)?,
         authority: signer.public_key().as_ref().try_into().context("read the authority's public key")?,
         customer: customer.clone(),
         host_limit: *hosts,
-        issued_at: Timestamp::ZERO.after(since_epoch),
+        issued_at: crate::runtime::system::now(),
         not_before: *not_before,
         expires_at: *expires,
     };
@@ -118,16 +117,16 @@ fn host_limit(text: &str) -> Result<u32, String> {
 }
 
 fn first_moment(text: &str) -> Result<Timestamp, String> {
-    date_or_time(text, "00:00:00")
+    Ok(date_or_time(text)?.first)
 }
 
+/// A licence is written in whole seconds.
 fn last_moment(text: &str) -> Result<Timestamp, String> {
-    date_or_time(text, "23:59:59")
+    Ok(Timestamp::from_seconds(date_or_time(text)?.last.since(Timestamp::ZERO).as_secs()))
 }
 
-fn date_or_time(text: &str, time_of_day: &str) -> Result<Timestamp, String> {
-    let time = Timestamp::parse(text.trim());
-    time.or_else(|| Timestamp::parse(&format!("{}T{time_of_day}Z", text.trim()))).ok_or_else(|| {
+fn date_or_time(text: &str) -> Result<Span, String> {
+    times::read(text).map_err(|_| {
         format!("'{}' is not a date from 1970 to 2261; use year-month-day, such as 2030-12-31", plain(text))
     })
 }

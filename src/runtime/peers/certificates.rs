@@ -19,7 +19,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::sync::watch;
 
 use super::authority::{self, KeyFile};
-use super::enrolment::EnrolmentService;
+use super::enrolment::{EnrolmentService, NOT_RECORDED};
 use crate::config::ConsoleSecurity;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{Next, Ran, Task};
@@ -34,6 +34,8 @@ const LOOK_SOON: Duration = Duration::from_secs(10);
 /// The same after a start, and while a new authority takes over: there must be a leader, and it
 /// renews first.
 pub(crate) const LOOK_AT_ONCE: Duration = Duration::from_secs(2);
+/// So long after its start, a host may be missing in the log without a warning.
+const STARTING: Duration = Duration::from_secs(60);
 /// Hosts to ask, one after the other, until one signs.
 const MAX_ASKED: usize = 8;
 
@@ -66,6 +68,7 @@ impl Task for CertificateTask {
         };
         let (pause, problem) = match looked {
             Ok(pause) => (pause, None),
+            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => (LOOK_AT_ONCE, None),
             Err(error) => {
                 let error = format!("{error:#}");
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");

@@ -42,6 +42,8 @@ const KEY_LOOKS: u32 = 40;
 const KEY_PAUSE: Duration = Duration::from_millis(250);
 /// Addresses that are remembered: all those of a few hosts that join at once.
 const MAX_SOURCES: usize = 4 * MAX_ADDRESSES_OF_HOST;
+/// The refusal for a first host of a cluster that asks before its announcement is in the log.
+pub(super) const NOT_RECORDED: &str = "the host is not in the log yet";
 
 /// No, and why; or: ask somebody else.
 type Declined = Certified;
@@ -152,8 +154,10 @@ impl EnrolmentService {
     async fn certify_again(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
         self.lead()?;
         let authority = self.authority().await?;
-        let row = self.row(|row| row.host == host && row.state != HostState::Removed);
-        let row = row.ok_or_else(|| refused("the host does not belong to the cluster any more"))?;
+        let row = self.row(|row| row.host == host).ok_or_else(|| refused(NOT_RECORDED))?;
+        if row.state == HostState::Removed {
+            return Err(refused("the host does not belong to the cluster any more"));
+        }
         self.issue(&authority, &row, public_key, Vec::new())
     }
 

@@ -99,8 +99,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
 #[test]
 fn old_certificates_are_renewed_without_a_restart() {
     let mut cluster = Cluster::make(3);
-    // The first certificates are dated to the start of the cluster's year, so they are over 30 days
-    // old.
+    // The first certificates are dated back by more than 30 days.
     let before: Vec<_> = (0..3).map(|host| certificate(&cluster, host)).collect();
     (0..3).for_each(|host| cluster.restart(host));
     wait_until("every host has renewed its certificate", || {

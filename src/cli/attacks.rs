@@ -1,0 +1,159 @@
+//! `palisade attacks`: the attack log, the newest first.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::Value;
+
+use super::client::escaped;
+use super::print::{counted, plain, text, time};
+use super::table::{Table, each_item};
+use super::when::{Period, exact};
+use super::{Failure, Format, Host};
+
+/// Attacks of a list for people: about a screen.
+const USUAL_LIMIT: u64 = 50;
+/// Characters of a user agent in a row. Attackers choose its length.
+const AGENT_COLUMNS: usize = 40;
+/// Fields whose values may have blanks.
+const TEXT_FIELDS: [&str; 5] = ["agent", "ua", "account", "endpoint", "customer"];
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    search: Search,
+    /// Stop after so many attacks [default: 50 for text, all for jsonl]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
+}
+
+/// Which attacks a command is about.
+#[derive(Args)]
+pub(super) struct Search {
+    /// An address, a network, a word, or a field with a value, such as country:PL. Fields: from,
+    /// to, agent, account, type, rule, country, host, endpoint, customer. A minus in front excludes
+    #[arg(allow_hyphen_values = true, value_parser = term)]
+    query: Option<String>,
+    /// More of the same; all must fit. Put -- before one with a minus
+    #[arg(value_parser = term)]
+    more: Vec<String>,
+    #[command(flatten)]
+    period: Period,
+}
+
+impl Search {
+    /// As parameters of the API, each followed by `&`.
+    pub(super) fn parameters(&self) -> Result<String, Failure> {
+        self.period.check()?;
+        let mut parameters = format!("q={}&", escaped(&self.terms()));
+        parameters.extend(self.period.since.map(|since| format!("since={}&", exact(since))));
+        // The API leaves out the instant of `until`.
+        let after = self.period.until.map(|until| until.after(Duration::from_nanos(1)));
+        parameters.extend(after.map(|until| format!("until={}&", exact(until))));
+        Ok(parameters)
+    }
+
+    /// What follows "12 attacks".
+    pub(super) fn words(&self) -> String {
+        let period = self.period.words().unwrap_or_else(|| "in the attack log".to_owned());
+        match self.terms().trim() {
+            "" => period,
+            terms => format!("with {} {period}", plain(terms)),
+        }
+    }
+
+    fn terms(&self) -> String {
+        self.query.iter().chain(&self.more).cloned().collect::<Vec<_>>().join(" ")
+    }
+}
+
+const TABLE: Table<8> = Table {
+    headings: ["TIME", "SOURCE", "COUNTRY", "TYPE", "RULE", "TARGET", "CUSTOMER", "USER AGENT"],
+    row,
+    empty: "",
+};
+
+pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
+    let path = format!("/attacks?{}", search.parameters()?);
+    if *format == Format::Jsonl {
+        return each_item(host, &path, *limit, |attack| println!("{attack}")).map(drop);
+    }
+    let mut attacks = Vec::new();
+    let total = each_item(host, &path, limit.or(Some(USUAL_LIMIT)), |attack| attacks.push(attack.clone()))?;
+    if attacks.is_empty() {
+        println!("no attack {}", search.words());
+        return Ok(());
+    }
+    TABLE.print(&attacks, Format::Text);
+    let found = format!("{} {}", counted(total, "attack", "attacks"), search.words());
+    match attacks.len() {
+        shown if (shown as u64) < total => eprintln!("the newest {shown} of {found}; --limit shows more"),
+        _ => eprintln!("{found}"),
+    }
+    Ok(())
+}
+
+fn row(attack: &Value) -> [String; 8] {
+    let cell = |key: &str| text(&attack[key]).to_owned();
+    let target = match attack["victim_name"].as_str() {
+        Some(name) => format!("{} ({name})", cell("victim")),
+        None => cell("victim"),
+    };
+    let mut agent = cell("user_agent");
+    if let Some((cut, _)) = agent.char_indices().nth(AGENT_COLUMNS) {
+        agent.replace_range(cut.., "…");
+    }
+    let [source, country, kind, rule, customer] =
+        ["source", "country", "type", "rule", "victim_customer"].map(cell);
+    [time(&attack["at"]), source, country, kind, rule, target, customer, agent]
+}
+
+/// Reads a part of a query. The shell takes the quotes out of `customer:"City Bank"`, so they are
+/// put back.
+fn term(argument: &str) -> Result<String, &'static str> {
+    if argument.starts_with("--") {
+        return Err("there is no such option");
+    }
+    let is_one_value =
+        |value: &str| value.contains(' ') && !value.contains([':', '"']) && !value.contains(" -");
+    Ok(match argument.split_once(':') {
+        Some((field, value))
+            if TEXT_FIELDS.contains(&field.trim_start_matches('-')) && is_one_value(value) =>
+        {
+            format!("{field}:\"{value}\"")
+        }
+        Some(_) | None => argument.to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_value_with_blanks_stays_one_value() {
+        assert_eq!(term("-customer:City Bank").unwrap(), "-customer:\"City Bank\"");
+        for whole in ["agent:x type:INVITE", "agent:x -192.0.2.7", "country:PL scanner", "agent:\"a b\" c"] {
+            assert_eq!(term(whole).unwrap(), whole);
+        }
+        term("--sinse").unwrap_err();
+    }
+
+    #[test]
+    fn a_row_names_the_target_and_cuts_a_long_user_agent() {
+        let attack = json!({
+            "at": "2026-01-02T03:04:05.678901Z", "source": "192.0.2.7", "country": null, "type": "REGISTER",
+            "rule": "sweep", "victim": "10.0.0.1", "victim_name": "Office", "victim_customer": "Bank",
+            "user_agent": "é".repeat(200),
+        });
+        let expected = "2026-01-02 03:04:05 UTC|192.0.2.7|-|REGISTER|sweep|10.0.0.1 (Office)|Bank|";
+        assert_eq!(row(&attack).join("|"), format!("{expected}{}…", "é".repeat(AGENT_COLUMNS)));
+    }
+}

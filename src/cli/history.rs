@@ -1,0 +1,74 @@
+//! `palisade history`: everything that the log says of an address.
+
+#![expect(
+    clippy::indexing_slicing,
+    reason = "indexing a JSON value gives null where nothing is, and never panics"
+)]
+
+use clap::Args;
+use ipnet::IpNet;
+
+use super::client::escaped;
+use super::lists::network;
+use super::print::{number, plain, text, time};
+use super::table::items;
+use super::when::{Period, exact};
+use super::{Failure, Format, Host, ask};
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Address or network. Entries of the lists for a network around it are shown, too
+    #[arg(value_parser = network)]
+    address: IpNet,
+    #[command(flatten)]
+    period: Period,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub(super) fn run(Arguments { address, period, format, host }: &Arguments) -> Result<(), Failure> {
+    period.check()?;
+    let source = escaped(&address.to_string());
+    let mut path = format!("/log?source={source}&only_matching=true&sort=index&per=200");
+    path.extend(period.until.map(|until| format!("&until={}", exact(until))));
+    let (mut since, mut is_empty) = (period.since.map_or_else(|| "1".to_owned(), exact), true);
+    loop {
+        let page = ask(host, "GET", &format!("{path}&since={since}"), None)?;
+        for entry in items(&page) {
+            if *format == Format::Jsonl {
+                println!("{entry}");
+                continue;
+            }
+            if std::mem::take(&mut is_empty) {
+                println!("{}", columns("TIME", "ENTRY", "EVENT"));
+            }
+            for event in items(&entry["events"]) {
+                let sentence = plain(text(&event["sentence"]));
+                println!("{}", columns(&time(&entry["at"]), &number(&entry["index"]), &sentence));
+            }
+        }
+        let Some(next) = page["next"].as_u64() else { break };
+        since = next.to_string();
+    }
+    if *format == Format::Jsonl {
+        return Ok(());
+    }
+    let is_single = address.prefix_len() == address.max_prefix_len();
+    let name = if is_single { address.addr().to_string() } else { address.to_string() };
+    if is_empty {
+        let period = period.words().map(|words| format!(" {words}")).unwrap_or_default();
+        println!("the log says nothing of {name}{period}");
+    }
+    if is_single {
+        // A feed or a country blocks without an event about the address.
+        println!("Now: {}", plain(text(&ask(host, "GET", &format!("/ip/{name}"), None)?["sentence"])));
+    }
+    Ok(())
+}
+
+fn columns(time: &str, entry: &str, event: &str) -> String {
+    format!("{time:23}  {entry:>7}  {event}")
+}
