@@ -9,6 +9,7 @@ mod print;
 
 mod access;
 mod address;
+mod attacks;
 mod audit;
 mod backtest;
 mod bench;
@@ -25,6 +26,7 @@ mod explain;
 mod feeds;
 mod finding;
 mod geo;
+mod history;
 mod host;
 mod license;
 mod lists;
@@ -46,10 +48,13 @@ mod selftest;
 mod serve;
 mod settings;
 mod setup;
+mod status;
 mod support;
 mod table;
 mod token;
+mod top;
 mod user;
+mod when;
 
 use std::process::ExitCode;
 
@@ -88,6 +93,14 @@ enum Command {
     /// Run the SIP registrar of the template `registrar`
     #[command(hide = true)]
     Registrar,
+    /// Show the hosts, what is dropped, and what needs attention
+    Status(status::Arguments),
+    /// List attacks, the newest first
+    Attacks(attacks::Arguments),
+    /// Show who attacks most, who is attacked most, and from where
+    Top(top::Arguments),
+    /// Show everything that the log says of an address, the oldest first
+    History(history::Arguments),
     /// Find attacks in capture files
     Capture(capture::Arguments),
     /// Read a host's log
@@ -115,6 +128,7 @@ enum Command {
     /// Unblock addresses on every host
     Unblock(address::Unblock),
     /// Add networks to the allowlist, or manage the list
+    #[command(mut_arg("confirm", hide), mut_subcommand("import", |import| import.mut_arg("confirm", hide)))]
     Allow(lists::Arguments),
     /// Add networks to the denylist, or manage the list
     Deny(lists::Arguments),
@@ -173,6 +187,11 @@ enum Command {
     Completions(manual::Completions),
     /// Write the manual pages of these commands
     Manual(manual::Manual),
+}
+
+/// For an option that `allow` shares with `deny` and does not need: allowing locks out no caller.
+fn hide(argument: clap::Arg) -> clap::Arg {
+    argument.hide(true)
 }
 
 /// Output format of lists.
@@ -276,6 +295,10 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Engines(arguments) => engines::run(&arguments),
         Command::Registrar => engines::registrar(),
+        Command::Status(arguments) => status::run(&arguments),
+        Command::Attacks(arguments) => attacks::run(&arguments),
+        Command::Top(arguments) => top::run(&arguments),
+        Command::History(arguments) => history::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),
         Command::Replay(arguments) => replay::run(&arguments),
