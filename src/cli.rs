@@ -17,6 +17,7 @@ mod capture;
 mod check;
 mod client;
 mod cluster;
+mod compute;
 mod demo;
 mod diff;
 mod doctor;
@@ -137,6 +138,26 @@ enum Command {
     Feeds(feeds::Command),
     /// Explain why an address is blocked, or why not
     Explain(explain::Arguments),
+    /// Create, run, clone and move virtual servers
+    #[command(subcommand)]
+    Vps(compute::vps::Command),
+    /// Prepare a host for virtual servers, and list the pools
+    #[command(subcommand)]
+    Storage(compute::storage::Command),
+    /// Manage the networks of virtual servers
+    #[command(subcommand)]
+    Network(compute::network::Command),
+    /// List the templates of virtual servers
+    #[command(subcommand)]
+    Template(compute::storage::Templates),
+    /// Keep recovery points of virtual servers on other hosts
+    #[command(subcommand)]
+    Replication(compute::replication::Command),
+    /// Back virtual servers up, and restore them
+    #[command(subcommand)]
+    Backup(compute::backup::Command),
+    /// List the tasks that make, copy and move virtual servers, or cancel one
+    Tasks(compute::tasks::Arguments),
     /// Show or change the cluster's settings
     #[command(subcommand)]
     Settings(settings::Command),
@@ -314,6 +335,13 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Deny(arguments) => lists::run(AddressList::Deny, &arguments),
         Command::Feeds(command) => feeds::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
+        Command::Vps(command) => compute::vps::run(&command),
+        Command::Storage(command) => compute::storage::run(&command),
+        Command::Network(command) => compute::network::run(&command),
+        Command::Template(command) => compute::storage::templates(&command),
+        Command::Replication(command) => compute::replication::run(&command),
+        Command::Backup(command) => compute::backup::run(&command),
+        Command::Tasks(arguments) => compute::tasks::run(&arguments),
         Command::Settings(command) => settings::run(&command),
         Command::Mail(command) => mail::run(&command),
         Command::Notifications(command) => notifications::run(&command),

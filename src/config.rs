@@ -56,6 +56,8 @@ pub struct Config {
     pub geo: GeoConfig,
     /// The licence server.
     pub license_url: Option<String>,
+    /// How long replicated virtual servers run on while this host hears no majority.
+    pub lease_seconds: u32,
     /// From where files of others may come.
     pub outside: Outside,
     /// What messages to the webhook are signed with.

@@ -21,6 +21,7 @@ mod api_server;
 mod audit_log;
 mod clocks;
 mod cluster_view;
+mod compute;
 mod confinement;
 mod driver;
 mod firewall;
@@ -80,6 +81,7 @@ pub fn run(
     announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
+    compute::tasks::start_service(&config.data);
     confinement::confine(&config)?;
     sensing::sensor::check(&config)?;
     let tokio = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;

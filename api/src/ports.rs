@@ -8,6 +8,7 @@
 mod audit;
 mod cluster;
 mod commands;
+mod engines;
 mod license;
 mod machine;
 mod metrics;
@@ -37,6 +38,7 @@ pub use self::cluster::{
     Role, StateHash,
 };
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
+pub use self::engines::{Engines, ROOT_PASSWORD};
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
@@ -176,6 +178,8 @@ pub struct Ports {
     pub secrets: Arc<dyn Secrets>,
     /// Mails to look at, and tests of mail server and webhook.
     pub post: Arc<dyn Post>,
+    /// The figures about virtual servers that are not in the log.
+    pub engines: Arc<dyn Engines>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,
 }

@@ -70,9 +70,7 @@ pub fn encode_wish<T: Serialize>(wish: &T) -> Option<Vec<u8>> {
 
 /// Decodes a command of another host; the whole slice must be used.
 pub fn decode_wish<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    // The decoder counts each number at its full width.
-    let configuration = bincode::config::standard().with_limit::<{ 16 * MAX_PAYLOAD }>();
-    let (wish, used) = bincode::serde::decode_from_slice(bytes, configuration).ok()?;
+    let (wish, used) = bincode::serde::decode_from_slice(bytes, configuration()).ok()?;
     (used == bytes.len()).then_some(wish)
 }
 

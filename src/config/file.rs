@@ -22,6 +22,8 @@ pub(super) struct File {
     #[serde(default)]
     pub(super) license: LicenseSection,
     #[serde(default)]
+    pub(super) vps: VpsSection,
+    #[serde(default)]
     pub(super) outside: OutsideSection,
     #[serde(default)]
     pub(super) log: LogSection,
@@ -133,6 +135,12 @@ impl Default for FirewallSection {
 pub(super) struct GeoSection {
     pub(super) database: Option<PathBuf>,
     pub(super) url: Option<Spanned<String>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct VpsSection {
+    pub(super) lease_seconds: Option<Spanned<u32>>,
 }
 
 #[derive(Deserialize, Default)]

@@ -79,6 +79,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         surroundings: context.surroundings(&file.sensor)?,
         firewall: context.firewall(&file.firewall)?,
         geo: context.geo(&file.geo)?,
+        lease_seconds: context.lease(file.vps.lease_seconds.as_ref())?,
         license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
         outside: Outside {
             allow: context.networks("outside.allow", &file.outside.allow)?,
@@ -427,6 +428,19 @@ impl Context<'_> {
             }
         };
         Ok(GeoConfig { database: section.database.as_ref().map(|path| self.resolve(path)), url })
+    }
+
+    /// A lease outlasts an election and a restart of the host.
+    fn lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
+        let Some(seconds) = seconds else { return Ok(20) };
+        if (10..=3_600).contains(seconds.get_ref()) {
+            return Ok(*seconds.get_ref());
+        }
+        Err(self.refuse(
+            "vps.lease_seconds",
+            seconds.span(),
+            format!("{seconds} is not between 10 and 3600", seconds = seconds.get_ref()),
+        ))
     }
 
     fn license_url(&self, url: &Spanned<String>) -> Result<String, ConfigError> {

@@ -24,6 +24,7 @@ use projections::projection::Progress;
 use projections::read::{PanicOpened, ReadModels};
 use tokio::sync::watch;
 
+use super::compute::host::EngineHost;
 use super::handle::HostHandle;
 use super::license_server::LicenseServer;
 use super::machine::Machine;
@@ -57,6 +58,7 @@ pub(crate) struct ApiBackend {
     pub(crate) machine: Machine,
     pub(crate) vault: Vault,
     pub(crate) post: Arc<PostOffice>,
+    pub(crate) engines: Arc<EngineHost>,
 }
 
 impl Submit for ApiBackend {

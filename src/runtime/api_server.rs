@@ -47,6 +47,7 @@ pub(crate) fn start(
     let ports = Ports {
         submit: backend.clone(),
         post: backend.post.clone(),
+        engines: backend.engines.clone(),
         secrets,
         audit,
         reads: backend,

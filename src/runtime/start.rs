@@ -24,6 +24,9 @@ use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
+use super::compute::duties::DutyTask;
+use super::compute::host::EngineHost;
+use super::compute::tasks::{LeaseTask, ScheduleTask, SurveyTask};
 use super::driver::{self, Outlets};
 use super::firewall::commands::FirewallHandle;
 use super::firewall::enforced::BlockFeed;
@@ -140,6 +143,7 @@ impl Host {
         let driver = driver::start(node, messages, outlets)?;
         let backend = startup.api_backend(&services, checkpoint_orders)?;
         startup.start_outside(&services, &orders);
+        startup.start_compute(&services.engines);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
         let server = {
@@ -180,6 +184,7 @@ struct HostServices {
     selftest: Arc<SelfTest>,
     vault: Vault,
     post: Arc<PostOffice>,
+    engines: Arc<EngineHost>,
 }
 
 impl Startup<'_> {
@@ -220,6 +225,7 @@ impl Startup<'_> {
             geo,
             selftest: SelfTest::new(self.config, host(), orders.clone()),
             post: Arc::new(PostOffice::new(self.config, host(), self.fetcher(), vault.clone())),
+            engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
         }
     }
@@ -241,6 +247,7 @@ impl Startup<'_> {
             shared_files: Arc::clone(&services.files),
             selftest: Arc::clone(&services.selftest),
             vault: services.vault.clone(),
+            engines: Arc::clone(&services.engines),
             tokio: self.tokio.handle().clone(),
         };
         self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
@@ -287,6 +294,7 @@ impl Startup<'_> {
             machine: Machine::new(self.config),
             vault: services.vault.clone(),
             post: Arc::clone(&services.post),
+            engines: Arc::clone(&services.engines),
         }))
     }
 
@@ -311,6 +319,15 @@ impl Startup<'_> {
         if let Some(syslog) = &self.config.syslog {
             self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
         }
+    }
+
+    /// Starts the tasks for virtual servers. They rest on a host without an engine service.
+    fn start_compute(&self, engines: &Arc<EngineHost>) {
+        let engines = || Arc::clone(engines);
+        self.start_task(SurveyTask { engines: engines(), misses: 0 });
+        self.start_task(LeaseTask(engines()));
+        self.start_task(DutyTask::new(engines()));
+        self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 
     fn start_task(&self, task: impl Task) {

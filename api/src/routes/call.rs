@@ -114,9 +114,15 @@ impl Call {
     /// Reads a body with a password. It has no part in the command's id, which the log shows:
     /// guesses could be tested against that. So each such request is a command of its own.
     pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
+        self.hide_body()?;
+        Ok(self.request.json().await?.1)
+    }
+
+    /// Keeps a body that has turned out to hold a password out of the command's id.
+    pub(super) fn hide_body(&mut self) -> Result<(), ApiError> {
         self.set_body_hash(auth::draw(&self.app.ports.random)?);
         self.is_body_secret = true;
-        Ok(self.request.json().await?.1)
+        Ok(())
     }
 
     /// Notes the hash of a file that the handler has read from the body.

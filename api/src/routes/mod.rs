@@ -11,6 +11,7 @@ mod audit;
 mod block_list;
 mod blocks;
 mod call;
+mod compute;
 mod consistency;
 mod dispatch;
 mod endpoints;
@@ -67,7 +68,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 34] = [
+const RESOURCES: [&[Route]; 41] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -86,6 +87,13 @@ const RESOURCES: [&[Route]; 34] = [
     endpoints::ROUTES,
     explain::ROUTES,
     feeds::ROUTES,
+    compute::vps::ROUTES,
+    compute::switch::ROUTES,
+    compute::tasks::ROUTES,
+    compute::storage::ROUTES,
+    compute::networks::ROUTES,
+    compute::schedules::ROUTES,
+    compute::backups::ROUTES,
     hosts::ROUTES,
     membership::ROUTES,
     license::ROUTES,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use bytes::Bytes;
-use consensus::rt::bulk::{BulkSource, FilePart};
+use consensus::rt::bulk::{BulkSource, FilePart, Serving, StreamRequest};
 use log_format::disk::StdDisk;
 use log_format::event::{HostRole, Kind};
 use log_format::history::History;
@@ -21,6 +21,7 @@ use tokio::runtime::Handle;
 
 use super::enrolment::EnrolmentService;
 use super::file_sync;
+use crate::runtime::compute::host::EngineHost;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;
@@ -42,6 +43,7 @@ pub(crate) struct Source {
     pub(crate) shared_files: Arc<SharedFiles>,
     pub(crate) selftest: Arc<SelfTest>,
     pub(crate) vault: Vault,
+    pub(crate) engines: Arc<EngineHost>,
     pub(crate) tokio: Handle,
 }
 
@@ -62,6 +64,10 @@ impl BulkSource for Source {
         fetch::file_part((&StdDisk, &self.host.data), file, offset, max_bytes)
     }
 
+    fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
+        Box::pin(Arc::clone(&self.engines).receive(from, request))
+    }
+
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
         if let Some(by) = request.strip_prefix(WANTS_AUTHORITY) {
             return self.rotate(from, wire::actor(by).into());
@@ -76,6 +82,9 @@ impl BulkSource for Source {
             return part;
         }
         if let Some(answer) = self.tokio.block_on(self.selftest.answer(from, &request)) {
+            return answer;
+        }
+        if let Some(answer) = self.tokio.block_on(self.engines.answer(from, &request)) {
             return answer;
         }
         if request != WANTS_CA_KEY {

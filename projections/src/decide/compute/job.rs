@@ -37,6 +37,8 @@ pub struct Job {
     pub failures: u8,
     /// Why the last of them failed.
     pub problem: Option<Problem>,
+    /// The server that had the MAC address of its recovery point at a takeover.
+    pub mac_held_by: Option<String>,
     /// When and how it ended.
     pub end: Option<(Timestamp, Ending)>,
 }

@@ -65,6 +65,15 @@ pub struct Vps {
 }
 
 impl Vps {
+    /// Whether a selection has it.
+    pub fn is_in(&self, selection: &Selection) -> bool {
+        match selection {
+            Selection::All => true,
+            Selection::Partition(partition) => *partition == self.profile.partition,
+            Selection::Listed(servers) => servers.contains(&self.id),
+        }
+    }
+
     /// How events name it.
     pub fn subject(&self) -> Subject {
         Subject { id: self.id, name: self.profile.name.clone(), partition: self.profile.partition.clone() }
@@ -138,11 +147,7 @@ impl Plan {
 
     /// Whether a virtual server is among those that it selects.
     pub fn selects(&self, vps: &Vps) -> bool {
-        match &self.schedule.selection {
-            Selection::All => true,
-            Selection::Partition(partition) => *partition == vps.profile.partition,
-            Selection::Listed(servers) => servers.contains(&vps.id),
-        }
+        vps.is_in(&self.schedule.selection)
     }
 
     /// Whether its next run copies a virtual server.

@@ -106,6 +106,11 @@ impl Calendar {
         Timestamp::from_seconds(first.and_then(|at| u64::try_from(at.timestamp()).ok()).unwrap_or(0))
     }
 
+    /// The minute of the day that the clocks show at a moment.
+    pub fn minute_at(self, at: Timestamp) -> u16 {
+        u16::try_from(self.local(at).num_seconds_from_midnight() / 60).unwrap_or_default()
+    }
+
     /// The last day whose summary is due, if summaries go out at this minute of the next day.
     pub fn last_due(self, minute: u16, now: Timestamp) -> Day {
         let is_time = u32::from(minute) * 60 <= self.local(now).num_seconds_from_midnight();

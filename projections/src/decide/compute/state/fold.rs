@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use log_format::event::{
     ComputeEvent, Condition, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobStarted, LeftoversNoted,
-    Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsObserved, Work,
+    Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsMoved, VpsObserved, Work,
 };
 use log_format::ids::{CommandId, Epoch, HostId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -47,10 +47,7 @@ impl Compute {
                 vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
             }),
             ComputeEvent::VpsObserved(observed) => self.observe(observed, at),
-            ComputeEvent::VpsMoved(moved) => self.order(moved.subject.id, |vps| {
-                vps.former_place = Some(std::mem::replace(&mut vps.place, moved.to.clone()));
-                vps.condition = (Condition::Stopped(None), at);
-            }),
+            ComputeEvent::VpsMoved(moved) => self.switch(moved, at),
             ComputeEvent::VpsRemoved(removed) => self.remove(removed.subject.id, at),
             ComputeEvent::JobStarted(started) => self.start(started, command, at),
             ComputeEvent::JobStepDone(done) => {
@@ -147,6 +144,17 @@ impl Compute {
         }
     }
 
+    fn switch(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
+        self.order(subject.id, |vps| {
+            vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
+            vps.condition = (Condition::Stopped(None), at);
+        });
+        // This event follows the end of its job.
+        if let Some(job) = self.ended.back().and_then(|job| self.jobs.get_mut(job)) {
+            job.mac_held_by.clone_from(mac_held_by);
+        }
+    }
+
     /// Changes what a server's host has to do, and waits for its report.
     fn order(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
         if let Some(vps) = self.servers.get_mut(&id) {
@@ -215,6 +223,7 @@ impl Compute {
             done: Vec::new(),
             failures: 0,
             problem: None,
+            mac_held_by: None,
             end: None,
         };
         if job.is_switching() { Job { epoch: job.epoch.next(), ..job } } else { job }

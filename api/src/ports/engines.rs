@@ -1,0 +1,28 @@
+//! The figures about virtual servers that are not in the log. Each comes from the host that has
+//! them; the implementation limits the time.
+
+use futures_util::future::BoxFuture;
+use log_format::event::Rate;
+use log_format::ids::{HostId, JobId, VpsId};
+use projections::plan::orders::{Progress, Space, Usage};
+
+/// The purpose for which root's password of a new virtual server is sealed.
+pub const ROOT_PASSWORD: &str = "root password of a virtual server";
+
+/// Asks the engine services of the cluster's hosts.
+pub trait Engines: Send + Sync + 'static {
+    /// How far the steps are that a host is doing; empty if it does not answer.
+    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>>;
+
+    /// The size of a host's pools; empty if it does not answer.
+    fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>>;
+
+    /// What a virtual server uses on its host.
+    fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>>;
+
+    /// Has a host write down what its service can do now, for example after an installation.
+    fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;
+
+    /// Measures the link from one host to another. Errors are for people.
+    fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;
+}

@@ -1,0 +1,159 @@
+//! Virtual servers, and what the routes about them share: finding things by name, and answering
+//! with the task that a request has started.
+
+pub(super) mod backups;
+pub(super) mod networks;
+pub(super) mod schedules;
+pub(super) mod storage;
+pub(super) mod switch;
+pub(super) mod tasks;
+pub(super) mod vps;
+
+use std::collections::BTreeSet;
+use std::str::FromStr;
+
+use futures_util::future::join_all;
+use http::StatusCode;
+use log_format::event::Text;
+use log_format::ids::{HostId, JobId, PointId, VpsId};
+use projections::decide::{CommandBody, HostState, Job, Refused, Rights, Wish};
+use projections::plan::orders::Progress;
+use projections::read::{Page, ReadModels};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use warp::reply::Response;
+
+use super::call::Call;
+use super::respond;
+use crate::app::App;
+use crate::dto::compute::Shown;
+use crate::dto::page::{self, List};
+use crate::error::ApiError;
+
+/// The fewest digits that name a task or a point.
+const SHORTEST_ID: usize = 4;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Paging {
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+fn page_of(call: &Call) -> Result<Page, ApiError> {
+    let Paging { page, per } = call.query()?;
+    page::parse(page, per)
+}
+
+fn listed<T>(shown: Shown<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> Value) -> List<Value> {
+    let total = all.len();
+    let items = all.into_iter().skip(page.skip).take(page.take).map(row).collect();
+    List { total, ..List::whole(items, shown.views.applied(), shown.now) }
+}
+
+/// A virtual server of the caller's partitions, by id or name.
+fn find_vps(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
+    let vps = VpsId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.vps(id));
+    let vps = vps.filter(|vps| rights.reaches(&vps.profile.partition));
+    Ok(vps.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
+}
+
+/// The one among these whose id begins so.
+fn find_by_prefix<T: Ord + ToString>(
+    what: &'static str,
+    all: impl Iterator<Item = T>,
+    typed: &str,
+) -> Result<T, ApiError> {
+    let mut found: BTreeSet<T> =
+        all.filter(|id| SHORTEST_ID <= typed.len() && id.to_string().starts_with(typed)).collect();
+    let only = found.pop_first().filter(|_| found.is_empty());
+    Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
+}
+
+fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<PointId, ApiError> {
+    let own = views.compute.points().filter(|point| rights.reaches(&point.profile.partition));
+    find_by_prefix("recovery point", own.map(|point| point.id), typed)
+}
+
+/// A member of the cluster, by name or id.
+fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
+    let views = app.ports.reads.views();
+    let members = || views.hosts.rows().filter(|row| row.state != HostState::Removed);
+    let found = members().find(|row| row.name.as_bytes() == typed.as_bytes());
+    let found = found.or_else(|| members().find(|row| row.host.to_string() == typed));
+    let advice =
+        || format!("{} is no host of the cluster; `palisade cluster status` shows them", quoted(typed));
+    found.map(|row| row.host).ok_or_else(|| ApiError::invalid_field(field, advice()))
+}
+
+/// The same; without one, the host that answers.
+fn host_or_this(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
+    typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", Text::new(text.as_bytes()).visible())
+}
+
+/// Reads a value such as an address; `form` is an example.
+fn parsed<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiError> {
+    typed
+        .trim()
+        .parse()
+        .map_err(|_| ApiError::invalid_field(field, format!("{} is not {form}", quoted(typed))))
+}
+
+/// Reads one of a few names.
+fn chosen<T: Copy>(field: &str, typed: &str, all: &[T], name: fn(T) -> &'static str) -> Result<T, ApiError> {
+    all.iter().copied().find(|known| name(*known) == typed).ok_or_else(|| {
+        let known = all.iter().map(|known| name(*known)).collect::<Vec<_>>().join(", ");
+        ApiError::invalid_field(field, format!("{} is not known; use one of {known}", quoted(typed)))
+    })
+}
+
+impl Call {
+    /// Waits until this host has what the cluster had, so that a name is found that another host has
+    /// just taken. Without a majority the write itself says so.
+    async fn catch_up(&mut self) {
+        self.app.ports.reads.confirm().await;
+    }
+
+    /// The virtual server of the path, for a write.
+    async fn vps(&mut self) -> Result<VpsId, ApiError> {
+        self.catch_up().await;
+        find_vps(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))
+    }
+
+    /// Submits a wish that needs no task.
+    async fn wish(self, status: StatusCode, wish: Wish) -> Result<Response, ApiError> {
+        respond::written(status, self.submit(CommandBody::compute(wish)).await?)
+    }
+
+    /// Submits a wish, and answers with the task that it has started.
+    async fn start(self, wish: Wish) -> Result<Response, ApiError> {
+        let write = self.write()?;
+        let ports = self.app.ports.clone();
+        let index = write.submit(&ports, CommandBody::compute(wish)).await?;
+        let views = ports.reads.views();
+        let job = views.compute.jobs().find(|job| job.command == write.id);
+        let (task, vps) =
+            (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
+        respond::json(StatusCode::ACCEPTED, &json!({ "log_index": index.get(), "task": task, "vps": vps }))
+    }
+}
+
+/// What the hosts say of the open jobs that a page shows.
+async fn progress(app: &App, is_shown: impl Fn(&Job) -> bool) -> Vec<(JobId, Progress)> {
+    let hosts: BTreeSet<HostId> = {
+        let views = app.ports.reads.views();
+        let shown = Shown::new(&views, views.last_accepted_at());
+        views
+            .compute
+            .open_jobs()
+            .filter(|job| is_shown(job))
+            .map(Job::host)
+            .filter(|host| shown.is_active(*host))
+            .collect()
+    };
+    join_all(hosts.into_iter().map(|host| app.ports.engines.progress(host))).await.concat()
+}

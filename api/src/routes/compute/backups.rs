@@ -1,0 +1,158 @@
+//! Datasets, the backups in them, and what can be done with any recovery point.
+
+use std::cmp::Reverse;
+
+use http::StatusCode;
+use log_format::event::{Dataset, Keeper, Place, Privilege, Retention};
+use log_format::ids::PointId;
+use projections::decide::Wish;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::vps::card;
+use super::{find_point, host_or_this, listed};
+use crate::dto::compute::Shown;
+use crate::dto::page::{self, List};
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/datasets", |call| Box::pin(datasets(call))).may(Privilege::HostRead),
+    Route::post("/datasets", |call| Box::pin(add(call))).may(Privilege::ReplicationEdit),
+    Route::delete("/datasets/{dataset}", |call| Box::pin(remove(call))).may(Privilege::ReplicationEdit),
+    Route::get("/backups", |call| Box::pin(backups(call))).may(Privilege::VpsRead),
+    Route::post("/points/{point}/restore", |call| Box::pin(restore(call))).may(Privilege::VpsEdit),
+    Route::post("/points/{point}/check", |call| Box::pin(check(call))).may(Privilege::VpsEdit),
+    Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
+];
+
+/// Backups of each server that a dataset keeps if no number is given.
+const USUAL_KEEP: u16 = 7;
+
+async fn datasets(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let now = context.now();
+    context.json(&context.view(|views| {
+        let items = views.compute.datasets().map(|dataset| Shown::new(views, now).dataset(dataset));
+        List::whole(items.collect(), views.applied(), now)
+    }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostDataset {
+    name: String,
+    host: Option<String>,
+    pool: Option<String>,
+    keep_last: Option<u16>,
+    keep_daily: Option<u16>,
+    keep_weekly: Option<u16>,
+    keep_monthly: Option<u16>,
+    #[serde(default)]
+    check: bool,
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let form: PostDataset = call.json().await?;
+    call.catch_up().await;
+    let host = host_or_this(&call.app, form.host.as_deref())?;
+    let first = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .host(host)
+        .and_then(|known| Some(known.survey.pools.first()?.name.clone()));
+    let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
+    let [last, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
+    let last = if counts == [None; 4] { USUAL_KEEP } else { last };
+    let (place, retention) = (
+        Place { host, pool: form.pool.or(first).unwrap_or_default() },
+        Retention { last, daily, weekly, monthly },
+    );
+    call.wish(
+        StatusCode::CREATED,
+        Wish::AddDataset(Dataset { name: form.name, place, retention, is_checked: form.check }),
+    )
+    .await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Removal {
+    #[serde(default)]
+    with_backups: bool,
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let Removal { with_backups } = call.query()?;
+    let name = call.path_value("dataset").to_owned();
+    call.wish(StatusCode::OK, Wish::RemoveDataset(name, with_backups)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    dataset: Option<String>,
+    vps: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+async fn backups(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Query { dataset, vps, page, per } = call.query()?;
+    let (page, rights, now) = (page::parse(page, per)?, call.rights()?, context.now());
+    context.json(&context.view(|views| {
+        if let Some(name) = dataset.as_deref().filter(|name| views.compute.dataset(name).is_none()) {
+            let advice = format!("there is no dataset {}; `palisade backup dataset list` shows them", super::quoted(name));
+            return Err(ApiError::new(Code::NotFound, advice));
+        }
+        // Backups outlive their server, so its old name finds them too.
+        let id = vps.as_deref().and_then(|typed| super::find_vps(views, rights, typed).ok());
+        let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
+        all.retain(|point| matches!(&point.keeper, Keeper::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
+        all.retain(|point| vps.as_ref().is_none_or(|typed| id == Some(point.vps) || *typed == point.profile.name));
+        all.sort_by_key(|point| Reverse(point.taken_at));
+        let shown = Shown::new(views, now);
+        Ok(listed(shown, all, page, |point| shown.point(point)))
+    })?)
+}
+
+async fn point(call: &mut Call) -> Result<PointId, ApiError> {
+    call.catch_up().await;
+    find_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("point"))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostRestore {
+    name: Option<String>,
+    network: Option<String>,
+    address: Option<String>,
+    #[serde(default)]
+    isolated: bool,
+}
+
+async fn restore(mut call: Call) -> Result<Response, ApiError> {
+    let point = point(&mut call).await?;
+    let PostRestore { name, network, address, isolated } = call.json().await?;
+    if isolated && (network.is_some() || address.is_some()) {
+        return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
+    }
+    let card = Some(card(network, address.as_deref(), None)?).filter(|_| !isolated);
+    call.start(Wish::Restore { point, name, card }).await
+}
+
+async fn check(mut call: Call) -> Result<Response, ApiError> {
+    let point = point(&mut call).await?;
+    call.start(Wish::Check(point)).await
+}
+
+async fn remove_point(mut call: Call) -> Result<Response, ApiError> {
+    let point = point(&mut call).await?;
+    call.wish(StatusCode::OK, Wish::RemovePoint(point)).await
+}

@@ -1,0 +1,91 @@
+//! The networks of virtual servers.
+
+use http::StatusCode;
+use ipnet::IpNet;
+use log_format::event::{Privilege, VpsNetwork};
+use projections::decide::{SYSTEM, Wish};
+use serde::Deserialize;
+use serde_json::json;
+use warp::reply::Response;
+
+use super::{listed, page_of, parsed};
+use crate::dto::compute::Shown;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/networks", |call| Box::pin(list(call))).may(Privilege::VpsRead),
+    Route::post("/networks", |call| Box::pin(add(call))).may(Privilege::StorageEdit),
+    Route::patch("/networks/{name}", |call| Box::pin(change(call))).may(Privilege::StorageEdit),
+    Route::delete("/networks/{name}", |call| Box::pin(remove(call))).may(Privilege::StorageEdit),
+];
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, page, now) = (call.rights()?, page_of(&call)?, context.now());
+    context.json(&context.view(|views| {
+        let own = views.compute.networks().filter(|network| rights.reaches(&network.partition));
+        listed(Shown::new(views, now), own.collect(), page, |network| {
+            let hosts = views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
+            json!({
+                "name": network.name,
+                "partition": network.partition,
+                "range": network.range.to_string(),
+                "bridge": network.bridge,
+                "gateway": network.gateway.to_string(),
+                "decoys": network.has_decoys,
+                "servers": views.compute.addresses().filter(|address| network.range.contains(address)).count(),
+                "next_free_address": views.compute.free_address(network, hosts).map(|address| address.to_string()),
+            })
+        })
+    }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostNetwork {
+    name: String,
+    range: String,
+    bridge: Option<String>,
+    gateway: Option<String>,
+    partition: Option<String>,
+    #[serde(default)]
+    decoys: bool,
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let PostNetwork { name, range, bridge, gateway, partition, decoys } = call.json().await?;
+    let range: IpNet = parsed("range", &range, "a range such as 10.1.0.0/24")?;
+    let gateway =
+        gateway.map(|typed| parsed("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
+    let first = range.hosts().find(|address| *address != range.network());
+    let network = VpsNetwork {
+        // The name of a device has 15 bytes.
+        bridge: bridge.unwrap_or_else(|| format!("pal-{name:.11}").to_ascii_lowercase()),
+        gateway: gateway.or(first).unwrap_or(range.addr()),
+        partition: partition.unwrap_or_else(|| SYSTEM.to_owned()),
+        name,
+        range,
+        has_decoys: decoys,
+    };
+    call.wish(StatusCode::CREATED, Wish::AddNetwork(network)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PatchNetwork {
+    decoys: bool,
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let PatchNetwork { decoys } = call.json().await?;
+    let name = call.path_value("name").to_owned();
+    call.wish(StatusCode::OK, Wish::SetDecoys(name, decoys)).await
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let name = call.path_value("name").to_owned();
+    call.wish(StatusCode::OK, Wish::RemoveNetwork(name)).await
+}

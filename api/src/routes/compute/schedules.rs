@@ -1,0 +1,279 @@
+//! Replication jobs and backup jobs, their runs, and the measurement of a link.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use http::StatusCode;
+use log_format::event::{Destination, Privilege, Schedule, Selection};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{Calendar, CommandBody, Job, Plan, Refused, Wish, link_mbps};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use warp::reply::Response;
+
+use super::{find_by_prefix, find_host, find_vps, listed, page_of, progress, quoted};
+use crate::dto::compute::{SHORTEST_WITH_START, Shown, rate};
+use crate::dto::page::List;
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::{Audit, Route};
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/schedules", |call| Box::pin(list(call))).may(Privilege::HostRead),
+    Route::post("/schedules", |call| Box::pin(add(call))).may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}", |call| Box::pin(show(call))).may(Privilege::HostRead),
+    Route::patch("/schedules/{schedule}", |call| Box::pin(change(call))).may(Privilege::ReplicationEdit),
+    Route::delete("/schedules/{schedule}", |call| Box::pin(remove(call))).may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}/runs", |call| Box::pin(runs(call))).may(Privilege::HostRead),
+    Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call))).may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}/runs/{run}", |call| Box::pin(run(call))).may(Privilege::HostRead),
+    Route::post("/links/measure", |call| Box::pin(measure(call)))
+        .may(Privilege::ReplicationEdit)
+        .audited(Audit::HostLog),
+];
+
+/// Recovery points of a job for which no number is given.
+const USUAL_KEEP: u16 = 2;
+/// Servers whose size is asked for an estimate; the others count as their average.
+const MAX_SIZED: usize = 32;
+
+fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a Plan, ApiError> {
+    let name = call.path_value("schedule");
+    Ok(views.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
+}
+
+/// Answers with what `read` makes of the state and of the progress of all copies.
+async fn with_progress(
+    mut call: Call,
+    read: fn(Shown<'_>, &Call) -> Result<Value, ApiError>,
+) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let app = call.app.clone();
+    let (progress, now) = (progress(&app, |job| job.run().is_some()).await, context.now());
+    context.json(&context.view(|views| read(Shown { progress: &progress, ..Shown::new(views, now) }, &call))?)
+}
+
+async fn list(call: Call) -> Result<Response, ApiError> {
+    with_progress(call, |shown, _| {
+        let items = shown.compute.plans().map(|plan| shown.schedule(plan));
+        Ok(json!(List::whole(items.collect(), shown.views.applied(), shown.now)))
+    })
+    .await
+}
+
+async fn show(call: Call) -> Result<Response, ApiError> {
+    with_progress(call, |shown, call| Ok(shown.schedule(find(shown.views, call)?))).await
+}
+
+async fn runs(call: Call) -> Result<Response, ApiError> {
+    with_progress(call, |shown, call| {
+        let runs = find(shown.views, call)?.runs.iter().rev().collect();
+        Ok(json!(listed(shown, runs, page_of(call)?, |run| shown.run(run))))
+    })
+    .await
+}
+
+async fn run(call: Call) -> Result<Response, ApiError> {
+    with_progress(call, |shown, call| {
+        let (runs, rights) = (&find(shown.views, call)?.runs, call.rights()?);
+        let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
+        let run =
+            runs.iter().find(|run| run.id == id).ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
+        let is_own =
+            |job: &&Job| job.subject.as_ref().is_some_and(|subject| rights.reaches(&subject.partition));
+        let tasks = run.jobs.iter().filter_map(|job| shown.compute.job(*job)).filter(is_own);
+        Ok(json!({ "run": shown.run(run), "tasks": Vec::from_iter(tasks.map(|job| shown.task(job))) }))
+    })
+    .await
+}
+
+/// The fields of a schedule. A change leaves out those that stay.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Form {
+    name: Option<String>,
+    to: Option<String>,
+    dataset: Option<String>,
+    keep: Option<u16>,
+    vps: Option<Vec<String>>,
+    partition: Option<String>,
+    enabled: Option<bool>,
+    every_minutes: Option<u16>,
+    at: Option<String>,
+    time_zone: Option<String>,
+    limit_mbps: Option<u32>,
+}
+
+impl Form {
+    fn apply(self, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
+        schedule.selection = selection(call, self.vps, self.partition)?.unwrap_or(schedule.selection);
+        schedule.is_enabled = self.enabled.unwrap_or(schedule.is_enabled);
+        schedule.cycle_minutes = self.every_minutes.unwrap_or(schedule.cycle_minutes);
+        schedule.time_zone = self.time_zone.unwrap_or(schedule.time_zone);
+        schedule.limit_mbps =
+            self.limit_mbps.map_or(schedule.limit_mbps, |limit| (0 < limit).then_some(limit));
+        match (&mut schedule.destination, self.keep) {
+            (Destination::Host(_, keep), Some(new)) => *keep = new,
+            (Destination::Dataset(_), Some(_)) => {
+                return Err(ApiError::invalid_field("keep", "the dataset says which backups stay"));
+            }
+            (_, None) => {}
+        }
+        if let Some(typed) = self.at {
+            if schedule.cycle_minutes < SHORTEST_WITH_START {
+                let reason = "a start time needs a cycle of two hours or more";
+                return Err(ApiError::invalid_field("at", reason)
+                    .with("rejection", "initial_replication_not_allowed"));
+            }
+            let advice = || {
+                ApiError::invalid_field(
+                    "at",
+                    format!("{} is not a time of day such as 23:15", quoted(&typed)),
+                )
+            };
+            let (hour, minute) =
+                typed.trim().split_once(':').filter(|(_, minute)| minute.len() == 2).ok_or_else(advice)?;
+            let below = |text: &str, limit: u16| {
+                text.parse::<u16>().ok().filter(|number| *number < limit).ok_or_else(advice)
+            };
+            schedule.start_minute = below(hour, 24)? * 60 + below(minute, 60)?;
+        }
+        Ok(schedule)
+    }
+}
+
+/// An empty list means all servers.
+fn selection(
+    call: &Call,
+    vps: Option<Vec<String>>,
+    partition: Option<String>,
+) -> Result<Option<Selection>, ApiError> {
+    let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
+    let find = |typed: &String| {
+        let advice = format!("{} is no virtual server; `palisade vps list` shows them", quoted(typed));
+        find_vps(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
+    };
+    Ok(match (vps.as_deref(), partition) {
+        (None, None) => None,
+        (Some([]), None) => Some(Selection::All),
+        (None | Some([]), Some(partition)) => Some(Selection::Partition(partition)),
+        (Some(names), None) => Some(Selection::Listed(names.iter().map(find).collect::<Result<_, _>>()?)),
+        (Some(_), Some(_)) => {
+            return Err(ApiError::invalid_field("partition", "give servers or a partition, not both"));
+        }
+    })
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let mut form: Form = call.json().await?;
+    call.catch_up().await;
+    let destination = match (form.to.take(), form.dataset.take()) {
+        (Some(host), None) => Destination::Host(find_host(&call.app, "to", &host)?, USUAL_KEEP),
+        (None, Some(dataset)) => Destination::Dataset(dataset),
+        _ => {
+            return Err(ApiError::invalid_field(
+                "to",
+                "give a host to replicate to, or a dataset for backups",
+            ));
+        }
+    };
+    let missing =
+        |field, example| ApiError::invalid_field(field, format!("it is missing; give one such as {example}"));
+    let usual_zone = Calendar::of(&call.app.ports.reads.views().mail.notifications);
+    let zone = form.time_zone.as_deref().and_then(Calendar::named).unwrap_or(usual_zone);
+    let schedule = Schedule {
+        name: form.name.take().ok_or_else(|| missing("name", "offsite"))?,
+        destination,
+        selection: Selection::All,
+        is_enabled: true,
+        cycle_minutes: form.every_minutes.ok_or_else(|| missing("every_minutes", "240"))?,
+        // Jobs without a start time count from now, which spreads them.
+        start_minute: zone.minute_at(call.app.ports.reads.now()),
+        time_zone: zone.name().to_owned(),
+        limit_mbps: None,
+    };
+    let schedule = form.apply(&call, schedule)?;
+    call.wish(StatusCode::CREATED, Wish::AddSchedule(schedule)).await
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let form: Form = call.json().await?;
+    call.catch_up().await;
+    let before = find(&call.app.ports.reads.views(), &call)?.schedule.clone();
+    let fixed = [("name", &form.name), ("to", &form.to), ("dataset", &form.dataset)];
+    if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
+        return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
+    }
+    let schedule = form.apply(&call, before)?;
+    call.wish(StatusCode::OK, Wish::ChangeSchedule(schedule)).await
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let name = call.path_value("schedule").to_owned();
+    call.wish(StatusCode::OK, Wish::RemoveSchedule(name)).await
+}
+
+async fn run_now(call: Call) -> Result<Response, ApiError> {
+    let (write, ports, name) =
+        (call.write()?, call.app.ports.clone(), call.path_value("schedule").to_owned());
+    let index = write.submit(&ports, CommandBody::compute(Wish::Run(name.clone()))).await?;
+    let views = ports.reads.views();
+    let run =
+        views.compute.plan(&name).and_then(|plan| plan.runs.iter().rfind(|run| run.command == write.id));
+    respond::json(
+        StatusCode::ACCEPTED,
+        &json!({ "log_index": index.get(), "run": run.map(|run| run.id.to_string()) }),
+    )
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostMeasure {
+    to: String,
+    vps: Option<Vec<String>>,
+    partition: Option<String>,
+}
+
+/// Measures the link from the host with most of these servers, and foretells their first copy.
+async fn measure(mut call: Call) -> Result<Response, ApiError> {
+    let PostMeasure { to, vps, partition } = call.json().await?;
+    call.confirm_caller().await?;
+    let (app, selection) = (call.app.clone(), selection(&call, vps, partition)?.unwrap_or(Selection::All));
+    let to = find_host(&app, "to", &to)?;
+    let servers: Vec<(HostId, VpsId)> = {
+        let views = app.ports.reads.views();
+        let selected = views.compute.servers().filter(|vps| vps.place.host != to && vps.is_in(&selection));
+        selected.map(|vps| (vps.place.host, vps.id)).collect()
+    };
+    let mut counts = BTreeMap::<HostId, usize>::new();
+    servers.iter().for_each(|(host, _)| *counts.entry(*host).or_default() += 1);
+    let from = counts
+        .into_iter()
+        .max_by_key(|(_, count)| *count)
+        .map_or(app.ports.reads.cluster().this, |(host, _)| host);
+    if from == to {
+        return Err(ApiError::invalid_field(
+            "to",
+            "no other host has one of these servers, so there is no link to measure",
+        ));
+    }
+    let measured = app.ports.engines.measure(from, to).await;
+    let measured = measured
+        .map_err(|why| ApiError::new(Code::Refused, format!("the link cannot be measured: {why}")))?;
+    let sizes =
+        join_all(servers.iter().take(MAX_SIZED).map(|(host, vps)| app.ports.engines.usage(*host, *vps)))
+            .await;
+    let sizes: Vec<u64> = sizes.into_iter().filter_map(|usage| usage?.referenced_bytes).collect();
+    let average =
+        sizes.iter().fold(0_u64, |sum, size| sum.saturating_add(*size)).checked_div(sizes.len() as u64);
+    let bytes = average.map(|average| average.saturating_mul(servers.len() as u64));
+    let seconds =
+        bytes.map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
+    let views = app.ports.reads.views();
+    let [from, to] = [from, to].map(|host| Shown::new(&views, views.last_accepted_at()).host(host));
+    let answer = json!({ "from": from, "to": to, "rate": rate(&measured), "first_copy_bytes": bytes, "first_copy_seconds": seconds });
+    respond::json(StatusCode::OK, &answer)
+}

@@ -1,0 +1,76 @@
+//! Recovery points, and giving a virtual server another host.
+
+use log_format::event::Privilege;
+use projections::decide::Wish;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{find_host, find_point, find_vps, listed, page_of};
+use crate::dto::compute::Shown;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/points", |call| Box::pin(points(call))).may(Privilege::VpsRead),
+    Route::post("/vps/{vps}/move", |call| Box::pin(move_to(call))).may(Privilege::VpsTakeover),
+    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
+    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
+    Route::post("/vps/{vps}/drill", |call| Box::pin(drill(call))).may(Privilege::VpsTakeover),
+];
+
+async fn points(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (page, now) = (page_of(&call)?, context.now());
+    context.json(&context.view(|views| {
+        let (shown, vps) = (Shown::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
+        let points = views.compute.points_of(vps).iter().rev().collect();
+        Ok::<_, ApiError>(listed(shown, points, page, |point| shown.point(point)))
+    })?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostTarget {
+    to: String,
+}
+
+async fn move_to(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostTarget { to } = call.json().await?;
+    let to = find_host(&call.app, "to", &to)?;
+    call.start(Wish::Move(vps, Some(to))).await
+}
+
+async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    call.start(Wish::Move(vps, None)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostTakeover {
+    to: String,
+    point: Option<String>,
+    #[serde(default)]
+    source_is_off: bool,
+    #[serde(default)]
+    reason: String,
+}
+
+async fn take_over(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostTakeover { to, point, source_is_off, reason } = call.json().await?;
+    let to = find_host(&call.app, "to", &to)?;
+    let point =
+        point.map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
+    call.start(Wish::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
+}
+
+async fn drill(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostTarget { to } = call.json().await?;
+    let to = find_host(&call.app, "to", &to)?;
+    call.start(Wish::Drill(vps, to)).await
+}

@@ -1,0 +1,252 @@
+//! The life of a virtual server on one host.
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use log_format::event::{BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source};
+use projections::decide::{CardWish, NewVps, Refused, VpsChange, Wish};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{chosen, find_host, find_vps, host_or_this, listed, page_of, parsed};
+use crate::dto::compute::Shown;
+use crate::error::ApiError;
+use crate::ports::ROOT_PASSWORD;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps", |call| Box::pin(list(call))).may(Privilege::VpsRead),
+    Route::post("/vps", |call| Box::pin(create(call))).may(Privilege::VpsEdit),
+    Route::get("/vps/{vps}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::patch("/vps/{vps}", |call| Box::pin(change(call))).may(Privilege::VpsEdit),
+    Route::delete("/vps/{vps}", |call| Box::pin(delete(call))).may(Privilege::VpsEdit),
+    Route::post("/vps/{vps}/start", |call| Box::pin(start(call))).may(Privilege::VpsOperate),
+    Route::post("/vps/{vps}/stop", |call| Box::pin(stop(call))).may(Privilege::VpsOperate),
+    Route::post("/vps/{vps}/clone", |call| Box::pin(clone(call))).may(Privilege::VpsEdit),
+    Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
+];
+
+/// The template of a server for which none is named.
+const USUAL_TEMPLATE: &str = "busybox";
+/// Bytes of root's password: from what is still a password, to what `crypt` takes.
+const PASSWORD_BYTES: (usize, usize) = (8, 256);
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, page) = (call.rights()?, page_of(&call)?);
+    let now = context.now();
+    context.json(&context.view(|views| {
+        let shown = Shown::new(views, now);
+        let mut own: Vec<_> =
+            views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
+        own.sort_by_key(|vps| &vps.profile.name);
+        listed(shown, own, page, |vps| shown.vps(vps))
+    }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    usage: Option<bool>,
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (now, app) = (context.now(), call.app.clone());
+    let (id, host) = context.view(|views| {
+        let id = find_vps(views, call.rights()?, call.path_value("vps"))?;
+        let host = views.compute.vps(id).map(|vps| vps.place.host);
+        Ok::<_, ApiError>((id, host.filter(|host| Shown::new(views, now).is_active(*host))))
+    })?;
+    let Query { usage: wants_usage } = call.query()?;
+    let usage = match host.filter(|_| wants_usage != Some(false)) {
+        Some(host) => app.ports.engines.usage(host, id).await,
+        None => None,
+    };
+    let shown = context.view(|views| {
+        views.compute.vps(id).map(|vps| Shown::new(views, now).vps_with_usage(vps, usage.as_ref()))
+    });
+    context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostVps {
+    name: String,
+    template: Option<String>,
+    image: Option<String>,
+    root_password: Option<String>,
+    partition: Option<String>,
+    host: Option<String>,
+    pool: Option<String>,
+    engine: Option<String>,
+    memory_bytes: Option<u64>,
+    grace_seconds: Option<u32>,
+    #[serde(default)]
+    allow_emulation: bool,
+    network: Option<String>,
+    address: Option<String>,
+    mac: Option<String>,
+    start: Option<bool>,
+}
+
+pub(super) fn card(
+    network: Option<String>,
+    address: Option<&str>,
+    mac: Option<&str>,
+) -> Result<CardWish, ApiError> {
+    let address = address.map(|typed| parsed("address", typed, "an address such as 10.1.0.5")).transpose()?;
+    Ok(CardWish { network, address, mac: mac.map(read_mac).transpose()? })
+}
+
+fn read_mac(typed: &str) -> Result<Mac, ApiError> {
+    parsed("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
+}
+
+fn read_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>, ApiError> {
+    typed
+        .map(|typed| chosen("exclude_from_backup", typed, &BackupExclusion::ALL, BackupExclusion::name))
+        .transpose()
+}
+
+async fn create(mut call: Call) -> Result<Response, ApiError> {
+    let form: PostVps = call.json().await?;
+    let source = match (form.template, form.image) {
+        (template, None) => Source::Template(template.unwrap_or_else(|| USUAL_TEMPLATE.to_owned())),
+        (None, Some(path)) => Source::Image(path),
+        (Some(_), Some(_)) => {
+            return Err(ApiError::invalid_field("image", "give a template or an image, not both"));
+        }
+    };
+    let new = NewVps {
+        partition: form.partition,
+        host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
+        pool: form.pool,
+        engine: form
+            .engine
+            .map(|typed| chosen("engine", &typed, &EngineKind::ALL, EngineKind::name))
+            .transpose()?,
+        memory_bytes: form.memory_bytes,
+        grace_seconds: form.grace_seconds,
+        may_emulate: form.allow_emulation,
+        card: card(form.network, form.address.as_deref(), form.mac.as_deref())?,
+        is_on: form.start.unwrap_or(true),
+        ..NewVps::named(&form.name, source)
+    };
+    let (app, mut password) = (call.app.clone(), None);
+    if let Some(typed) = form.root_password {
+        let (least, most) = PASSWORD_BYTES;
+        if !(least..=most).contains(&typed.len()) || typed.contains(char::is_control) {
+            return Err(ApiError::invalid_field(
+                "root_password",
+                format!("use one line of {least} to {most} bytes"),
+            ));
+        }
+        call.hide_body()?;
+        password = Some(app.ports.secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?);
+    }
+    // What the host lacked may have been installed a moment ago.
+    let host = host_or_this(&app, form.host.as_deref())?;
+    if app.ports.reads.views().compute.lack_of(host).is_some() {
+        app.ports.engines.refresh(host).await;
+    }
+    call.start(Wish::Create(NewVps { password, ..new })).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PatchVps {
+    name: Option<String>,
+    memory_bytes: Option<u64>,
+    grace_seconds: Option<u32>,
+    exclude_from_backup: Option<String>,
+    protection: Option<Protection>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Protection {
+    #[serde(default)]
+    rules: BTreeMap<String, String>,
+    bad_registrations_per_minute: Option<u32>,
+}
+
+impl Protection {
+    fn read(self) -> Result<OwnRules, ApiError> {
+        let mode = |(rule, mode): (String, String)| {
+            Ok((
+                chosen("rules", &rule, &Rule::ALL, Rule::name)?,
+                chosen("rules", &mode, &RuleMode::ALL, RuleMode::name)?,
+            ))
+        };
+        let modes = self.rules.into_iter().map(mode).collect::<Result<_, ApiError>>()?;
+        Ok(OwnRules { modes, bad_registrations_per_minute: self.bad_registrations_per_minute })
+    }
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PatchVps { name, memory_bytes, grace_seconds, exclude_from_backup, protection } = call.json().await?;
+    let (exclusion, rules) =
+        (read_exclusion(exclude_from_backup.as_deref())?, protection.map(Protection::read).transpose()?);
+    let change = VpsChange { name, memory_bytes, grace_seconds, exclusion, rules, ..VpsChange::default() };
+    call.wish(StatusCode::OK, Wish::Change(vps, change)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PutMac {
+    mac: String,
+    #[serde(default)]
+    live: bool,
+}
+
+async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PutMac { mac, live } = call.json().await?;
+    let change = VpsChange { mac: Some(read_mac(&mac)?), is_live: live, ..VpsChange::default() };
+    call.wish(StatusCode::OK, Wish::Change(vps, change)).await
+}
+
+async fn delete(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    call.start(Wish::Delete(vps)).await
+}
+
+async fn start(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    call.wish(StatusCode::OK, Wish::Start(vps)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostStop {
+    grace_seconds: Option<u32>,
+}
+
+async fn stop(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostStop { grace_seconds } = call.json().await?;
+    call.wish(StatusCode::OK, Wish::Stop(vps, grace_seconds)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PostClone {
+    name: String,
+    network: Option<String>,
+    address: Option<String>,
+    mac: Option<String>,
+    replicate: Option<String>,
+    exclude_from_backup: Option<String>,
+}
+
+async fn clone(mut call: Call) -> Result<Response, ApiError> {
+    let original = call.vps().await?;
+    let PostClone { name, network, address, mac, replicate, exclude_from_backup } = call.json().await?;
+    let card = card(network, address.as_deref(), mac.as_deref())?;
+    let exclusion = read_exclusion(exclude_from_backup.as_deref())?.unwrap_or_default();
+    call.start(Wish::Clone { original, name, card, replicate, exclusion }).await
+}

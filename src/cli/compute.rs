@@ -1,0 +1,139 @@
+//! The commands about virtual servers, and the words that they share.
+
+#![expect(
+    clippy::indexing_slicing,
+    reason = "indexing a JSON value gives null where nothing is, and never panics"
+)]
+
+pub(super) mod backup;
+pub(super) mod network;
+pub(super) mod replication;
+mod schedule;
+mod shown;
+pub(super) mod storage;
+mod switch;
+pub(super) mod tasks;
+pub(super) mod vps;
+
+use clap::Args;
+use projections::decide::bytes_in_words;
+use serde_json::Value;
+
+use super::client::{escaped, named};
+use super::print::{plain, text};
+use super::{Failure, Format, Host, ask};
+
+/// The options of a list.
+#[derive(Args)]
+pub(super) struct List {
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
+}
+
+/// One thing, by its name.
+#[derive(Args)]
+pub(super) struct Named {
+    /// Its name
+    #[arg(value_parser = named)]
+    name: String,
+    #[command(flatten)]
+    host: Host,
+}
+
+fn path_of(folder: &str, name: &str) -> String {
+    format!("/{folder}/{}", escaped(name))
+}
+
+/// Sends an object without the members that were not given.
+fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value, Failure> {
+    if let Some(members) = body.as_object_mut() {
+        members.retain(|_, value| !value.is_null());
+    }
+    ask(host, method, path, Some(&body))
+}
+
+/// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.
+fn size(typed: &str) -> Result<u64, String> {
+    let typed = typed.trim();
+    let (number, unit) = typed.split_at(typed.find(|letter: char| letter.is_alphabetic()).unwrap_or(typed.len()));
+    let shift = match unit.to_ascii_uppercase().trim_end_matches('B').trim_end_matches('I') {
+        "K" => 10,
+        "M" => 20,
+        "G" => 30,
+        "T" => 40,
+        _ => return Err("not a size with its unit, such as 64M or 8G".to_owned()),
+    };
+    let number = number.trim().parse::<f64>().ok().filter(|number| (0.0..1e7).contains(number));
+    let number = number.ok_or("not a size, such as 64M or 8G")?;
+    Ok((number * (1_u64 << shift) as f64) as u64)
+}
+
+fn bytes(value: &Value) -> String {
+    value.as_u64().map(bytes_in_words).unwrap_or_default()
+}
+
+/// A length of time in its two largest units.
+fn span(seconds: u64) -> String {
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
+    let mut left = seconds;
+    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(|(length, unit)| {
+        let count = left / length;
+        left %= length;
+        (count, unit)
+    });
+    let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
+    shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
+}
+
+fn took(millis: &Value) -> String {
+    match millis.as_u64() {
+        Some(millis @ ..10_000) => format!("{:.1} s", millis as f64 / 1_000.0),
+        other => other.map(|millis| span(millis / 1_000)).unwrap_or_default(),
+    }
+}
+
+/// A text of the API; empty if there is none.
+fn word(value: &Value) -> String {
+    plain(value.as_str().unwrap_or_default())
+}
+
+/// The part of an id that people type.
+fn short(id: &Value) -> String {
+    format!("{:.8}", text(id))
+}
+
+/// What is missing and the command that brings it; empty if nothing is.
+fn missing(lack: &Value) -> String {
+    if lack.is_null() { String::new() } else { format!("{}; run `{}`", word(&lack["what"]), word(&lack["remedy"])) }
+}
+
+/// Prints names and values in two columns, without those that are empty.
+fn print_facts(facts: &[(&str, String)]) {
+    let width = facts.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.len()).max().unwrap_or(0);
+    for (name, value) in facts.iter().filter(|(_, value)| !value.is_empty()) {
+        println!("{name:<width$}  {value}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_need_their_unit() {
+        for (typed, bytes) in [("64M", 64 << 20), ("8g", 8 << 30), ("1.5 GiB", 3 << 29), ("512MB", 512 << 20)] {
+            assert_eq!(size(typed), Ok(bytes));
+        }
+        for typed in ["64", "", "G", "-1G", "1e30T", "8X", "NaN"] {
+            assert!(size(typed).is_err(), "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_span_has_two_units_at_most() {
+        assert_eq!([0, 59, 60, 12_961, 86_401].map(span), ["0 s", "59 s", "1 min", "3 h 36 min", "1 d"]);
+    }
+}

@@ -1,0 +1,207 @@
+//! `palisade backup`: datasets, the jobs that fill them, and restoring from them.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::schedule::{self, Options, minutes};
+use super::tasks::Wait;
+use super::{List, Named, path_of, send, short, shown, switch, word};
+use crate::cli::client::{escaped, named};
+use crate::cli::print::{number, text, time};
+use crate::cli::table::{Table, all_pages, items};
+use crate::cli::{Failure, Host, ask};
+
+const DATASETS: Table<6> = Table {
+    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
+    row: |dataset| {
+        let counts = ["last", "daily", "weekly", "monthly"].map(|name| (name, dataset[format!("keep_{name}")].as_u64()));
+        let keeps = counts.into_iter().filter_map(|(name, count)| count.filter(|count| 0 < *count).map(|count| format!("{count} {name}")));
+        let [name, host, pool] = [&dataset["name"], &dataset["host"]["name"], &dataset["pool"]].map(word);
+        let checked = if dataset["check"] == true { "yes" } else { "no" };
+        [name, host, pool, number(&dataset["backups"]), keeps.collect::<Vec<_>>().join(", "), checked.to_owned()]
+    },
+    empty: "no datasets; `palisade backup dataset add NAME` adds one",
+};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Manage datasets: the places for backups
+    #[command(subcommand)]
+    Dataset(Dataset),
+    /// Manage the jobs that make backups
+    #[command(subcommand)]
+    Job(Job),
+    /// List backups, the newest first
+    List {
+        /// Only those in this dataset
+        #[arg(long, value_name = "NAME")]
+        dataset: Option<String>,
+        /// Only those of this virtual server
+        #[arg(long, value_name = "NAME")]
+        vps: Option<String>,
+        #[command(flatten)]
+        list: List,
+    },
+    /// Make a new virtual server from a backup, on the host of its dataset
+    Restore {
+        #[command(flatten)]
+        backup: Backup,
+        /// The new server's name [default: the one that it had]
+        #[arg(long = "as", visible_alias = "name", value_name = "NAME")]
+        name: Option<String>,
+        /// Its network [default: the one that it had]
+        #[arg(long, value_name = "NAME")]
+        network: Option<String>,
+        /// Its address [default: the one that it had, if that is free]
+        #[arg(long)]
+        address: Option<String>,
+        /// Give it no network
+        #[arg(long, conflicts_with_all = ["network", "address"])]
+        isolated: bool,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Start a backup in isolation, to see that it boots
+    Check {
+        #[command(flatten)]
+        backup: Backup,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Remove a backup
+    Remove {
+        /// Its id, or the first digits
+        #[arg(value_parser = named)]
+        id: String,
+        #[command(flatten)]
+        host: Host,
+    },
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Backup {
+    /// The id of a backup or a recovery point; or a server's name for its newest backup
+    #[arg(value_parser = named)]
+    backup: String,
+    #[command(flatten)]
+    host: Host,
+}
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Dataset {
+    /// Add a dataset. Without counts it keeps the last 7 backups of each server
+    Add {
+        #[command(flatten)]
+        dataset: Named,
+        /// Its host, best one that runs none of the servers [default: the one that is asked]
+        #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
+        on: Option<String>,
+        /// Its pool, of the same kind as those of the servers [default: the host's first]
+        #[arg(long, value_name = "NAME")]
+        pool: Option<String>,
+        /// Keep so many of the newest backups
+        #[arg(long, visible_alias = "keep", value_name = "N")]
+        keep_last: Option<u16>,
+        /// Before those, the newest backup of so many days
+        #[arg(long, value_name = "N")]
+        keep_daily: Option<u16>,
+        /// Before those, the newest of so many weeks
+        #[arg(long, value_name = "N")]
+        keep_weekly: Option<u16>,
+        /// Before those, the newest of so many months
+        #[arg(long, value_name = "N")]
+        keep_monthly: Option<u16>,
+        /// Start each new backup in isolation, to see that it boots
+        #[arg(long)]
+        check: bool,
+    },
+    /// List the datasets
+    List(List),
+    /// Remove a dataset that no job uses
+    Remove {
+        #[command(flatten)]
+        dataset: Named,
+        /// Remove its backups too
+        #[arg(long)]
+        with_backups: bool,
+    },
+}
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Job {
+    /// Add a job that makes backups
+    Add {
+        #[command(flatten)]
+        job: Named,
+        /// The dataset that gets the backups
+        #[arg(long, value_name = "NAME")]
+        dataset: String,
+        /// Its cycle: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
+        #[arg(long, value_name = "TIME", value_parser = minutes, default_value = "24h")]
+        every: u16,
+        #[command(flatten)]
+        options: Options,
+    },
+    #[command(flatten)]
+    Other(schedule::Command),
+}
+
+pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Dataset(command) => dataset(command)?,
+        Command::Job(Job::Add { job, dataset, every, options }) => {
+            let mut form = options.form(Some(*every));
+            (form["name"], form["dataset"]) = (json!(job.name), json!(dataset));
+            send(&job.host, "POST", "/schedules", form)?;
+            schedule::say_next(job, "added")?;
+        }
+        Command::Job(Job::Other(command)) => schedule::run(command, "backup")?,
+        Command::List { dataset, vps, list: List { format, host } } => {
+            let given = [("dataset", dataset), ("vps", vps)].into_iter();
+            let filter: String = given.filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?)))).collect();
+            shown::POINTS.print(&all_pages(host, "/backups", &filter)?, *format);
+        }
+        Command::Restore { backup, name, network, address, isolated, wait } => {
+            let form = json!({ "name": name, "network": network, "address": address, "isolated": isolated });
+            backup.start("restore", form, *wait)?.map_or(Ok(()), |task| shown::announce(&backup.host, &task))?;
+        }
+        Command::Check { backup, wait } => backup.start("check", json!({}), *wait)?.iter().for_each(switch::say_tried),
+        Command::Remove { id, host } => {
+            ask(host, "DELETE", &path_of("points", id), None)?;
+            println!("removed the backup {id}");
+        }
+    }
+    Ok(())
+}
+
+impl Backup {
+    fn start(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<Value>, Failure> {
+        let Self { backup, host } = self;
+        let of_server = ask(host, "GET", &format!("/backups?per=1&vps={}", escaped(backup)), None)?;
+        let newest = items(&of_server).first();
+        if let Some(newest) = newest {
+            println!("the newest backup of {backup} is {}, of {}", short(&newest["id"]), time(&newest["taken_at"]));
+        }
+        let path = format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| text(&newest["id"]))));
+        wait.on(host, &send(host, "POST", &path, form)?)
+    }
+}
+
+fn dataset(command: &Dataset) -> Result<(), Failure> {
+    match command {
+        Dataset::Add { dataset: Named { name, host }, on, pool, keep_last, keep_daily, keep_weekly, keep_monthly, check } => {
+            let form = json!({
+                "name": name, "host": on, "pool": pool, "check": check, "keep_last": keep_last,
+                "keep_daily": keep_daily, "keep_weekly": keep_weekly, "keep_monthly": keep_monthly,
+            });
+            send(host, "POST", "/datasets", form)?;
+            println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
+        }
+        Dataset::List(List { format, host }) => DATASETS.print(items(&ask(host, "GET", "/datasets", None)?), *format),
+        Dataset::Remove { dataset: Named { name, host }, with_backups } => {
+            ask(host, "DELETE", &format!("{}?with_backups={with_backups}", path_of("datasets", name)), None)?;
+            println!("removed the dataset {name}");
+        }
+    }
+    Ok(())
+}

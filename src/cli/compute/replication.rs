@@ -1,0 +1,75 @@
+//! `palisade replication`: second copies of virtual servers on other hosts.
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use super::schedule::{self, Options, minutes};
+use super::{Named, bytes, send, span, word};
+use crate::cli::{Failure, Host};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Measure the link to a host, and add a job that copies virtual servers there
+    Add {
+        #[command(flatten)]
+        job: Named,
+        /// The host that keeps the copies
+        #[arg(long, value_name = "HOST")]
+        to: String,
+        /// Its cycle: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
+        #[arg(long, value_name = "TIME", value_parser = minutes)]
+        every: u16,
+        /// Recovery points to keep of each server, up to 64 [default: 2]
+        #[arg(long, value_name = "N")]
+        keep: Option<u16>,
+        #[command(flatten)]
+        options: Options,
+        /// Do not measure the link
+        #[arg(long)]
+        no_measure: bool,
+    },
+    /// Measure the link to a host, and foretell the time of a full copy
+    Measure {
+        /// The host that would keep the copies
+        #[arg(long, value_name = "HOST")]
+        to: String,
+        #[command(flatten)]
+        host: Host,
+    },
+    #[command(flatten)]
+    Job(schedule::Command),
+}
+
+pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Add { job, to, every, keep, options, no_measure } => {
+            let (mut form, mut link) = (options.form(Some(*every)), options.selection());
+            (form["name"], form["to"], form["keep"], link["to"]) = (json!(job.name), json!(to), json!(keep), json!(to));
+            // A job for servers that are still to come has no link yet, and one that is down now may be
+            // up at its first run.
+            let measured = (!no_measure).then(|| send(&job.host, "POST", "/links/measure", link));
+            send(&job.host, "POST", "/schedules", form)?;
+            match measured {
+                Some(Ok(link)) => say_measured(&link, Some(u64::from(*every) * 60)),
+                Some(Err(failure)) => println!("the link is not measured ({failure})"),
+                None => {}
+            }
+            schedule::say_next(job, "added")
+        }
+        Command::Measure { to, host } => {
+            say_measured(&send(host, "POST", "/links/measure", json!({ "to": to }))?, None);
+            Ok(())
+        }
+        Command::Job(command) => schedule::run(command, "replication"),
+    }
+}
+
+fn say_measured(link: &Value, cycle_seconds: Option<u64>) {
+    let (from, to, rate) = (word(&link["from"]["name"]), word(&link["to"]["name"]), &link["rate"]);
+    let low = if rate["warning"].is_null() { "" } else { ", less than the 25 Mbps that replication should have" };
+    println!("the link from {from} to {to} carries {:.1} Mbps{low}", rate["link_mbps"].as_f64().unwrap_or(0.0));
+    if let Some(seconds) = link["first_copy_seconds"].as_u64() {
+        let longer = cycle_seconds.filter(|cycle| *cycle < seconds).map(|cycle| format!("; the cycle is only {}", span(cycle)));
+        println!("a full copy of {} needs about {}{}", bytes(&link["first_copy_bytes"]), span(seconds), longer.unwrap_or_default());
+    }
+}

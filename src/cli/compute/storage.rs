@@ -1,0 +1,175 @@
+//! `palisade storage` and `palisade template`: what a host needs before its first virtual server.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it starts the engine service")]
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use clap::{Args, Subcommand};
+use engines::Client;
+use log_format::event::Survey;
+use projections::plan::orders::{Answer, Order};
+use serde_json::{Value, json};
+
+use super::tasks::Wait;
+use super::{List, bytes, missing, send, size, word};
+use crate::cli::print::plain;
+use crate::cli::table::{Table, items};
+use crate::cli::{Failure, Format, Host, ask, block_on};
+
+/// The package's unit, and the folder that it serves.
+const UNIT: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
+/// How often, and how long apart, a unit that was just started is asked.
+const KNOCKS: (u32, Duration) = (150, Duration::from_millis(200));
+
+const POOLS: Table<7> = Table {
+    headings: ["HOST", "POOL", "KIND", "SIZE", "FREE", "LOCATION", "PROBLEM"],
+    row: |pool| {
+        let [name, kind, location] = ["name", "kind", "location"].map(|key| word(&pool[key]));
+        let [total, free] = ["total_bytes", "free_bytes"].map(|key| bytes(&pool[key]));
+        [word(&pool["host"]["name"]), name, kind, total, free, location, missing(&pool["missing"])]
+    },
+    empty: "no pools",
+};
+
+const TEMPLATES: Table<3> = Table {
+    headings: ["TEMPLATE", "ENGINE", "ABOUT"],
+    row: |template| {
+        let lack = Some(missing(&template["missing"])).filter(|lack| !lack.is_empty());
+        let lack = lack.map(|lack| format!(" Not ready: {lack}")).unwrap_or_default();
+        [word(&template["name"]), word(&template["engine"]), word(&template["about"]) + &lack]
+    },
+    empty: "no templates",
+};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Start this host's engine service, which needs root, and make a pool for virtual servers
+    Init(Init),
+    /// List the pools of all hosts, and what each host lacks to run virtual servers
+    List(List),
+}
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Templates {
+    /// List the templates from which virtual servers are made
+    List(List),
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Init {
+    /// Keep the pool in a new file of this size, such as 8G, on any file system
+    #[arg(long = "loop", value_name = "SIZE", value_parser = size, conflicts_with = "path")]
+    loop_bytes: Option<u64>,
+    /// Keep it in this empty folder, or for zfs below this dataset
+    #[arg(long, value_name = "FOLDER|DATASET")]
+    path: Option<String>,
+    /// btrfs or zfs for containers, qcow2 for virtual machines [default: btrfs]
+    #[arg(long, value_parser = ["btrfs", "zfs", "qcow2"])]
+    kind: Option<String>,
+    /// The pool's name [default: its kind]
+    #[arg(long)]
+    name: Option<String>,
+    /// Another host, whose engine service runs already
+    #[arg(long = "host", value_name = "HOST")]
+    on: Option<String>,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Init(arguments) => init(arguments),
+        Command::List(List { format, host }) => {
+            let hosts = ask(host, "GET", "/storage", None)?;
+            let pools = items(&hosts).iter().flat_map(|row| items(&row["pools"]).iter().map(|pool| with_host(pool, row)));
+            POOLS.print(&pools.collect::<Vec<_>>(), *format);
+            items(&hosts).iter().filter(|_| *format == Format::Text).for_each(say_what_lacks);
+            Ok(())
+        }
+    }
+}
+
+pub(in crate::cli) fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
+    let catalogue = ask(host, "GET", "/templates", None)?;
+    TEMPLATES.print(items(&catalogue), *format);
+    if *format == Format::Text && !catalogue["missing"].is_null() {
+        println!("this host is not ready: {}", missing(&catalogue["missing"]));
+    }
+    Ok(())
+}
+
+fn with_host(pool: &Value, row: &Value) -> Value {
+    let mut pool = pool.clone();
+    pool["host"] = row["host"].clone();
+    pool
+}
+
+fn say_what_lacks(row: &Value) {
+    if !row["missing"].is_null() {
+        println!("host {} is not ready: {} there", word(&row["host"]["name"]), missing(&row["missing"]));
+    }
+    if !row["virtualization_warning"].is_null() {
+        println!("{}", word(&row["virtualization_warning"]));
+    }
+}
+
+fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Failure> {
+    if on.is_none() && !host.is_remote() {
+        let survey = running_service(&host.load()?.data)?;
+        let is_bare = loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
+        if is_bare && !survey.pools.is_empty() {
+            let pools: Vec<_> = survey.pools.iter().map(|pool| plain(&pool.name)).collect();
+            println!("the engine service runs; its pools: {}", pools.join(", "));
+            return Ok(());
+        }
+    }
+    let form = json!({ "loop_bytes": loop_bytes, "path": path, "kind": kind, "name": name, "host": on });
+    let Some(task) = Wait { no_wait: false }.on(host, &send(host, "POST", "/storage/pools", form)?)? else {
+        return Ok(());
+    };
+    println!("made the pool {} on {}", word(&task["pool"]), word(&task["host"]["name"]));
+    let hosts = ask(host, "GET", "/storage", None)?;
+    let row = items(&hosts).iter().find(|row| row["host"] == task["host"]).unwrap_or(&Value::Null);
+    match missing(&row["missing"]) {
+        _ if kind.as_deref() == Some("qcow2") => row["virtualization_warning"].as_str().iter().for_each(|line| println!("{line}")),
+        lack if !lack.is_empty() => println!("before its first virtual server: {lack}"),
+        _ => {}
+    }
+    Ok(())
+}
+
+fn survey(client: &Client) -> Option<Survey> {
+    let answer = block_on(async { client.order(Order::Survey).await.map_err(anyhow::Error::from) });
+    if let Ok(Answer::Survey(survey)) = answer { Some(survey) } else { None }
+}
+
+/// Starts the engine service unless it runs: as the package's unit, or else by itself.
+fn running_service(data: &Path) -> Result<Survey, Failure> {
+    let (client, (unit, folder)) = (Client::beside(data), UNIT);
+    if let Some(survey) = survey(&client) {
+        return Ok(survey);
+    }
+    if !rustix::process::geteuid().is_root() {
+        let advice = "virtual servers need the engine service, which only root can start; run this command with sudo";
+        return Err(Failure::Refused(advice.to_owned()));
+    }
+    let has_unit = Path::new("/run/systemd/system").exists() && Path::new("/usr/lib/systemd/system").join(unit).exists();
+    if has_unit && client.directory() == Path::new(folder) {
+        let status = std::process::Command::new("systemctl").args(["enable", "--now", "--quiet", unit]).status();
+        if !status.context("run systemctl")?.success() {
+            return Err(anyhow!("{unit} does not start; see `journalctl -u {unit}`").into());
+        }
+    } else {
+        let owner = data.metadata().with_context(|| format!("read {} (has the host run yet?)", data.display()))?.uid();
+        let program = std::env::current_exe().context("find this program")?;
+        engines::spawn(&program, &client, owner).context("start the engine service")?;
+    }
+    let knock = |_| survey(&client).or_else(|| {
+        std::thread::sleep(KNOCKS.1);
+        None
+    });
+    Ok((0..KNOCKS.0).find_map(knock).context("the engine service does not answer")?)
+}

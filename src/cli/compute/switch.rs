@@ -1,0 +1,111 @@
+//! The commands of `palisade vps` about recovery points and other hosts.
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use super::vps::Waited;
+use super::{List, path_of, shown, tasks, word};
+use crate::cli::client::named;
+use crate::cli::table::all_pages;
+use crate::cli::{Failure, Format, ask};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// List the recovery points of a virtual server: their age and where they are
+    Points {
+        /// Its name
+        #[arg(value_parser = named)]
+        name: String,
+        /// Remove this point first
+        #[arg(long, value_name = "POINT", value_parser = named)]
+        remove: Option<String>,
+        #[command(flatten)]
+        list: List,
+    },
+    /// Bring a virtual server to another host with all its data. It stops for the last changes only
+    Move {
+        #[command(flatten)]
+        target: Waited,
+        /// The new host
+        #[arg(long, value_name = "HOST")]
+        to: String,
+    },
+    /// Continue a virtual server on another host from a recovery point, also if its host is down
+    Takeover {
+        #[command(flatten)]
+        target: Waited,
+        /// The host with the recovery point
+        #[arg(long, value_name = "HOST")]
+        to: String,
+        /// The recovery point [default: the newest]
+        #[arg(long, value_name = "ID")]
+        point: Option<String>,
+        /// A note for the audit log
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+        /// Do not wait until a silent host has surely stopped the server
+        #[arg(long, requires = "i_know_the_source_is_off")]
+        force: bool,
+        /// Confirms --force: if that host is on, the server runs twice
+        #[arg(long, requires = "force")]
+        i_know_the_source_is_off: bool,
+    },
+    /// Start the newest recovery point in isolation, to see that a takeover would work
+    Drill {
+        #[command(flatten)]
+        target: Waited,
+        /// The host with the recovery point
+        #[arg(long, value_name = "HOST")]
+        on: String,
+    },
+    /// Move a virtual server back to its former host, with all that it has written since
+    Failback(Waited),
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Points { name, remove, list: List { format, host } } => {
+            let path = path_of("vps", name);
+            remove.iter().try_for_each(|point| ask(host, "DELETE", &path_of("points", point), None).map(drop))?;
+            shown::POINTS.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
+            let recovery = &ask(host, "GET", &format!("{path}?usage=false"), None)?["recovery"];
+            if *format == Format::Text && !recovery.is_null() {
+                println!("\nnewest recovery point on another host: {}", shown::recovery(recovery));
+            }
+            Ok(())
+        }
+        Command::Move { target, to } => switch(target, "move", json!({ "to": to })),
+        Command::Failback(target) => switch(target, "failback", json!({})),
+        Command::Takeover { target, to, point, reason, force, .. } => {
+            switch(target, "takeover", json!({ "to": to, "point": point, "reason": reason, "source_is_off": force }))
+        }
+        Command::Drill { target, on } => {
+            target.start("drill", json!({ "to": on }))?.iter().for_each(say_tried);
+            Ok(())
+        }
+    }
+}
+
+fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
+    let Some(task) = target.start(verb, form)? else { return Ok(()) };
+    shown::announce(&target.vps.host, &task)?;
+    let (name, former) = (word(&task["vps"]["name"]), word(&task["host"]["name"]));
+    match word(&task["mac_held_by"]) {
+        _ if verb != "takeover" => println!("copied: {}", tasks::detail(&task)),
+        holder if !holder.is_empty() => println!("its MAC address is new, since {holder} has the one of the recovery point"),
+        _ if task["address"].is_null() => {}
+        _ => println!("it has the MAC address of its recovery point"),
+    }
+    if verb == "takeover" {
+        println!("to go back with all new data: palisade vps failback {name}");
+        println!("to protect it meanwhile: palisade replication add {name}-back --to {former} --every 4h --vps {name}");
+    }
+    Ok(())
+}
+
+/// Says how a start in isolation went.
+pub(super) fn say_tried(task: &Value) {
+    let sip = if task["answers_sip"] == true { "answered SIP" } else { "stayed up, but answered no SIP on port 5060" };
+    let (name, host) = (word(&task["vps"]["name"]), word(&task["host"]["name"]));
+    println!("a copy of {name} started on {host} in isolation and {sip}; the copy is removed");
+}

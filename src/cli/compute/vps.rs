@@ -1,0 +1,316 @@
+//! `palisade vps`: the life of a virtual server.
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use serde_json::{Map, Value, json};
+
+use super::tasks::Wait;
+use super::{List, Named, path_of, send, shown, size, switch, word};
+use crate::cli::address::seconds;
+use crate::cli::client::named;
+use crate::cli::table::all_pages;
+use crate::cli::{DocumentFormat, Failure, Host, ask, secret};
+
+const EXCLUSIONS: [&str; 3] = ["never", "next", "always"];
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Make a virtual server and start it
+    Create(Create),
+    /// List the virtual servers
+    List(List),
+    /// Show a virtual server with its storage and its busiest processes
+    Show {
+        /// Output format
+        #[arg(long, value_enum, default_value = "text")]
+        format: DocumentFormat,
+        #[command(flatten)]
+        vps: Named,
+    },
+    /// Start a virtual server
+    Start(Waited),
+    /// Ask a virtual server to stop, and kill it after its grace period
+    Stop {
+        /// Seconds until the kill, up to 600 [default: the server's own, 60]
+        #[arg(long, value_name = "SECONDS", value_parser = grace)]
+        grace: Option<u64>,
+        #[command(flatten)]
+        target: Waited,
+    },
+    /// Give a virtual server another name
+    Rename {
+        #[command(flatten)]
+        vps: Named,
+        /// The new name
+        new: String,
+    },
+    /// Change memory, grace period, backups or the rules of protection of a virtual server
+    Set(Set),
+    /// Change the MAC address of a virtual server
+    Mac {
+        #[command(flatten)]
+        vps: Named,
+        /// The new address, such as 02:00:5e:10:00:01
+        mac: String,
+        /// Change it at once, and tell the neighbours. Without this it applies at the next start
+        #[arg(long)]
+        live: bool,
+    },
+    /// Copy a virtual server on its host, and start the copy with new addresses
+    Clone(CloneVps),
+    /// Stop a virtual server, and delete it with its data and recovery points. Its backups stay
+    Delete {
+        /// Do not ask; only a terminal is asked
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        target: Waited,
+    },
+    #[command(flatten)]
+    Switch(switch::Command),
+}
+
+/// A virtual server, and whether to wait for it.
+#[derive(Args)]
+pub(in crate::cli) struct Waited {
+    #[command(flatten)]
+    pub(super) vps: Named,
+    #[command(flatten)]
+    pub(super) wait: Wait,
+}
+
+#[derive(Args)]
+struct Card {
+    /// Its network [default: the only one, or that of the original]
+    #[arg(long, value_name = "NAME")]
+    network: Option<String>,
+    /// Its address [default: the next free one]
+    #[arg(long)]
+    address: Option<String>,
+    /// Its MAC address [default: a new one]
+    #[arg(long)]
+    mac: Option<String>,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Create {
+    #[command(flatten)]
+    target: Waited,
+    /// A template of `palisade template list` [default: busybox]
+    #[arg(long, value_name = "NAME", conflicts_with = "image")]
+    template: Option<String>,
+    /// An image on its host: an OCI layout, or for qemu a qcow2 disk
+    #[arg(long, value_name = "PATH")]
+    image: Option<PathBuf>,
+    /// Read root's password from standard input. An OCI image needs one that is not its own
+    #[arg(long)]
+    root_password_stdin: bool,
+    #[command(flatten)]
+    card: Card,
+    /// Its memory, such as 64M or 2G [default: 512M]
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    memory: Option<u64>,
+    /// Seconds that it gets to stop by itself [default: 60]
+    #[arg(long, value_name = "SECONDS", value_parser = grace)]
+    grace: Option<u64>,
+    /// The host that runs it [default: the one that is asked, or another that can]
+    #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
+    on: Option<String>,
+    /// Its pool [default: the host's first]
+    #[arg(long, value_name = "NAME")]
+    pool: Option<String>,
+    /// Its partition [default: system]
+    #[arg(long, value_name = "NAME")]
+    partition: Option<String>,
+    /// A container or a virtual machine [default: lxc]
+    #[arg(long, value_parser = ["lxc", "qemu"])]
+    engine: Option<String>,
+    /// Let qemu emulate the processor where virtualization is not active. That is many times slower
+    #[arg(long)]
+    allow_emulation: bool,
+    /// Leave it stopped
+    #[arg(long)]
+    no_start: bool,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct CloneVps {
+    #[command(flatten)]
+    target: Waited,
+    /// The name of the clone
+    #[arg(value_parser = named)]
+    new: String,
+    #[command(flatten)]
+    card: Card,
+    /// Include the clone in this replication job
+    #[arg(long, value_name = "JOB")]
+    replicate: Option<String>,
+    /// When backup jobs leave the clone out [default: never]
+    #[arg(long, value_name = "WHEN", value_parser = EXCLUSIONS)]
+    exclude_from_backup: Option<String>,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Set {
+    #[command(flatten)]
+    vps: Named,
+    #[command(flatten)]
+    changes: Changes,
+}
+
+#[derive(Args)]
+#[group(required = true, multiple = true)]
+struct Changes {
+    /// Its memory from the next start on, such as 2G
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    memory: Option<u64>,
+    /// Seconds that it gets to stop by itself, up to 600
+    #[arg(long, value_name = "SECONDS", value_parser = grace)]
+    grace: Option<u64>,
+    /// When backup jobs leave it out
+    #[arg(long, value_name = "WHEN", value_parser = EXCLUSIONS)]
+    exclude_from_backup: Option<String>,
+    /// The mode of a rule for attacks on this server: off, observe, enforce, or cluster for the
+    /// cluster's setting
+    #[arg(long, value_name = "RULE=MODE", value_parser = rule)]
+    rule: Vec<(String, String)>,
+    /// Bad registrations a minute that block a source here; 0: the cluster's setting
+    #[arg(long, value_name = "N")]
+    bad_registrations_per_minute: Option<u32>,
+}
+
+fn grace(typed: &str) -> Result<u64, String> {
+    typed.parse().or_else(|_| seconds(typed))
+}
+
+fn rule(typed: &str) -> Result<(String, String), &'static str> {
+    let (rule, mode) = typed.split_once('=').ok_or("write a rule and its mode, such as sweep=observe")?;
+    Ok((rule.to_owned(), mode.to_owned()))
+}
+
+pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Create(arguments) => create(arguments),
+        Command::List(List { format, host }) => {
+            let servers = all_pages(host, "/vps", "")?;
+            let catalogue = if servers.is_empty() { ask(host, "GET", "/templates", None)? } else { Value::Null };
+            shown::list(&servers, &catalogue["missing"], *format);
+            Ok(())
+        }
+        Command::Show { format, vps: Named { name, host } } => {
+            let vps = ask(host, "GET", &path_of("vps", name), None)?;
+            match format {
+                DocumentFormat::Text => shown::print(&vps),
+                DocumentFormat::Json => println!("{vps:#}"),
+            }
+            Ok(())
+        }
+        Command::Start(target) => power(target, "start", json!({})),
+        Command::Stop { grace, target } => power(target, "stop", json!({ "grace_seconds": grace })),
+        Command::Rename { vps: Named { name, host }, new } => {
+            send(host, "PATCH", &path_of("vps", name), json!({ "name": new }))?;
+            println!("{name} is now called {new}");
+            Ok(())
+        }
+        Command::Set(arguments) => set(arguments),
+        Command::Mac { vps: Named { name, host }, mac, live } => {
+            send(host, "PUT", &format!("{}/mac", path_of("vps", name)), json!({ "mac": mac, "live": live }))?;
+            let vps = if *live { shown::settled(host, name)? } else { ask(host, "GET", &path_of("vps", name), None)? };
+            println!("{name} has the MAC address {}", shown::mac(&vps));
+            Ok(())
+        }
+        Command::Clone(CloneVps { target, new, card, replicate, exclude_from_backup }) => {
+            let Card { network, address, mac } = card;
+            let form = json!({
+                "name": new, "network": network, "address": address, "mac": mac,
+                "replicate": replicate, "exclude_from_backup": exclude_from_backup,
+            });
+            target.start("clone", form)?.map_or(Ok(()), |task| shown::announce(&target.vps.host, &task))
+        }
+        Command::Delete { yes, target } => delete(target, *yes),
+        Command::Switch(command) => switch::run(command),
+    }
+}
+
+impl Waited {
+    /// Starts a task for this server, and returns it once it is done.
+    pub(super) fn start(&self, verb: &str, form: Value) -> Result<Option<Value>, Failure> {
+        let Named { name, host } = &self.vps;
+        self.wait.on(host, &send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?)
+    }
+}
+
+fn create(arguments: &Create) -> Result<(), Failure> {
+    let Create { target: Waited { vps: Named { name, host }, wait }, card, .. } = arguments;
+    let image = arguments.image.as_ref().map(std::path::absolute).transpose().map_err(anyhow::Error::from)?;
+    let form = json!({
+        "name": name,
+        "template": arguments.template,
+        "image": image.map(|path| path.to_string_lossy().into_owned()),
+        "root_password": arguments.root_password_stdin.then(secret::password).transpose()?,
+        "network": card.network,
+        "address": card.address,
+        "mac": card.mac,
+        "memory_bytes": arguments.memory,
+        "grace_seconds": arguments.grace,
+        "host": arguments.on,
+        "pool": arguments.pool,
+        "partition": arguments.partition,
+        "engine": arguments.engine,
+        "allow_emulation": arguments.allow_emulation,
+        "start": !arguments.no_start,
+    });
+    wait.on(host, &send(host, "POST", "/vps", form)?)?.map_or(Ok(()), |task| shown::announce(host, &task))
+}
+
+fn power(Waited { vps: Named { name, host }, wait }: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
+    send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?;
+    if wait.no_wait {
+        println!("{name} is to {verb}");
+        return Ok(());
+    }
+    let vps = shown::settled(host, name)?;
+    match shown::stop(&vps["last_stop"]) {
+        how if vps["state"] == "stopped" && !how.is_empty() => println!("{name} has stopped {how}"),
+        _ => println!("{}", shown::whereabouts(&vps)),
+    }
+    Ok(())
+}
+
+fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> {
+    let path = path_of("vps", name);
+    let mut form = json!({
+        "memory_bytes": changes.memory,
+        "grace_seconds": changes.grace,
+        "exclude_from_backup": changes.exclude_from_backup,
+    });
+    if !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some() {
+        let vps = ask(host, "GET", &format!("{path}?usage=false"), None)?;
+        let mut rules: Map<String, Value> = vps["rules"].as_object().cloned().unwrap_or_default();
+        rules.extend(changes.rule.iter().map(|(rule, mode)| (rule.clone(), mode.as_str().into())));
+        rules.retain(|_, mode| *mode != "cluster");
+        let limit = changes.bad_registrations_per_minute.map(u64::from).or(vps["bad_registrations_per_minute"].as_u64());
+        form["protection"] = json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
+    }
+    send(host, "PATCH", &path, form)?;
+    println!("changed {name}{}", if changes.memory.is_some() { "; the memory applies at its next start" } else { "" });
+    Ok(())
+}
+
+fn delete(Waited { vps: Named { name, host }, wait }: &Waited, is_sure: bool) -> Result<(), Failure> {
+    if !is_sure && std::io::stdin().is_terminal() {
+        let known = word(&ask(host, "GET", &format!("{}?usage=false", path_of("vps", name)), None)?["name"]);
+        eprint!("This deletes {known} with all its data and recovery points. Type its name to go on: ");
+        let mut typed = String::new();
+        std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+        if typed.trim() != known {
+            return Err(Failure::Refused(format!("that is not {known}, so nothing was deleted")));
+        }
+    }
+    if wait.on(host, &ask(host, "DELETE", &path_of("vps", name), None)?)?.is_some() {
+        println!("deleted {name}");
+    }
+    Ok(())
+}

@@ -1,0 +1,6 @@
+//! Virtual servers on this host: the tasks that keep its engine service in step with the log, and
+//! the transfers to and from other hosts.
+
+pub(crate) mod duties;
+pub(crate) mod host;
+pub(crate) mod tasks;

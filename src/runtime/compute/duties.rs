@@ -1,0 +1,194 @@
+//! Background task that carries out this host's duties: steps of jobs, starts and stops, and the
+//! removal of leftovers. [`projections::plan::duties`] says what they are.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::ROOT_PASSWORD;
+use futures_util::FutureExt;
+use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
+use log_format::ids::VpsId;
+use projections::decide::Report;
+use projections::plan::duties::{Action, Duty, Name, duties};
+use projections::plan::orders::{Answer, Order, Password};
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+
+use super::host::EngineHost;
+use crate::runtime::runner::{Next, Ran, Task};
+
+/// How often the engines are asked what runs, while the log says nothing new.
+const OBSERVE_EVERY: Duration = Duration::from_secs(2);
+/// How long the same start, stop or removal waits after an attempt: a server that ends at once must
+/// not fill the log.
+const REST: Duration = Duration::from_secs(15);
+/// Duties of each kind at work at once. A host that boots starts its servers in turns.
+const MAX_AT_WORK: usize = 16;
+/// Attempts to report a server's condition. A server must be able to start without a majority.
+const CONDITION_TRIES: u32 = 5;
+
+pub(crate) struct DutyTask {
+    engines: Arc<EngineHost>,
+    /// Each with its turn. It ends with whether an engine has tried it.
+    at_work: BTreeMap<Name, (u64, JoinHandle<bool>)>,
+    /// The turn of a duty's last attempt, and the end of its rest.
+    resting: BTreeMap<Name, (u64, Duration)>,
+    /// The state's revision and the monotonic time of the last plan.
+    planned: (u64, Duration),
+}
+
+impl Task for DutyTask {
+    const NAME: &'static str = "vps_duties";
+    const PAUSE: Duration = Duration::from_millis(20);
+
+    async fn run_once(&mut self) -> Ran {
+        let (host, this) = (Arc::clone(&self.engines.host), self.engines.this());
+        let (revision, has_engines) = {
+            let views = host.views();
+            (views.compute.revision(), views.compute.host(this).is_some())
+        };
+        if !has_engines {
+            return Ran::well(Next::After(OBSERVE_EVERY / 4));
+        }
+        let now = host.clocks.now().monotonic;
+        // Before the look at the engines, which must be newer than the end of every duty.
+        let has_reaped = self.reap(now);
+        if has_reaped || revision != self.planned.0 || self.planned.1 + OBSERVE_EVERY <= now {
+            self.planned = (revision, now);
+            let running = if let Ok(Answer::Running(running)) = self.engines.look(Order::Observe).await {
+                Some(running)
+            } else {
+                None
+            };
+            let wanted = duties(&host.views().compute, this, running.as_deref());
+            self.follow(wanted);
+        }
+        // A duty ends a moment after its report is in the log.
+        Ran::well(Next::OnLogOrAfter(if self.at_work.is_empty() {
+            OBSERVE_EVERY
+        } else {
+            OBSERVE_EVERY / 40
+        }))
+    }
+}
+
+impl DutyTask {
+    pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, at_work: BTreeMap::new(), resting: BTreeMap::new(), planned: (0, Duration::ZERO) }
+    }
+
+    /// Forgets the duties that have ended; returns whether one of them has reached an engine.
+    fn reap(&mut self, now: Duration) -> bool {
+        self.resting.retain(|_, (_, until)| now < *until);
+        let mut has_reaped = false;
+        for (name, (turn, work)) in self.at_work.extract_if(.., |_, (_, work)| work.is_finished()) {
+            has_reaped = true;
+            // A report that changed nothing is not repeated at once either.
+            let rest = if matches!(work.now_or_never(), Some(Ok(false))) { OBSERVE_EVERY / 2 } else { REST };
+            self.resting.insert(name, (turn, now + rest));
+        }
+        has_reaped
+    }
+
+    fn follow(&mut self, wanted: Vec<Duty>) {
+        let is_dropped =
+            |name: &Name| !matches!(name, Name::Power(_)) && !wanted.iter().any(|duty| duty.name == *name);
+        for (_, (_, work)) in self.at_work.extract_if(.., |name, _| is_dropped(name)) {
+            work.abort();
+        }
+        let is_at_step =
+            |job| wanted.iter().any(|duty| matches!(duty.name, Name::Step(own, ..) if own == job));
+        self.engines.progress().retain(|job, _| is_at_step(*job));
+        for duty in wanted {
+            let is_alike = |name: &&Name| std::mem::discriminant(*name) == std::mem::discriminant(&duty.name);
+            let is_resting = self.resting.get(&duty.name).is_some_and(|(turn, _)| *turn == duty.turn);
+            // Waiting for a lease and telling cost nothing, and a takeover must not queue behind them.
+            let is_telling = matches!(duty.action, Action::Tell(_));
+            let has_room = is_telling || self.at_work.keys().filter(is_alike).count() < MAX_AT_WORK;
+            if has_room && !is_resting && !self.at_work.contains_key(&duty.name) {
+                let (name, turn) = (duty.name.clone(), duty.turn);
+                self.at_work.insert(name, (turn, tokio::spawn(carry_out(Arc::clone(&self.engines), duty))));
+            }
+        }
+    }
+}
+
+/// Does a duty and reports on it; returns whether it needs a rest before it is done again.
+async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
+    sleep(duty.after).await;
+    let report = match &duty.action {
+        Action::Tell(report) => Some(report.clone()),
+        Action::Ship(shipment) => duty.report_step(engines.ship(shipment).await.map(Output::Sent)),
+        Action::Order(order, secret) => {
+            duty.report(give(&engines, &duty, order.clone(), secret.clone()).await)
+        }
+        Action::Both(first, second) => {
+            drop(engines.client.order(first.clone()).await);
+            duty.report(engines.client.order(second.clone()).await)
+        }
+        Action::StartLeased(order) => {
+            if engines.renew_leases().await.is_err() || !is_still_wanted(&engines, &duty) {
+                return false;
+            }
+            duty.report(give(&engines, &duty, order.clone(), None).await)
+        }
+    };
+    let is_power = matches!(duty.name, Name::Power(_));
+    let Some(report) = report else { return !is_power };
+    // The leader ignores a report that comes late, so a step's result is repeated until it is heard.
+    for _ in 0..if is_power { CONDITION_TRIES } else { u32::MAX } {
+        match engines.tell(report.clone()).await {
+            Ok(()) => break,
+            Err(_) => sleep(OBSERVE_EVERY / 2).await,
+        }
+    }
+    is_power && !matches!(duty.action, Action::Tell(_))
+}
+
+/// Whether the state that a majority has just confirmed asks for the same start.
+fn is_still_wanted(engines: &EngineHost, duty: &Duty) -> bool {
+    duties(&engines.host.views().compute, engines.this(), Some(&[])).contains(duty)
+}
+
+async fn give(
+    engines: &EngineHost,
+    duty: &Duty,
+    mut order: Order,
+    secret: Option<Sealed>,
+) -> Result<Answer, Problem> {
+    if let (Order::MakeVolume { password, .. }, Some(sealed)) = (&mut order, secret) {
+        let opened = engines.secrets.open(sealed, ROOT_PASSWORD.to_owned()).await;
+        let opened = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
+        *password = Some(Password(String::from_utf8_lossy(&opened).into_owned()));
+    }
+    if let Order::Start(fence, _) = &order {
+        note_own_end(engines, fence.vps, duty.turn).await;
+    }
+    let report = |progress| {
+        if let Name::Step(job, ..) = duty.name {
+            engines.progress().insert(job, progress);
+        }
+    };
+    let answer = engines.client.order_with_progress(order, report).await;
+    match &answer {
+        // The log has a pool before its job ends.
+        Ok(Answer::Survey(_)) => drop(engines.survey().await),
+        Ok(_) => {}
+        Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
+    }
+    answer
+}
+
+/// Writes down that a server which is about to start had ended without an order.
+async fn note_own_end(engines: &EngineHost, vps: VpsId, turn: u64) {
+    let ran = engines
+        .host
+        .views()
+        .compute
+        .vps(vps)
+        .is_some_and(|vps| matches!(vps.condition.0, Condition::Running(_)));
+    if ran && engines.host.leader().is_some() {
+        drop(engines.tell(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
+    }
+}

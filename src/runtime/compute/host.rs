@@ -1,0 +1,251 @@
+//! This host's engine service, as tasks, the API and other hosts use it.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api::ports::{Engines, Secrets, SubmitError};
+use bytes::Bytes;
+use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
+use engines::{Client, streams};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::event::{HostRole, Problem, ProblemCode, Rate, Survey, Transfer};
+use log_format::ids::{HostId, JobId, VpsId};
+use projections::decide::{Caller, CommandBody, HOUSEKEEPING, Rejection, Report, Wish};
+use projections::plan::duties;
+use projections::plan::orders::{Answer, Order, Progress, Shipment, Space, Usage};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+
+use crate::config::Config;
+use crate::runtime::handle::HostHandle;
+
+/// Before a question of another host on the bulk connection.
+const QUESTION: &[u8] = b"engines:";
+/// How long a page waits for figures that are not in the log.
+const FIGURES_WITHIN: Duration = Duration::from_secs(4);
+/// How long an order that only looks may take.
+pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(20);
+
+/// What other hosts may ask. None of it changes a virtual server.
+#[derive(Serialize, Deserialize)]
+enum Question {
+    Progress,
+    Space,
+    Usage(VpsId),
+    Survey,
+    Measure(HostId),
+}
+
+/// This host's side of its engine service.
+pub(crate) struct EngineHost {
+    pub(super) host: Arc<HostHandle>,
+    pub(super) client: Client,
+    pub(super) secrets: Arc<dyn Secrets>,
+    lease_seconds: u32,
+    /// Of the steps that this host is doing.
+    progress: Mutex<BTreeMap<JobId, Progress>>,
+    /// Surveys and renewals go one at a time, so that no old one overtakes a new one.
+    surveying: tokio::sync::Mutex<()>,
+    leasing: tokio::sync::Mutex<()>,
+}
+
+impl EngineHost {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
+        Self {
+            host,
+            client: Client::beside(&config.data),
+            secrets,
+            lease_seconds: config.lease_seconds,
+            progress: Mutex::default(),
+            surveying: tokio::sync::Mutex::default(),
+            leasing: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub(super) fn this(&self) -> HostId {
+        self.host.identity.host
+    }
+
+    pub(super) fn progress(&self) -> MutexGuard<'_, BTreeMap<JobId, Progress>> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Gives an order that only looks.
+    pub(super) async fn look(&self, order: Order) -> Result<Answer, Problem> {
+        let late =
+            || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
+        timeout(LOOK_WITHIN, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
+    }
+
+    pub(super) async fn tell(&self, report: Report) -> Result<(), String> {
+        let body = CommandBody::compute(Wish::Report(report));
+        match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
+            Ok(_) => Ok(()),
+            Err(SubmitError::Rejected(refusal)) => Err(refusal.detail),
+            Err(SubmitError::NoLeader { .. } | SubmitError::Busy | SubmitError::Unknown) => {
+                Err("the cluster takes no report now".to_owned())
+            }
+        }
+    }
+
+    /// Brings the log up to date with what the service can do. Returns whether that answers.
+    pub(super) async fn survey(&self) -> Result<bool, String> {
+        let _turn = self.surveying.lock().await;
+        let Ok(Answer::Survey(survey)) = self.look(Order::Survey).await else { return Ok(false) };
+        self.tell_survey(Some(survey)).await.map(|()| true)
+    }
+
+    pub(super) async fn tell_survey(&self, survey: Option<Survey>) -> Result<(), String> {
+        let is_known = self.host.views().compute.has_survey(self.this(), survey.as_ref(), self.lease_seconds);
+        if is_known { Ok(()) } else { self.tell(Report::Survey(survey, self.lease_seconds)).await }
+    }
+
+    /// Renews the leases. They count from before the majority was asked, so they end before a
+    /// takeover that the majority did not know of yet stops waiting.
+    pub(super) async fn renew_leases(&self) -> Result<(), Problem> {
+        let _turn = self.leasing.lock().await;
+        let asked = self.host.clocks.now().monotonic;
+        let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
+        self.host.confirm().await.ok_or_else(unconfirmed)?;
+        let order = {
+            let views = self.host.views();
+            let lease = views.compute.host(self.this()).map_or(0, |host| host.lease_seconds);
+            let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
+            duties::lease(
+                &views.compute,
+                self.this(),
+                Duration::from_secs(lease.into()).saturating_sub(passed),
+            )
+        };
+        self.look(order).await.map(drop)
+    }
+
+    pub(super) async fn ship(&self, shipment: &Shipment) -> Result<Transfer, Problem> {
+        let report = |progress| drop(self.progress().insert(shipment.job, progress));
+        if shipment.to_host == self.this() {
+            return streams::copy(&self.client, shipment, report).await;
+        }
+        // From the first recovery point on, another host can take the server over.
+        self.renew_leases().await?;
+        streams::send(&self.client, self.stream_to(shipment.to_host).await?, shipment, report).await
+    }
+
+    /// Takes a transfer of another host, if the log wants exactly that one now.
+    pub(crate) async fn receive(self: Arc<Self>, from: HostId, request: StreamRequest) {
+        let Ok(stream) = request.accept().await else { return };
+        let host = &self.host;
+        let admit = |offered: &Shipment| {
+            let offered = offered.clone();
+            async move {
+                let unconfirmed =
+                    || Problem::new(ProblemCode::TargetUnreachable, "the target hears no majority");
+                host.confirm().await.ok_or_else(unconfirmed)?;
+                let views = host.views();
+                let job = views.compute.job(offered.job).filter(|job| job.host() == from);
+                let wanted = job.and_then(|job| duties::shipment(&views.compute, job));
+                // Points that were removed meanwhile change what is expected, and nothing else.
+                let wanted = wanted.map(|wanted| Shipment { expected_base: offered.expected_base, ..wanted });
+                let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
+                let refused =
+                    || Problem::new(ProblemCode::Fenced, "the target's log has no such transfer any more");
+                is_wanted.then_some(()).ok_or_else(refused)
+            }
+        };
+        if let Err(problem) = streams::receive(&self.client, stream, admit).await {
+            tracing::info!(%from, %problem, "a transfer to this host ended early");
+        }
+    }
+
+    fn unreachable(&self, host: HostId, error: &anyhow::Error) -> Problem {
+        let name =
+            self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible());
+        Problem::new(
+            ProblemCode::TargetUnreachable,
+            format!("target {name} unreachable: {}", error.root_cause()),
+        )
+    }
+
+    async fn connect(&self, host: HostId) -> anyhow::Result<BulkClient> {
+        let address = self.host.address_of(host).ok_or_else(|| anyhow::anyhow!("it is no member"))?;
+        self.host.connect(host, address).await
+    }
+
+    async fn stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
+        let opening = async { anyhow::Ok(self.connect(host).await?.into_stream().await?) };
+        opening.await.map_err(|error| self.unreachable(host, &error))
+    }
+
+    /// Answers another host; `None`: its request is of another kind.
+    pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+        let question = serde_json::from_slice(request.strip_prefix(QUESTION)?);
+        let only_senses =
+            self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly);
+        Some(match question {
+            Ok(Question::Measure(_)) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
+            Ok(question) => self.reply(question).await,
+            Err(_) => Err("this version does not know the question".to_owned()),
+        })
+    }
+
+    async fn reply(&self, question: Question) -> Result<Bytes, String> {
+        let json = match question {
+            Question::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
+            Question::Space => {
+                serde_json::to_vec(&self.look(Order::Space).await.map_err(|problem| problem.detail)?)
+            }
+            Question::Usage(vps) => {
+                serde_json::to_vec(&self.look(Order::Inspect(vps)).await.map_err(|problem| problem.detail)?)
+            }
+            Question::Survey => serde_json::to_vec(&self.survey().await?),
+            Question::Measure(to) => {
+                let measuring = async { streams::measure(self.stream_to(to).await?).await };
+                serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
+            }
+        };
+        json.map(Bytes::from).map_err(|error| error.to_string())
+    }
+
+    async fn ask<T: DeserializeOwned>(&self, host: HostId, question: Question) -> Result<T, String> {
+        let answer = if host == self.this() {
+            self.reply(question).await?
+        } else {
+            let asking = async {
+                let request = [QUESTION, &serde_json::to_vec(&question)?].concat();
+                anyhow::Ok(self.connect(host).await?.owner(request.into()).await?)
+            };
+            asking.await.map_err(|error| format!("{error:#}"))?
+        };
+        serde_json::from_slice(&answer).map_err(|error| error.to_string())
+    }
+
+    async fn figures<T: DeserializeOwned>(&self, host: HostId, question: Question) -> Option<T> {
+        timeout(FIGURES_WITHIN, self.ask(host, question)).await.ok()?.ok()
+    }
+}
+
+impl Engines for EngineHost {
+    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
+        self.figures(host, Question::Progress).map(Option::unwrap_or_default).boxed()
+    }
+
+    fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>> {
+        let answer = self.figures(host, Question::Space);
+        answer.map(|answer| if let Some(Answer::Space(space)) = answer { space } else { Vec::new() }).boxed()
+    }
+
+    fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>> {
+        let answer = self.figures(host, Question::Usage(vps));
+        answer.map(|answer| if let Some(Answer::Usage(usage)) = answer { Some(usage) } else { None }).boxed()
+    }
+
+    fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {
+        self.ask::<bool>(host, Question::Survey).map(drop).boxed()
+    }
+
+    fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {
+        self.ask(from, Question::Measure(to)).boxed()
+    }
+}

@@ -1,0 +1,106 @@
+//! The small background tasks for virtual servers: survey, leases, and what is due in the cluster.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::RunsOn;
+use engines::Client;
+use projections::decide::Report;
+
+use super::host::EngineHost;
+use crate::runtime::runner::{Next, Ran, Task};
+
+/// How often the service is asked what it can do.
+const SURVEY_EVERY: Duration = Duration::from_secs(10);
+/// The same while it does not answer.
+const KNOCK_EVERY: Duration = Duration::from_secs(2);
+/// Surveys without an answer before the log says so: a restart is no news.
+const MISSES: u32 = 5;
+/// Several renewals may fail before the shortest lease runs out.
+const RENEW_EVERY: Duration = Duration::from_secs(2);
+
+/// Starts the engine service of a host that root runs by hand, if `storage init` has made its
+/// folder. The package has a unit for that. Call it before the process gives up its privileges.
+pub(crate) fn start_service(data: &Path) {
+    let client = Client::beside(data);
+    if !rustix::process::geteuid().is_root() || !client.directory().exists() {
+        return;
+    }
+    let started = std::env::current_exe().map_err(|error| error.to_string());
+    if let Err(error) =
+        started.and_then(|program| engines::spawn(&program, &client, 0).map_err(|problem| problem.detail))
+    {
+        tracing::warn!(error, "cannot start the engine service");
+    }
+}
+
+/// Writes down what this host's engine service can do. A host that never had one writes nothing.
+pub(crate) struct SurveyTask {
+    pub(crate) engines: Arc<EngineHost>,
+    pub(crate) misses: u32,
+}
+
+impl Task for SurveyTask {
+    const NAME: &'static str = "engine_survey";
+
+    async fn run_once(&mut self) -> Ran {
+        let mut surveyed = self.engines.survey().await;
+        self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
+        if MISSES <= self.misses && self.engines.host.views().compute.host(self.engines.this()).is_some() {
+            let told = self.engines.tell_survey(None).await;
+            surveyed = told.and(Err("the engine service does not answer".to_owned()));
+        }
+        match surveyed {
+            Ok(answers) => Ran::well(Next::After(if answers { SURVEY_EVERY } else { KNOCK_EVERY })),
+            Err(problem) => Ran::badly(Next::After(KNOCK_EVERY), problem),
+        }
+    }
+}
+
+/// Keeps this host's replicated servers running while it hears a majority.
+pub(crate) struct LeaseTask(pub(crate) Arc<EngineHost>);
+
+impl Task for LeaseTask {
+    const NAME: &'static str = "vps_leases";
+
+    async fn run_once(&mut self) -> Ran {
+        let has_servers = self.0.host.views().compute.servers().any(|vps| vps.place.host == self.0.this());
+        let renewed = if has_servers { self.0.renew_leases().await } else { Ok(()) };
+        let next = Next::After(RENEW_EVERY);
+        renewed.map_or_else(|problem| Ran::badly(next, problem.detail), |()| Ran::well(next))
+    }
+}
+
+/// Has the leader claim slots, start the next copy of a run, and take up jobs of silent hosts.
+pub(crate) struct ScheduleTask {
+    pub(crate) engines: Arc<EngineHost>,
+    /// The state's revision and the monotonic time of the last question.
+    pub(crate) asked: (u64, Duration),
+}
+
+impl Task for ScheduleTask {
+    const NAME: &'static str = "schedules";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    async fn run_once(&mut self) -> Ran {
+        let (now, second) = (self.engines.host.clocks.now(), Duration::from_secs(1));
+        let (revision, may_be_due) = {
+            let views = self.engines.host.views();
+            (views.compute.revision(), views.compute.may_be_due(now.wall))
+        };
+        if !may_be_due {
+            return Ran::well(Next::After(second / 2));
+        }
+        let next = Next::OnLogOrAfter(second);
+        if revision == self.asked.0 && now.monotonic < self.asked.1 + second {
+            return Ran::well(next);
+        }
+        self.asked = (revision, now.monotonic);
+        self.engines
+            .tell(Report::Due)
+            .await
+            .map_or_else(|problem| Ran::badly(next, problem), |()| Ran::well(next))
+    }
+}
