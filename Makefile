@@ -44,6 +44,7 @@ test-package: release
 
 # In its own profile-independent folder, so that the demo starts what was built from this tree.
 demo: console
+	scripts/setup.sh demo
 	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked -p palisade
 	target/debug/palisade demo $(DEMO)
 

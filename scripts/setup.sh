@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
 #   scripts/setup.sh build    what `make demo` needs
+#   scripts/setup.sh demo     what the demo needs beside that for its virtual server
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
@@ -77,6 +78,10 @@ build)
     need_modules api/console
     need_countries
     ;;
+demo)
+    # As root the demo has a virtual server; without these it says what is missing, and goes on.
+    [ "$(id -u)" -ne 0 ] || need_packages lxc busybox-static btrfs-progs || true
+    ;;
 test)
     need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux kamailio python3-venv strace faketime
     # The shell opens a page three times as fast as the whole browser; not every system has it.
@@ -98,7 +103,7 @@ package)
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, test or package)"
+    say "unknown: $1 (build, demo, test or package)"
     exit 2
     ;;
 esac

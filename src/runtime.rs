@@ -81,7 +81,7 @@ pub fn run(
     announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
-    compute::tasks::start_service(&config.data);
+    let company = compute::tasks::start_service(&config.data);
     confinement::confine(&config)?;
     sensing::sensor::check(&config)?;
     let tokio = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
@@ -89,7 +89,9 @@ pub fn run(
     let hangups = Hangups::listen(&tokio)?;
     let reloader = Reloader::new(&config);
     supervisor::status("reading the log");
+    let company = company.map(|company| tokio.spawn(company));
     let mut host = Host::start(&config, &tokio)?;
+    company.inspect(tokio::task::JoinHandle::abort);
     let scheme = match config.console.security {
         ConsoleSecurity::PlainOnLoopback => "http",
         ConsoleSecurity::HostCertificate | ConsoleSecurity::Files { .. } => "https",

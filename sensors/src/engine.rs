@@ -591,7 +591,7 @@ impl Engine {
         } else {
             (datagram.path(), datagram.source_port)
         };
-        if !self.setting.policy.is_on(Rule::Dns) || self.is_exempt(path) {
+        if !self.setting.policy.is_on_for(Rule::Dns, path.victim) || self.is_exempt(path) {
             return;
         }
         let limits = &self.setting.policy.limits;

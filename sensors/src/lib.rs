@@ -47,7 +47,7 @@ pub use engine::Engine;
 pub use frame::{Frame, LinkType};
 pub use observation::{Finding, Note, Verdict};
 pub use pcap_file::{PcapFile, ReadCapture};
-pub use policy::{Limit, Limits, Mode, Modes, Policy, Rate};
+pub use policy::{Limit, Limits, Mode, Modes, Policy, Rate, SystemRules};
 pub use proof::FilterSize;
 pub use statistics::Statistics;
 pub use table::Fill;

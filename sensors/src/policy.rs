@@ -1,5 +1,6 @@
 //! The policy of the sensor: ports, modes and limits.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -104,6 +105,17 @@ pub struct Policy {
     pub protected: Vec<IpNet>,
     /// Business partners of the cluster's protected systems, from its log.
     pub partners: Vec<IpAddr>,
+    /// The protected systems with rules of their own.
+    pub systems: BTreeMap<IpAddr, SystemRules>,
+}
+
+/// What differs for attacks on one protected system.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct SystemRules {
+    /// Modes of rules.
+    pub modes: Vec<(Rule, Mode)>,
+    /// Bad registrations within a minute that trigger the rule.
+    pub bad_registrations_per_minute: Option<u32>,
 }
 
 /// The limits of the rules.
@@ -222,6 +234,7 @@ impl Default for Policy {
             canary_users: Vec::new(),
             protected: Vec::new(),
             partners: Vec::new(),
+            systems: BTreeMap::new(),
         }
     }
 }
@@ -253,9 +266,21 @@ impl Policy {
         ports
     }
 
-    /// Whether a rule is on.
+    /// Whether a rule is on for any system.
     pub fn is_on(&self, rule: Rule) -> bool {
-        self.modes.of(rule) != Mode::Off
+        self.modes.of(rule) != Mode::Off || self.systems.keys().any(|system| self.is_on_for(rule, *system))
+    }
+
+    /// Whether a rule is on for attacks on this system.
+    pub fn is_on_for(&self, rule: Rule, victim: IpAddr) -> bool {
+        self.mode_for(rule, victim) != Mode::Off
+    }
+
+    /// The mode of a rule for attacks on this system.
+    pub fn mode_for(&self, rule: Rule, victim: IpAddr) -> Mode {
+        let own =
+            self.systems.get(&victim).and_then(|system| system.modes.iter().find(|(own, _)| *own == rule));
+        own.map_or(self.modes.of(rule), |(_, mode)| *mode)
     }
 }
 

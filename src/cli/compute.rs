@@ -58,7 +58,8 @@ fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value,
 /// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.
 fn size(typed: &str) -> Result<u64, String> {
     let typed = typed.trim();
-    let (number, unit) = typed.split_at(typed.find(|letter: char| letter.is_alphabetic()).unwrap_or(typed.len()));
+    let (number, unit) =
+        typed.split_at(typed.find(|letter: char| letter.is_alphabetic()).unwrap_or(typed.len()));
     let shift = match unit.to_ascii_uppercase().trim_end_matches('B').trim_end_matches('I') {
         "K" => 10,
         "M" => 20,
@@ -79,11 +80,13 @@ fn bytes(value: &Value) -> String {
 fn span(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
     let mut left = seconds;
-    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(|(length, unit)| {
-        let count = left / length;
-        left %= length;
-        (count, unit)
-    });
+    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
+        |(length, unit)| {
+            let count = left / length;
+            left %= length;
+            (count, unit)
+        },
+    );
     let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
     shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
 }
@@ -107,12 +110,17 @@ fn short(id: &Value) -> String {
 
 /// What is missing and the command that brings it; empty if nothing is.
 fn missing(lack: &Value) -> String {
-    if lack.is_null() { String::new() } else { format!("{}; run `{}`", word(&lack["what"]), word(&lack["remedy"])) }
+    if lack.is_null() {
+        String::new()
+    } else {
+        format!("{}; run `{}`", word(&lack["what"]), word(&lack["remedy"]))
+    }
 }
 
 /// Prints names and values in two columns, without those that are empty.
 fn print_facts(facts: &[(&str, String)]) {
-    let width = facts.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.len()).max().unwrap_or(0);
+    let width =
+        facts.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.len()).max().unwrap_or(0);
     for (name, value) in facts.iter().filter(|(_, value)| !value.is_empty()) {
         println!("{name:<width$}  {value}");
     }
@@ -124,7 +132,8 @@ mod tests {
 
     #[test]
     fn sizes_need_their_unit() {
-        for (typed, bytes) in [("64M", 64 << 20), ("8g", 8 << 30), ("1.5 GiB", 3 << 29), ("512MB", 512 << 20)] {
+        for (typed, bytes) in [("64M", 64 << 20), ("8g", 8 << 30), ("1.5 GiB", 3 << 29), ("512MB", 512 << 20)]
+        {
             assert_eq!(size(typed), Ok(bytes));
         }
         for typed in ["64", "", "G", "-1G", "1e30T", "8X", "NaN"] {

@@ -15,6 +15,7 @@ macro_rules! println {
 
 mod countries;
 mod hosts;
+mod servers;
 mod stage;
 mod traffic;
 
@@ -27,6 +28,7 @@ use anyhow::Context;
 use clap::Args;
 
 use self::hosts::Hosts;
+use self::servers::Servers;
 use self::stage::Stage;
 use self::traffic::Traffic;
 use super::Failure;
@@ -46,6 +48,9 @@ pub(super) struct Arguments {
     /// Even as root, run on loopback and drop nothing
     #[arg(long)]
     unprivileged: bool,
+    /// Make no virtual server; as root, the demo has one
+    #[arg(long)]
+    no_servers: bool,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -66,6 +71,8 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     let stage = Stage::set(folder, arguments.console, arguments.unprivileged)?;
     println!("{}", stage.description());
     countries::give(stage.hosts(), folder)?;
+    // Before the hosts, so that it is dropped after them: a host would start its server again.
+    let servers = if arguments.no_servers { None } else { Servers::prepare(&stage)? };
     let mut hosts = Hosts::start(&stage, folder)?;
     if !hosts.wait_for_leader(stop)? {
         return hosts.stop();
@@ -75,8 +82,11 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     println!("console            {}", stage.console_address());
     println!("one-time password  {password}");
     println!("                   (good for one sign-in; `{}` prints another)", hosts.password_command());
-    let traffic = Traffic::start(&stage, stop)?;
-    watch(arguments, &mut hosts, stop)?;
+    let made = servers.as_ref().map(|servers| servers.make(&hosts));
+    let server =
+        made.and_then(|made| made.inspect_err(|error| println!("no virtual server: {error:#}")).ok());
+    let traffic = Traffic::start(&stage, server, stop)?;
+    watch(arguments, &mut hosts, server.map(|_| &traffic), stop)?;
     stop.end();
     traffic.end();
     hosts.show_kernel(&stage);
@@ -85,21 +95,30 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     left
 }
 
-/// Prints the progress until a signal or the time limit ends the demo.
-fn watch(arguments: &Arguments, hosts: &mut Hosts, stop: &Stop) -> anyhow::Result<()> {
+/// Prints the progress until a signal or the time limit ends the demo. `calling` is the traffic of
+/// the virtual server, if there is one.
+fn watch(
+    arguments: &Arguments,
+    hosts: &mut Hosts,
+    calling: Option<&Traffic>,
+    stop: &Stop,
+) -> anyhow::Result<()> {
     let started = Instant::now();
     let limit = arguments.seconds.map(Duration::from_secs);
     if limit.is_none() {
         println!("Ctrl-C ends the demo.");
     }
-    let mut last = String::new();
+    let mut last = [None, None];
     while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
         hosts.report_ended()?;
-        let progress = hosts.progress();
-        if progress != last {
-            println!("{:>4} s  {progress}", started.elapsed().as_secs());
-            last = progress;
+        let lines = [
+            Some(hosts.progress()),
+            calling.and_then(|traffic| servers::progress(hosts, traffic.registered())),
+        ];
+        for line in lines.iter().filter(|line| !last.contains(*line)).flatten() {
+            println!("{:>4} s  {line}", started.elapsed().as_secs());
         }
+        last = lines;
     }
     Ok(())
 }

@@ -78,7 +78,7 @@ use super::tasks::syslog::Syslog;
 use super::{api_server, twin};
 use crate::config::{Config, HostConfig};
 use crate::exemptions::networks;
-use crate::runtime::sensing::policy::{policy_of, ports_beside_sip};
+use crate::runtime::sensing::policy::{Servers, policy_of, ports_beside_sip};
 use crate::secret_files::SecretFiles;
 use crate::shared_files::SharedFiles;
 
@@ -381,6 +381,7 @@ impl Startup<'_> {
         let never_block = networks(&firewall.spared.now([]));
         let surroundings = &self.config.surroundings;
         let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, surroundings);
+        let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = sensor::SensorTools {
             shared: Arc::clone(&sensors),
@@ -415,6 +416,7 @@ impl Startup<'_> {
             own: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
             surroundings: self.config.surroundings.clone(),
+            servers: Servers::default(),
         });
         self.start_task(StatusReporter {
             host: host(),

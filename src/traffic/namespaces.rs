@@ -216,6 +216,32 @@ impl Namespaces {
         self.batch_in(place, &lines)
     }
 
+    /// Puts a host's `eth0` into a bridge `br0`, which takes its addresses, as on a hypervisor.
+    ///
+    /// # Errors
+    /// When `ip` refuses.
+    pub fn add_bridge(&self, place: Place) -> Result<(), NamespaceError> {
+        let addresses = [place.ipv4().map(IpAddr::V4), place.ipv6().map(IpAddr::V6)];
+        let addresses: String = addresses.into_iter().flatten().map(address_line).collect();
+        // Without an address of its own, a bridge changes it whenever a port comes or goes.
+        let bridge = format!(
+            "link add br0 address 02:77:00:00:00:{:02x} type bridge forward_delay 0 mcast_snooping 0\n\
+             link set br0 addrgenmode none\naddress flush dev eth0\nlink set eth0 master br0\nlink set br0 up\n",
+            place.number().unwrap_or_default()
+        );
+        self.batch_in(place, &(bridge + &addresses.replace("eth0", "br0")))
+    }
+
+    /// Limits what the wire carries to a place.
+    ///
+    /// # Errors
+    /// When `tc` refuses.
+    pub fn shape(&self, place: Place, mbps: u32) -> Result<(), NamespaceError> {
+        let tc = ["/usr/sbin/tc", "/sbin/tc"].into_iter().find(|path| Path::new(path).exists());
+        let line = format!("qdisc replace dev to-{place} root tbf rate {mbps}mbit burst 32k latency 50ms\n");
+        run(Command::new(tc.unwrap_or("tc")).args(["-n", &self.name(Place::Wire), "-batch", "-"]), &line)
+    }
+
     /// Removes what was created. Programs that still run inside keep their namespace alive, without
     /// a name.
     ///

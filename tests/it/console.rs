@@ -33,7 +33,7 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
     }
     // With network namespaces, the kernels drop the attacker; on loopback, the hosts only watch.
     let (words, attacker, enforcing): (&[&str], _, _) = if may_make_namespaces(ON_A_WIRE) {
-        (&[], "10.77.0.66", 3)
+        (&["--no-servers"], "10.77.0.66", 3)
     } else {
         (&["--unprivileged"], "198.51.100.66", 0)
     };

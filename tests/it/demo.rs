@@ -24,7 +24,7 @@ fn the_kernels_of_three_hosts_drop_only_the_attackers() {
     if !may_make_namespaces("the_kernels_of_three_hosts_drop_only_the_attackers") {
         return;
     }
-    let mut demo = Demo::start(&[]);
+    let mut demo = Demo::start(&["--no-servers"]);
     for attacker in ["10.77.0.66", "10.77.0.67"] {
         demo.wait_for_blocked(attacker, 3);
     }
@@ -106,8 +106,11 @@ fn a_demo_with_a_time_limit_exits_by_itself() {
 #[test]
 fn a_demo_cleans_up_whenever_it_receives_a_signal() {
     const ON_A_WIRE: &str = "a_demo_cleans_up_whenever_it_receives_a_signal, on a wire";
-    let privileges: &[&[&str]] =
-        if may_make_namespaces(ON_A_WIRE) { &[&[], &["--unprivileged"]] } else { &[&["--unprivileged"]] };
+    let privileges: &[&[&str]] = if may_make_namespaces(ON_A_WIRE) {
+        &[&["--no-servers"], &["--unprivileged"]]
+    } else {
+        &[&["--unprivileged"]]
+    };
     for words in privileges {
         for (signal, line) in
             [("-TERM", "three hosts"), ("-INT", "one-time password"), ("-TERM", "blocked: ")]
@@ -120,6 +123,26 @@ fn a_demo_cleans_up_whenever_it_receives_a_signal() {
             demo.end();
         }
     }
+}
+
+#[test]
+fn after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out() {
+    if !may_make_namespaces("after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out") {
+        return;
+    }
+    let mut demo = Demo::start(&[]);
+    let hint = demo.wait_for_line("takes it over");
+    demo.wait_for_line("pbx1 is running on host1, 20 phones are registered");
+    demo.wait_for_blocked("10.77.0.66", 3);
+    demo.wait_for_line("host2 has a recovery point");
+    let command = hint.split('`').nth(1).unwrap();
+    let said = output_of(Command::new("/bin/sh").args(["-c", command]));
+    assert!(said.contains("pbx1 runs on host2 at 10.77.0.20"), "{said}");
+    demo.wait_for_line("pbx1 is running on host2, 20 phones are registered");
+    assert!(demo.blocks(2).contains("10.77.0.66"));
+    demo.signal("-TERM");
+    assert!(demo.wait_for_exit().success());
+    demo.end();
 }
 
 /// A running demo; stopped with SIGTERM when dropped, so that it cleans up.

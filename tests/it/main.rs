@@ -30,6 +30,7 @@ mod projections;
 mod protection;
 mod recover;
 mod selftest;
+mod servers;
 mod support;
 mod syscalls;
 mod tidy;

@@ -18,12 +18,18 @@ use traffic::namespaces::{Namespaces, Place};
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Waits until the condition is true; fails the test after [`DEADLINE`].
-pub(crate) fn wait_until(what: &str, mut reached: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
+    wait_for(1, what, reached);
+}
+
+/// The same with so many deadlines, for a condition that has to wait for the clock.
+pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> bool) {
+    let deadline = DEADLINE * deadlines;
     // The channel has no messages: the receive timeout serves as a pause.
     let (_sender, pause) = mpsc::channel::<()>();
     let start = Instant::now();
     while !reached() {
-        assert!(start.elapsed() < DEADLINE, "not reached in {DEADLINE:?}: {what}");
+        assert!(start.elapsed() < deadline, "not reached in {deadline:?}: {what}");
         let _over = pause.recv_timeout(Duration::from_millis(5));
     }
 }

@@ -125,6 +125,19 @@ impl WireCluster {
         host.process = serve(&self.network, &self.folder, place, configuration);
     }
 
+    /// Kills a host, unless it has ended.
+    pub(crate) fn kill(&mut self, place: Place) {
+        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
+        let _ended = host.process.kill();
+        let _waited = host.process.wait();
+    }
+
+    /// Starts a host that was killed.
+    pub(crate) fn restart(&mut self, place: Place) {
+        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
+        host.process = serve(&self.network, &self.folder, place, &host.provisioned.configuration);
+    }
+
     /// Whether a host's process has exited.
     pub(crate) fn has_exited(&mut self, place: Place) -> bool {
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();

@@ -251,8 +251,6 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Duty
             return None;
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        // It ended by itself, or its lease ran out. That is written down before it starts again.
-        (true, None, _) if matches!(known, Condition::Running(_)) => tell(Condition::Stopped(None)),
         (true, None, _) => {
             let start = Order::Start(fence, definition(compute, &vps.profile, &vps.place.pool));
             // During a move this state may be old, and the server at its new host.

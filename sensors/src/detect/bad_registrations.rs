@@ -32,7 +32,7 @@ use super::deltas::{Deltas, Struck};
 use super::meter::Sliding;
 use super::{Strength, Subject};
 use crate::keyed::Key;
-use crate::policy::{Limit, Policy};
+use crate::policy::{Limit, Policy, SystemRules};
 use crate::table::{Fill, Table};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -78,6 +78,10 @@ pub(crate) struct BadRegistrations {
     proven: Table<Subject, Striker>,
     unproven: Table<Subject, Striker>,
     deltas: Deltas,
+    /// The limit of the next strike's system, if it has its own.
+    own_limit: Option<u32>,
+    /// Whether the next strike adds up with those of other hosts.
+    is_shared: bool,
 }
 
 /// Facts about the source and the account besides the strikes.
@@ -181,6 +185,8 @@ impl BadRegistrations {
             proven: Table::new(PROVEN_CAPACITY, key),
             unproven: Table::new(UNPROVEN_CAPACITY, key),
             deltas: Deltas::default(),
+            own_limit: None,
+            is_shared: true,
         };
         rule.set_policy(policy);
         rule
@@ -194,6 +200,16 @@ impl BadRegistrations {
         self.protected_factor = policy.limits.protected_factor.max(1);
     }
 
+    /// Takes the rules of the system at which the next strike happens. The cluster sums strikes by
+    /// its own limit, so those at a system that judges them otherwise stay on this host.
+    pub(crate) fn aim_at(&mut self, system: Option<&SystemRules>) {
+        self.own_limit =
+            system.and_then(|own| own.bad_registrations_per_minute).map(|limit| limit.clamp(1, MAX_LIMIT));
+        let has_mode =
+            system.is_some_and(|own| own.modes.iter().any(|(rule, _)| *rule == Rule::BadRegistrations));
+        self.is_shared = self.own_limit.is_none() && !has_mode;
+    }
+
     /// Counts a strike.
     pub(crate) fn strike(
         &mut self,
@@ -202,11 +218,12 @@ impl BadRegistrations {
         is_on: impl Fn(Rule) -> bool,
         now: Timestamp,
     ) -> Outcome {
+        let minute = self.own_limit.unwrap_or(self.limit);
         let limits = Limits {
-            minute: self.limit,
+            minute,
             slow: self.slow,
             very_slow: self.very_slow,
-            account_tries: self.account_tries.min(self.limit),
+            account_tries: self.account_tries.min(minute),
             factor: self.protected_factor,
         };
         let Some(striker) = self.striker(struck) else { return Outcome::default() };
@@ -220,7 +237,7 @@ impl BadRegistrations {
         let triggered = striker.weigh(strike, &limits, facts, is_on);
         let (failures, guesses_at_many) = (striker.failures(now), PIVOT <= striker.strangers());
         // Strikes that are excused here must not add up on other hosts.
-        if !is_stale && !has_business {
+        if self.is_shared && !is_stale && !has_business {
             self.deltas.push(struck, now);
         }
         Outcome { triggered, is_stale, failures, guesses_at_many }

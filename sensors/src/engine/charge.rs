@@ -106,7 +106,7 @@ impl Engine {
         let place = if is_excused { Place::Excused } else { Place::Whole };
         let subject = (Subject::of(source), place);
         let is_news = || self.reports.is_news(subject, charge.rule, charge.evidence, sighting.seen.now);
-        if self.setting.policy.is_on(charge.rule) && is_news() {
+        if self.setting.policy.is_on_for(charge.rule, sighting.path.victim) && is_news() {
             let mut charge = charge.quoting(sighting);
             if let Some(agent) = agent {
                 charge.agent = Text::new(agent);
@@ -129,7 +129,7 @@ impl Engine {
         seen: Seen,
         findings: &mut Vec<Finding>,
     ) {
-        match self.setting.policy.modes.of(charge.rule) {
+        match self.setting.policy.mode_for(charge.rule, path.victim) {
             Mode::Off => return,
             Mode::Observe => {
                 let about = (NoteKind::RuleObserved, charge.rule as u64);

@@ -377,7 +377,8 @@ impl Engine {
         };
         let struck = Struck { source: path.source, account: attempt.account, strength };
         let policy = &self.setting.policy;
-        let is_on = |rule| policy.is_on(rule);
+        let is_on = |rule| policy.is_on_for(rule, path.victim);
+        self.bad_registrations.aim_at(policy.systems.get(&path.victim));
         let outcome = self.bad_registrations.strike(struck, (attempt.source_port, standing), is_on, seen.now);
         if outcome.is_stale {
             let charge = self.charge_of(attempt, Rule::SlowGuessing, sighting);
@@ -424,7 +425,7 @@ impl Engine {
             self.alarm(place, &Charge { count: sources, ..charge }, seen, findings);
         }
         let tries = if is_in_use { TRIES_OF_OWNERS } else { 1 };
-        if tries < failures && self.setting.policy.is_on(Rule::DistributedGuessing) {
+        if tries < failures && self.setting.policy.is_on_for(Rule::DistributedGuessing, path.victim) {
             let charge = self.charge_of(attempt, Rule::DistributedGuessing, sighting);
             let charge = Charge { evidence: Evidence::Proven, count: sources, failures, ..charge };
             self.charge(place, charge, seen, findings);
@@ -526,7 +527,7 @@ impl Engine {
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
     pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
-        if !self.setting.policy.is_on(Rule::Tftp) {
+        if !self.setting.policy.is_on_for(Rule::Tftp, path.victim) {
             return;
         }
         let limits = &self.setting.policy.limits;

@@ -47,6 +47,8 @@ pub(super) struct Setting {
     canaries: Vec<Box<[u8]>>,
     /// Sorted.
     partners: Vec<IpAddr>,
+    /// Sorted and disjoint: the gaps between virtual servers are many.
+    decoys: Vec<IpNet>,
 }
 
 impl Setting {
@@ -62,7 +64,10 @@ impl Setting {
         let tcp: Vec<PortRange> =
             [&policy.sip_ports[..], &policy.sip_tcp_ports, &policy.websocket_ports].concat();
         let watched: Vec<PortRange> = [&tcp[..], &policy.tls_ports].concat();
+        let mut decoys = IpNet::aggregate(&policy.decoys);
+        decoys.sort_unstable();
         Self {
+            decoys,
             sip: Ports::new(&policy.sip_ports),
             sip_tcp: Ports::new(&tcp),
             tls: Ports::new(&policy.tls_ports),
@@ -103,7 +108,8 @@ impl Setting {
 
     /// Whether the victim's address or the user is a decoy.
     pub(super) fn is_decoy(&self, victim: IpAddr, user: &[u8]) -> bool {
-        has(&self.policy.decoys, victim)
+        let around = self.decoys.partition_point(|decoy| decoy.broadcast() < victim);
+        self.decoys.get(around).is_some_and(|decoy| decoy.contains(&victim))
             || (!self.canaries.is_empty()
                 && self.canaries.binary_search_by(|canary| canary.as_ref().cmp(user)).is_ok())
     }

@@ -141,7 +141,7 @@ impl Engine {
         seen: Seen,
         findings: &mut Vec<Finding>,
     ) {
-        if self.setting.policy.is_on(charge.rule) {
+        if self.setting.policy.is_on_for(charge.rule, place.0.victim) {
             let about = (NoteKind::TargetUnderAttack, charge.rule as u64);
             self.note(place, about, (charge, seen), findings);
         }

@@ -33,6 +33,7 @@ mod rules;
 #[cfg(test)]
 mod situations;
 #[cfg(test)]
+mod systems;
 mod torture;
 #[cfg(test)]
 mod truth;

@@ -14,11 +14,21 @@ use crate::cli::{Failure, Host, ask};
 const DATASETS: Table<6> = Table {
     headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
     row: |dataset| {
-        let counts = ["last", "daily", "weekly", "monthly"].map(|name| (name, dataset[format!("keep_{name}")].as_u64()));
-        let keeps = counts.into_iter().filter_map(|(name, count)| count.filter(|count| 0 < *count).map(|count| format!("{count} {name}")));
+        let counts = ["last", "daily", "weekly", "monthly"]
+            .map(|name| (name, dataset[format!("keep_{name}")].as_u64()));
+        let keeps = counts.into_iter().filter_map(|(name, count)| {
+            count.filter(|count| 0 < *count).map(|count| format!("{count} {name}"))
+        });
         let [name, host, pool] = [&dataset["name"], &dataset["host"]["name"], &dataset["pool"]].map(word);
         let checked = if dataset["check"] == true { "yes" } else { "no" };
-        [name, host, pool, number(&dataset["backups"]), keeps.collect::<Vec<_>>().join(", "), checked.to_owned()]
+        [
+            name,
+            host,
+            pool,
+            number(&dataset["backups"]),
+            keeps.collect::<Vec<_>>().join(", "),
+            checked.to_owned(),
+        ]
     },
     empty: "no datasets; `palisade backup dataset add NAME` adds one",
 };
@@ -158,14 +168,20 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Job(Job::Other(command)) => schedule::run(command, "backup")?,
         Command::List { dataset, vps, list: List { format, host } } => {
             let given = [("dataset", dataset), ("vps", vps)].into_iter();
-            let filter: String = given.filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?)))).collect();
+            let filter: String = given
+                .filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?))))
+                .collect();
             shown::POINTS.print(&all_pages(host, "/backups", &filter)?, *format);
         }
         Command::Restore { backup, name, network, address, isolated, wait } => {
             let form = json!({ "name": name, "network": network, "address": address, "isolated": isolated });
-            backup.start("restore", form, *wait)?.map_or(Ok(()), |task| shown::announce(&backup.host, &task))?;
+            backup
+                .start("restore", form, *wait)?
+                .map_or(Ok(()), |task| shown::announce(&backup.host, &task))?;
         }
-        Command::Check { backup, wait } => backup.start("check", json!({}), *wait)?.iter().for_each(switch::say_tried),
+        Command::Check { backup, wait } => {
+            backup.start("check", json!({}), *wait)?.iter().for_each(switch::say_tried)
+        }
         Command::Remove { id, host } => {
             ask(host, "DELETE", &path_of("points", id), None)?;
             println!("removed the backup {id}");
@@ -180,16 +196,30 @@ impl Backup {
         let of_server = ask(host, "GET", &format!("/backups?per=1&vps={}", escaped(backup)), None)?;
         let newest = items(&of_server).first();
         if let Some(newest) = newest {
-            println!("the newest backup of {backup} is {}, of {}", short(&newest["id"]), time(&newest["taken_at"]));
+            println!(
+                "the newest backup of {backup} is {}, of {}",
+                short(&newest["id"]),
+                time(&newest["taken_at"])
+            );
         }
-        let path = format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| text(&newest["id"]))));
+        let path =
+            format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| text(&newest["id"]))));
         wait.on(host, &send(host, "POST", &path, form)?)
     }
 }
 
 fn dataset(command: &Dataset) -> Result<(), Failure> {
     match command {
-        Dataset::Add { dataset: Named { name, host }, on, pool, keep_last, keep_daily, keep_weekly, keep_monthly, check } => {
+        Dataset::Add {
+            dataset: Named { name, host },
+            on,
+            pool,
+            keep_last,
+            keep_daily,
+            keep_weekly,
+            keep_monthly,
+            check,
+        } => {
             let form = json!({
                 "name": name, "host": on, "pool": pool, "check": check, "keep_last": keep_last,
                 "keep_daily": keep_daily, "keep_weekly": keep_weekly, "keep_monthly": keep_monthly,
@@ -197,7 +227,9 @@ fn dataset(command: &Dataset) -> Result<(), Failure> {
             send(host, "POST", "/datasets", form)?;
             println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
         }
-        Dataset::List(List { format, host }) => DATASETS.print(items(&ask(host, "GET", "/datasets", None)?), *format),
+        Dataset::List(List { format, host }) => {
+            DATASETS.print(items(&ask(host, "GET", "/datasets", None)?), *format)
+        }
         Dataset::Remove { dataset: Named { name, host }, with_backups } => {
             ask(host, "DELETE", &format!("{}?with_backups={with_backups}", path_of("datasets", name)), None)?;
             println!("removed the dataset {name}");

@@ -44,7 +44,8 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { job, to, every, keep, options, no_measure } => {
             let (mut form, mut link) = (options.form(Some(*every)), options.selection());
-            (form["name"], form["to"], form["keep"], link["to"]) = (json!(job.name), json!(to), json!(keep), json!(to));
+            (form["name"], form["to"], form["keep"], link["to"]) =
+                (json!(job.name), json!(to), json!(keep), json!(to));
             // A job for servers that are still to come has no link yet, and one that is down now may be
             // up at its first run.
             let measured = (!no_measure).then(|| send(&job.host, "POST", "/links/measure", link));
@@ -66,10 +67,21 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 
 fn say_measured(link: &Value, cycle_seconds: Option<u64>) {
     let (from, to, rate) = (word(&link["from"]["name"]), word(&link["to"]["name"]), &link["rate"]);
-    let low = if rate["warning"].is_null() { "" } else { ", less than the 25 Mbps that replication should have" };
-    println!("the link from {from} to {to} carries {:.1} Mbps{low}", rate["link_mbps"].as_f64().unwrap_or(0.0));
+    let low =
+        if rate["warning"].is_null() { "" } else { ", less than the 25 Mbps that replication should have" };
+    println!(
+        "the link from {from} to {to} carries {:.1} Mbps{low}",
+        rate["link_mbps"].as_f64().unwrap_or(0.0)
+    );
     if let Some(seconds) = link["first_copy_seconds"].as_u64() {
-        let longer = cycle_seconds.filter(|cycle| *cycle < seconds).map(|cycle| format!("; the cycle is only {}", span(cycle)));
-        println!("a full copy of {} needs about {}{}", bytes(&link["first_copy_bytes"]), span(seconds), longer.unwrap_or_default());
+        let longer = cycle_seconds
+            .filter(|cycle| *cycle < seconds)
+            .map(|cycle| format!("; the cycle is only {}", span(cycle)));
+        println!(
+            "a full copy of {} needs about {}{}",
+            bytes(&link["first_copy_bytes"]),
+            span(seconds),
+            longer.unwrap_or_default()
+        );
     }
 }

@@ -26,8 +26,12 @@ const JOBS: Table<7> = Table {
 const RUNS: Table<7> = Table {
     headings: ["RUN", "STARTED", "STATE", "TOOK", "DATA", "RATE", "NOTE"],
     row: |run| {
-        let missed = run["missed"].as_u64().filter(|missed| 0 < *missed).map(|missed| format!("{missed} slots were missed"));
-        let note = run["skipped_because"].as_str().map(|why| why.replace('_', " ")).or(missed).unwrap_or_default();
+        let missed = run["missed"]
+            .as_u64()
+            .filter(|missed| 0 < *missed)
+            .map(|missed| format!("{missed} slots were missed"));
+        let note =
+            run["skipped_because"].as_str().map(|why| why.replace('_', " ")).or(missed).unwrap_or_default();
         let (began, rate) = (time(&run["started_at"]), tasks::rate(&run["rate"]));
         [short(&run["id"]), began, state(run), took(&run["duration_ms"]), bytes(&run["bytes"]), rate, note]
     },
@@ -44,7 +48,8 @@ const COPIES: Table<9> = Table {
         };
         let data = if task["done_bytes"].is_null() { &task["rate"]["bytes"] } else { &task["done_bytes"] };
         let [name, address, template] = [&task["vps"]["name"], &task["address"], &task["template"]].map(word);
-        let (memory, rate, took) = (bytes(&task["memory_bytes"]), tasks::rate(&task["rate"]), took(&task["duration_ms"]));
+        let (memory, rate, took) =
+            (bytes(&task["memory_bytes"]), tasks::rate(&task["rate"]), took(&task["duration_ms"]));
         [name, sync.to_owned(), state(task), address, memory, template, bytes(data), rate, took]
     },
     empty: "no server had to be copied",
@@ -52,7 +57,7 @@ const COPIES: Table<9> = Table {
 
 /// When a job runs, and what it copies.
 #[derive(Args)]
-pub(super) struct Options {
+pub(in crate::cli) struct Options {
     /// The time of one of its runs, such as 23:15; for cycles of 2h and more [default: from now]
     #[arg(long, value_name = "HH:MM")]
     at: Option<String>,
@@ -86,7 +91,9 @@ impl Options {
 
 /// Reads a cycle such as `4h`.
 pub(super) fn minutes(typed: &str) -> Result<u16, String> {
-    let minutes = Some(seconds(typed)?).filter(|seconds| seconds % 60 == 0).and_then(|seconds| (seconds / 60).try_into().ok());
+    let minutes = Some(seconds(typed)?)
+        .filter(|seconds| seconds % 60 == 0)
+        .and_then(|seconds| (seconds / 60).try_into().ok());
     minutes.ok_or_else(|| "not a cycle, such as 1h, 4h or 24h".to_owned())
 }
 
@@ -182,8 +189,14 @@ pub(super) fn say_next(Named { name, host }: &Named, done: &str) -> Result<(), F
 }
 
 fn say_overlaps(job: &Value) {
-    if let Some(slot) = items(&job["next_24_hours"]).iter().find(|slot| !items(&slot["overlaps"]).is_empty()) {
-        println!("{} overlaps {} at {}", word(&job["name"]), joined(&slot["overlaps"], ""), time(&slot["at"]));
+    if let Some(slot) = items(&job["next_24_hours"]).iter().find(|slot| !items(&slot["overlaps"]).is_empty())
+    {
+        println!(
+            "{} overlaps {} at {}",
+            word(&job["name"]),
+            joined(&slot["overlaps"], ""),
+            time(&slot["at"])
+        );
     }
 }
 
@@ -195,7 +208,12 @@ fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), F
     }
     let waiting = |answer: &Value| {
         let task = items(&answer["tasks"]).last().unwrap_or(&Value::Null);
-        let line = format!("{}: {} {}", word(&task["vps"]["name"]), tasks::detail(task), word(&task["rate"]["warning"]));
+        let line = format!(
+            "{}: {} {}",
+            word(&task["vps"]["name"]),
+            tasks::detail(task),
+            word(&task["rate"]["warning"])
+        );
         (answer["run"]["state"] == "running").then_some(line)
     };
     let ended = poll(host, &format!("{path}/runs/{}", text(&started["run"])), waiting)?;
@@ -209,7 +227,10 @@ fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), F
 fn show(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) -> Result<(), Failure> {
     let (job, runs) = (ask(host, "GET", path, None)?, ask(host, "GET", &format!("{path}/runs"), None)?);
     let newest = items(&runs).iter().find(|run| run["state"] != "skipped").and_then(|run| run["id"].as_str());
-    let chosen = run.or(newest).map(|run| ask(host, "GET", &format!("{path}{}", path_of("runs", run)), None)).transpose()?;
+    let chosen = run
+        .or(newest)
+        .map(|run| ask(host, "GET", &format!("{path}{}", path_of("runs", run)), None))
+        .transpose()?;
     if format == DocumentFormat::Json {
         let tasks = chosen.map_or(json!([]), |chosen| chosen["tasks"].clone());
         println!("{:#}", json!({ "job": job, "runs": items(&runs), "tasks": tasks }));
@@ -221,7 +242,13 @@ fn show(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) -> R
         ("to", target(&job)),
         ("every", cycle(&job)),
         ("next run", next(&job)),
-        ("keeps", job["keep"].as_u64().map(|_| format!("{} recovery points", number(&job["keep"]))).unwrap_or_default()),
+        (
+            "keeps",
+            job["keep"]
+                .as_u64()
+                .map(|_| format!("{} recovery points", number(&job["keep"])))
+                .unwrap_or_default(),
+        ),
         ("limit", job["limit_mbps"].as_u64().map(|limit| format!("{limit} Mbps")).unwrap_or_default()),
         ("servers", if servers.is_empty() { "none".to_owned() } else { servers.join(", ") }),
         ("warning", warnings(&job)),
@@ -237,11 +264,20 @@ fn show(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) -> R
 
 fn print_run(answer: &Value) {
     let run = &answer["run"];
-    println!("run {}: {}, {} in {}", short(&run["id"]), state(run), bytes(&run["bytes"]), took(&run["duration_ms"]));
+    println!(
+        "run {}: {}, {} in {}",
+        short(&run["id"]),
+        state(run),
+        bytes(&run["bytes"]),
+        took(&run["duration_ms"])
+    );
     COPIES.print(items(&answer["tasks"]), Format::Text);
     for task in items(&answer["tasks"]) {
         let notes = [&task["problem"]["detail"], &task["waits_for"], &task["fallback_reason"]].map(word);
-        notes.iter().filter(|note| !note.is_empty()).for_each(|note| println!("{}: {note}", word(&task["vps"]["name"])));
+        notes
+            .iter()
+            .filter(|note| !note.is_empty())
+            .for_each(|note| println!("{}: {note}", word(&task["vps"]["name"])));
     }
     if !run["rate"]["warning"].is_null() {
         println!("{} {}", word(&run["rate"]["warning"]), word(&run["rate"]["cause"]));
@@ -267,6 +303,7 @@ fn next(job: &Value) -> String {
 }
 
 fn warnings(job: &Value) -> String {
-    let all = [("slow_link", "the link is under 25 Mbps"), ("cycle_too_short", "the cycle is shorter than a run")];
+    let all =
+        [("slow_link", "the link is under 25 Mbps"), ("cycle_too_short", "the cycle is shorter than a run")];
     all.into_iter().filter(|(key, _)| job[key] == true).map(|(_, words)| words).collect::<Vec<_>>().join(", ")
 }

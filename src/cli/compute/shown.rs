@@ -11,8 +11,18 @@ use crate::cli::{Failure, Format, Host};
 pub(super) const SERVERS: Table<8> = Table {
     headings: ["NAME", "STATE", "HOST", "ENGINE", "ADDRESS", "MAC", "MEMORY", "RECOVERY POINT"],
     row: |vps| {
-        let [name, state, engine, address, mac] = ["name", "state", "engine", "address", "mac"].map(|key| word(&vps[key]));
-        [name, state, word(&vps["host"]["name"]), engine, address, mac, bytes(&vps["memory_bytes"]), age(&vps["recovery"])]
+        let [name, state, engine, address, mac] =
+            ["name", "state", "engine", "address", "mac"].map(|key| word(&vps[key]));
+        [
+            name,
+            state,
+            word(&vps["host"]["name"]),
+            engine,
+            address,
+            mac,
+            bytes(&vps["memory_bytes"]),
+            age(&vps["recovery"]),
+        ]
     },
     empty: "no virtual servers; `palisade vps create NAME` makes one",
 };
@@ -26,9 +36,18 @@ pub(super) const POINTS: Table<7> = Table {
             "base" => "base of the next copy".to_owned(),
             _ => "data that a takeover left behind".to_owned(),
         };
-        let (age, name) = (point["age_seconds"].as_u64().map(span).unwrap_or_default(), word(&point["vps"]["name"]));
+        let (age, name) =
+            (point["age_seconds"].as_u64().map(span).unwrap_or_default(), word(&point["vps"]["name"]));
         let name = if point["vps_exists"] == true { name } else { format!("{name} (deleted)") };
-        [short(&point["id"]), name, time(&point["taken_at"]), age, word(&point["host"]["name"]), word(&point["pool"]), kept]
+        [
+            short(&point["id"]),
+            name,
+            time(&point["taken_at"]),
+            age,
+            word(&point["host"]["name"]),
+            word(&point["pool"]),
+            kept,
+        ]
     },
     empty: "none yet",
 };
@@ -75,11 +94,16 @@ pub(super) fn mac(vps: &Value) -> String {
 
 pub(super) fn print(vps: &Value) {
     let (storage, load) = (&vps["storage"], &vps["load"]);
-    let some = |value: String, after: &str| if value.is_empty() { value } else { format!(", {value} {after}") };
-    let used = [("referenced_bytes", "used"), ("exclusive_bytes", "not shared"), ("provisioned_bytes", "at most")];
+    let some =
+        |value: String, after: &str| if value.is_empty() { value } else { format!(", {value} {after}") };
+    let used =
+        [("referenced_bytes", "used"), ("exclusive_bytes", "not shared"), ("provisioned_bytes", "at most")];
     let used: String = used.into_iter().map(|(key, after)| some(bytes(&storage[key]), after)).collect();
-    let modes = vps["rules"].as_object().into_iter().flatten().map(|(rule, mode)| format!("{rule}={}", word(mode)));
-    let limit = vps["bad_registrations_per_minute"].as_u64().map(|limit| format!("{limit} bad registrations a minute"));
+    let modes =
+        vps["rules"].as_object().into_iter().flatten().map(|(rule, mode)| format!("{rule}={}", word(mode)));
+    let limit = vps["bad_registrations_per_minute"]
+        .as_u64()
+        .map(|limit| format!("{limit} bad registrations a minute"));
     let excluded = Some(word(&vps["exclude_from_backup"])).filter(|when| when != "never");
     print_facts(&[
         ("name", word(&vps["name"])),
@@ -90,7 +114,10 @@ pub(super) fn print(vps: &Value) {
         ("host", word(&vps["host"]["name"])),
         ("partition", word(&vps["partition"])),
         ("engine", format!("{}, from {}", word(&vps["engine"]), word(&vps["template"]))),
-        ("memory", format!("{}{}", bytes(&vps["memory_bytes"]), some(bytes(&load["memory_bytes"]), "in use"))),
+        (
+            "memory",
+            format!("{}{}", bytes(&vps["memory_bytes"]), some(bytes(&load["memory_bytes"]), "in use")),
+        ),
         ("storage", format!("pool {} ({}){used}", word(&storage["pool"]), word(&storage["kind"]))),
         ("network", if vps["network"].is_null() { "none".to_owned() } else { word(&vps["network"]) }),
         ("address", word(&vps["address"])),
@@ -105,7 +132,8 @@ pub(super) fn print(vps: &Value) {
         ("left out of backups", excluded.unwrap_or_default()),
     ]);
     if !items(&load["processes"]).is_empty() {
-        let stale = load["stale_since"].as_str().map(|_| format!("stale since {}:\n", time(&load["stale_since"])));
+        let stale =
+            load["stale_since"].as_str().map(|_| format!("stale since {}:\n", time(&load["stale_since"])));
         println!("\n{}{}", stale.unwrap_or_default(), PROCESSES.lines(items(&load["processes"])).join("\n"));
     }
 }
@@ -113,8 +141,10 @@ pub(super) fn print(vps: &Value) {
 /// Waits until a server's host has followed the last order.
 pub(super) fn settled(host: &Host, vps: &str) -> Result<Value, Failure> {
     let waiting = |vps: &Value| {
-        let is_open = !matches!(text(&vps["state"]), "running" | "stopped" | "failed") || vps["settled"] == false;
-        (is_open && vps["state"] != "unknown").then(|| format!("{} is {}", word(&vps["name"]), word(&vps["state"])))
+        let is_open =
+            !matches!(text(&vps["state"]), "running" | "stopped" | "failed") || vps["settled"] == false;
+        (is_open && vps["state"] != "unknown")
+            .then(|| format!("{} is {}", word(&vps["name"]), word(&vps["state"])))
     };
     let vps = poll(host, &format!("{}?usage=false", path_of("vps", vps)), waiting)?;
     let name = word(&vps["name"]);

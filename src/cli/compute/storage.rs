@@ -84,7 +84,9 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Init(arguments) => init(arguments),
         Command::List(List { format, host }) => {
             let hosts = ask(host, "GET", "/storage", None)?;
-            let pools = items(&hosts).iter().flat_map(|row| items(&row["pools"]).iter().map(|pool| with_host(pool, row)));
+            let pools = items(&hosts)
+                .iter()
+                .flat_map(|row| items(&row["pools"]).iter().map(|pool| with_host(pool, row)));
             POOLS.print(&pools.collect::<Vec<_>>(), *format);
             items(&hosts).iter().filter(|_| *format == Format::Text).for_each(say_what_lacks);
             Ok(())
@@ -134,7 +136,9 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
     let hosts = ask(host, "GET", "/storage", None)?;
     let row = items(&hosts).iter().find(|row| row["host"] == task["host"]).unwrap_or(&Value::Null);
     match missing(&row["missing"]) {
-        _ if kind.as_deref() == Some("qcow2") => row["virtualization_warning"].as_str().iter().for_each(|line| println!("{line}")),
+        _ if kind.as_deref() == Some("qcow2") => {
+            row["virtualization_warning"].as_str().iter().for_each(|line| println!("{line}"))
+        }
         lack if !lack.is_empty() => println!("before its first virtual server: {lack}"),
         _ => {}
     }
@@ -153,23 +157,31 @@ fn running_service(data: &Path) -> Result<Survey, Failure> {
         return Ok(survey);
     }
     if !rustix::process::geteuid().is_root() {
-        let advice = "virtual servers need the engine service, which only root can start; run this command with sudo";
+        let advice =
+            "virtual servers need the engine service, which only root can start; run this command with sudo";
         return Err(Failure::Refused(advice.to_owned()));
     }
-    let has_unit = Path::new("/run/systemd/system").exists() && Path::new("/usr/lib/systemd/system").join(unit).exists();
+    let has_unit =
+        Path::new("/run/systemd/system").exists() && Path::new("/usr/lib/systemd/system").join(unit).exists();
     if has_unit && client.directory() == Path::new(folder) {
-        let status = std::process::Command::new("systemctl").args(["enable", "--now", "--quiet", unit]).status();
+        let status =
+            std::process::Command::new("systemctl").args(["enable", "--now", "--quiet", unit]).status();
         if !status.context("run systemctl")?.success() {
             return Err(anyhow!("{unit} does not start; see `journalctl -u {unit}`").into());
         }
     } else {
-        let owner = data.metadata().with_context(|| format!("read {} (has the host run yet?)", data.display()))?.uid();
+        let owner = data
+            .metadata()
+            .with_context(|| format!("read {} (has the host run yet?)", data.display()))?
+            .uid();
         let program = std::env::current_exe().context("find this program")?;
         engines::spawn(&program, &client, owner).context("start the engine service")?;
     }
-    let knock = |_| survey(&client).or_else(|| {
-        std::thread::sleep(KNOCKS.1);
-        None
-    });
+    let knock = |_| {
+        survey(&client).or_else(|| {
+            std::thread::sleep(KNOCKS.1);
+            None
+        })
+    };
     Ok((0..KNOCKS.0).find_map(knock).context("the engine service does not answer")?)
 }

@@ -66,7 +66,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Points { name, remove, list: List { format, host } } => {
             let path = path_of("vps", name);
-            remove.iter().try_for_each(|point| ask(host, "DELETE", &path_of("points", point), None).map(drop))?;
+            remove
+                .iter()
+                .try_for_each(|point| ask(host, "DELETE", &path_of("points", point), None).map(drop))?;
             shown::POINTS.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
             let recovery = &ask(host, "GET", &format!("{path}?usage=false"), None)?["recovery"];
             if *format == Format::Text && !recovery.is_null() {
@@ -76,9 +78,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Move { target, to } => switch(target, "move", json!({ "to": to })),
         Command::Failback(target) => switch(target, "failback", json!({})),
-        Command::Takeover { target, to, point, reason, force, .. } => {
-            switch(target, "takeover", json!({ "to": to, "point": point, "reason": reason, "source_is_off": force }))
-        }
+        Command::Takeover { target, to, point, reason, force, .. } => switch(
+            target,
+            "takeover",
+            json!({ "to": to, "point": point, "reason": reason, "source_is_off": force }),
+        ),
         Command::Drill { target, on } => {
             target.start("drill", json!({ "to": on }))?.iter().for_each(say_tried);
             Ok(())
@@ -92,20 +96,28 @@ fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
     let (name, former) = (word(&task["vps"]["name"]), word(&task["host"]["name"]));
     match word(&task["mac_held_by"]) {
         _ if verb != "takeover" => println!("copied: {}", tasks::detail(&task)),
-        holder if !holder.is_empty() => println!("its MAC address is new, since {holder} has the one of the recovery point"),
+        holder if !holder.is_empty() => {
+            println!("its MAC address is new, since {holder} has the one of the recovery point")
+        }
         _ if task["address"].is_null() => {}
         _ => println!("it has the MAC address of its recovery point"),
     }
     if verb == "takeover" {
         println!("to go back with all new data: palisade vps failback {name}");
-        println!("to protect it meanwhile: palisade replication add {name}-back --to {former} --every 4h --vps {name}");
+        println!(
+            "to protect it meanwhile: palisade replication add {name}-back --to {former} --every 4h --vps {name}"
+        );
     }
     Ok(())
 }
 
 /// Says how a start in isolation went.
 pub(super) fn say_tried(task: &Value) {
-    let sip = if task["answers_sip"] == true { "answered SIP" } else { "stayed up, but answered no SIP on port 5060" };
+    let sip = if task["answers_sip"] == true {
+        "answered SIP"
+    } else {
+        "stayed up, but answered no SIP on port 5060"
+    };
     let (name, host) = (word(&task["vps"]["name"]), word(&task["host"]["name"]));
     println!("a copy of {name} started on {host} in isolation and {sip}; the copy is removed");
 }

@@ -25,7 +25,15 @@ const TABLE: Table<7> = Table {
     row: |task| {
         let of = if task["vps"].is_null() { &task["pool"] } else { &task["vps"]["name"] };
         let [kind, state] = [&task["kind"], &task["state"]].map(|name| word(name).replace('_', " "));
-        [short(&task["id"]), kind, word(of), state, time(&task["started_at"]), took(&task["duration_ms"]), detail(task)]
+        [
+            short(&task["id"]),
+            kind,
+            word(of),
+            state,
+            time(&task["started_at"]),
+            took(&task["duration_ms"]),
+            detail(task),
+        ]
     },
     empty: "no tasks",
 };
@@ -66,7 +74,7 @@ struct Task {
 
 /// Whether a command waits for its task.
 #[derive(Args, Clone, Copy)]
-pub(super) struct Wait {
+pub(in crate::cli) struct Wait {
     /// Return at once; `palisade tasks` shows how it goes on
     #[arg(long)]
     pub(super) no_wait: bool,
@@ -76,7 +84,10 @@ pub(in crate::cli) fn run(Arguments { command, vps, limit, list }: &Arguments) -
     match command {
         None => {
             let of = vps.as_ref().map(|vps| format!("&vps={}", escaped(vps))).unwrap_or_default();
-            TABLE.print(items(&ask(&list.host, "GET", &format!("/vps-tasks?per={limit}{of}"), None)?), list.format);
+            TABLE.print(
+                items(&ask(&list.host, "GET", &format!("/vps-tasks?per={limit}{of}"), None)?),
+                list.format,
+            );
         }
         Some(Command::Show(Task { id, host })) => show(&ask(host, "GET", &path_of("vps-tasks", id), None)?),
         Some(Command::Wait(Task { id, host })) => show(&follow(host, id)?),
@@ -116,7 +127,8 @@ pub(super) fn rate(rate: &Value) -> String {
 /// What is worth knowing of a task beside its state.
 pub(super) fn detail(task: &Value) -> String {
     let is_open = task["state"] == "running";
-    let step = task["steps_done"].as_u64().and_then(|done| items(&task["steps"]).get(usize::try_from(done).ok()?));
+    let step =
+        task["steps_done"].as_u64().and_then(|done| items(&task["steps"]).get(usize::try_from(done).ok()?));
     let data = match (bytes(&task["done_bytes"]), bytes(&task["total_bytes"])) {
         (done, _) if done.is_empty() => bytes(&task["rate"]["bytes"]),
         (done, total) if total.is_empty() => done,
@@ -129,14 +141,25 @@ pub(super) fn detail(task: &Value) -> String {
         rate(&task["rate"]),
         word(&task["waits_for"]),
         word(&task["problem"]["detail"]),
-        task["attempt"].as_u64().filter(|attempt| is_open && 1 < *attempt).map(|n| format!("attempt {n}")).unwrap_or_default(),
-        task["cancelled_by"].as_str().map(|_| format!("by {}", word(&task["cancelled_by"]))).unwrap_or_default(),
+        task["attempt"]
+            .as_u64()
+            .filter(|attempt| is_open && 1 < *attempt)
+            .map(|n| format!("attempt {n}"))
+            .unwrap_or_default(),
+        task["cancelled_by"]
+            .as_str()
+            .map(|_| format!("by {}", word(&task["cancelled_by"])))
+            .unwrap_or_default(),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
 /// Asks until `waiting` says nothing, and shows what it says meanwhile: all of it on a terminal.
-pub(super) fn poll(host: &Host, path: &str, waiting: impl Fn(&Value) -> Option<String>) -> Result<Value, Failure> {
+pub(super) fn poll(
+    host: &Host,
+    path: &str,
+    waiting: impl Fn(&Value) -> Option<String>,
+) -> Result<Value, Failure> {
     let (mut pause, mut silent, is_terminal) = (PAUSES.0, 0, std::io::stderr().is_terminal());
     let show = |line: &str| {
         if is_terminal {
@@ -163,7 +186,9 @@ pub(super) fn poll(host: &Host, path: &str, waiting: impl Fn(&Value) -> Option<S
 
 /// Waits for a task; one that is undone is a failure.
 fn follow(host: &Host, id: &str) -> Result<Value, Failure> {
-    let waiting = |task: &Value| (task["state"] == "running").then(|| format!("task {}: {}", short(&task["id"]), detail(task)));
+    let waiting = |task: &Value| {
+        (task["state"] == "running").then(|| format!("task {}: {}", short(&task["id"]), detail(task)))
+    };
     let task = poll(host, &path_of("vps-tasks", id), waiting)?;
     let (problem, id) = (word(&task["problem"]["detail"]), short(&task["id"]));
     match (text(&task["state"]), text(&task["problem"]["code"])) {

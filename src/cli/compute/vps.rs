@@ -11,7 +11,7 @@ use super::{List, Named, path_of, send, shown, size, switch, word};
 use crate::cli::address::seconds;
 use crate::cli::client::named;
 use crate::cli::table::all_pages;
-use crate::cli::{DocumentFormat, Failure, Host, ask, secret};
+use crate::cli::{DocumentFormat, Failure, ask, secret};
 
 const EXCLUSIONS: [&str; 3] = ["never", "next", "always"];
 
@@ -195,7 +195,8 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Create(arguments) => create(arguments),
         Command::List(List { format, host }) => {
             let servers = all_pages(host, "/vps", "")?;
-            let catalogue = if servers.is_empty() { ask(host, "GET", "/templates", None)? } else { Value::Null };
+            let catalogue =
+                if servers.is_empty() { ask(host, "GET", "/templates", None)? } else { Value::Null };
             shown::list(&servers, &catalogue["missing"], *format);
             Ok(())
         }
@@ -217,7 +218,11 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set(arguments),
         Command::Mac { vps: Named { name, host }, mac, live } => {
             send(host, "PUT", &format!("{}/mac", path_of("vps", name)), json!({ "mac": mac, "live": live }))?;
-            let vps = if *live { shown::settled(host, name)? } else { ask(host, "GET", &path_of("vps", name), None)? };
+            let vps = if *live {
+                shown::settled(host, name)?
+            } else {
+                ask(host, "GET", &path_of("vps", name), None)?
+            };
             println!("{name} has the MAC address {}", shown::mac(&vps));
             Ok(())
         }
@@ -265,7 +270,11 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     wait.on(host, &send(host, "POST", "/vps", form)?)?.map_or(Ok(()), |task| shown::announce(host, &task))
 }
 
-fn power(Waited { vps: Named { name, host }, wait }: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
+fn power(
+    Waited { vps: Named { name, host }, wait }: &Waited,
+    verb: &str,
+    form: Value,
+) -> Result<(), Failure> {
     send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?;
     if wait.no_wait {
         println!("{name} is to {verb}");
@@ -291,11 +300,18 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
         let mut rules: Map<String, Value> = vps["rules"].as_object().cloned().unwrap_or_default();
         rules.extend(changes.rule.iter().map(|(rule, mode)| (rule.clone(), mode.as_str().into())));
         rules.retain(|_, mode| *mode != "cluster");
-        let limit = changes.bad_registrations_per_minute.map(u64::from).or(vps["bad_registrations_per_minute"].as_u64());
-        form["protection"] = json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
+        let limit = changes
+            .bad_registrations_per_minute
+            .map(u64::from)
+            .or(vps["bad_registrations_per_minute"].as_u64());
+        form["protection"] =
+            json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
     }
     send(host, "PATCH", &path, form)?;
-    println!("changed {name}{}", if changes.memory.is_some() { "; the memory applies at its next start" } else { "" });
+    println!(
+        "changed {name}{}",
+        if changes.memory.is_some() { "; the memory applies at its next start" } else { "" }
+    );
     Ok(())
 }
 

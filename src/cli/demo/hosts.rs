@@ -102,14 +102,24 @@ impl<'a> Hosts<'a> {
 
     /// The command that prints another password.
     pub(super) fn password_command(&self) -> String {
-        let command = self.palisade(0, &["user", "one-time-password"]);
+        self.command_line(&["user", "one-time-password"])
+    }
+
+    /// A command at the first host, to be typed.
+    pub(super) fn command_line(&self, words: &[&str]) -> String {
+        let command = self.palisade(0, words);
         let words = std::iter::once(command.get_program()).chain(command.get_args());
         words.map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
     }
 
+    /// The first host that runs.
+    pub(super) fn answering(&self) -> usize {
+        self.hosts.iter().position(|host| !host.has_ended).unwrap_or_default()
+    }
+
     /// The state of the demo in one line.
     pub(super) fn progress(&self) -> String {
-        let asked = self.hosts.iter().position(|host| !host.has_ended).unwrap_or_default();
+        let asked = self.answering();
         let Some(cluster) = self.cluster(asked) else { return format!("host{} does not answer", asked + 1) };
         let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
         let messages: u64 = hosts.iter().filter_map(|host| host["sensor"]["sip_messages"].as_u64()).sum();
@@ -152,7 +162,7 @@ impl<'a> Hosts<'a> {
         Some(lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
     }
 
-    fn palisade(&self, host: usize, words: &[&str]) -> Command {
+    pub(super) fn palisade(&self, host: usize, words: &[&str]) -> Command {
         let mut command = self.stage.command(host, &self.program);
         command.args(words);
         if let Some(host) = self.hosts.get(host) {

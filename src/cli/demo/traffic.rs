@@ -2,6 +2,8 @@
 //! three kinds.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -10,7 +12,7 @@ use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
 use traffic::attackers::scan::{self, ScanOptions};
 use traffic::attackers::{AttackError, AttackFigures, AttackOptions};
 use traffic::namespaces::Place;
-use traffic::phones::office::{self, OfficeOptions};
+use traffic::phones::office::{self, OfficeFigures, OfficeOptions};
 use traffic::registrar::server::Server;
 use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts};
 use traffic::stop::Stop;
@@ -36,26 +38,38 @@ const RETURN_AFTER: Duration = Duration::from_secs(15);
 /// The running traffic.
 pub(super) struct Traffic {
     threads: Vec<JoinHandle<()>>,
+    /// The phones whose last registration succeeded, as of the office's last report.
+    registered: Arc<AtomicU32>,
+    /// The office has its own, since any reader takes a request for a report.
+    office: Stop,
 }
 
 impl Traffic {
-    /// Starts everything.
-    pub(super) fn start(stage: &Stage, stop: &Stop) -> anyhow::Result<Self> {
+    /// Starts everything. Phones and attackers call the virtual server, if there is one.
+    pub(super) fn start(stage: &Stage, server: Option<SocketAddr>, stop: &Stop) -> anyhow::Result<Self> {
         let mut threads = Vec::new();
         for (host, place) in (1..=HOSTS).zip(Place::HOSTS) {
             threads.push(start_registrar(stage, host, place, stop)?);
         }
-        threads.push(start_office(stage, stop)?);
+        let (registered, office) = (Arc::default(), Stop::new());
+        threads.push(start_office(stage, server, Arc::clone(&registered), &office)?);
         let others: Vec<u8> = ATTACKERS.iter().copied().filter(|number| *number != 66).collect();
         stage.add_attackers(&others)?;
         for (order, number) in (1..).zip(ATTACKERS) {
-            threads.push(start_attacker(stage, order, number, stop)?);
+            threads.push(start_attacker(stage, server, (order, number), stop)?);
         }
-        Ok(Self { threads })
+        Ok(Self { threads, registered, office })
+    }
+
+    /// How many phones are registered; asks the office for a newer figure.
+    pub(super) fn registered(&self) -> u32 {
+        self.office.ask_for_report();
+        self.registered.load(Ordering::Relaxed)
     }
 
     /// Waits for all threads to end after the stop signal.
     pub(super) fn end(self) {
+        self.office.end();
         for thread in self.threads {
             let _ = thread.join(); // A panic has been reported by the panic hook.
         }
@@ -76,24 +90,37 @@ fn start_registrar(stage: &Stage, host: u8, place: Place, stop: &Stop) -> anyhow
     })
 }
 
-fn start_office(stage: &Stage, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
+fn start_office(
+    stage: &Stage,
+    server: Option<SocketAddr>,
+    registered: Arc<AtomicU32>,
+    stop: &Stop,
+) -> anyhow::Result<JoinHandle<()>> {
     let options = OfficeOptions {
         address: stage.source(OFFICE),
         first_port: 0,
         phones: PHONES,
         first_account: FIRST_ACCOUNT,
         domain: "pbx.example.net".to_owned(),
-        registrar: stage.registrar(1),
-        interval: Duration::from_secs(30),
+        registrar: server.unwrap_or(stage.registrar(1)),
+        // After a takeover a phone comes back with its next registration.
+        interval: Duration::from_secs(if server.is_some() { 5 } else { 30 }),
         keep_alive: Some(Duration::from_secs(10)),
         spread: Duration::from_secs(2),
     };
     let stop = stop.clone();
-    stage.spawn(Place::Office, move || report(office::run(&options, &stop, |_| {})))
+    let note = move |figures: OfficeFigures| registered.store(figures.registered, Ordering::Relaxed);
+    stage.spawn(Place::Office, move || report(office::run(&options, &stop, note)))
 }
 
-fn start_attacker(stage: &Stage, order: u32, number: u8, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
-    let targets: Vec<SocketAddr> = (1..=HOSTS).map(|host| stage.registrar(host)).collect();
+fn start_attacker(
+    stage: &Stage,
+    server: Option<SocketAddr>,
+    (order, number): (u32, u8),
+    stop: &Stop,
+) -> anyhow::Result<JoinHandle<()>> {
+    let targets: Vec<SocketAddr> =
+        server.into_iter().chain((1..=HOSTS).map(|host| stage.registrar(host))).collect();
     let source = stage.source(number);
     let stop = stop.clone();
     stage.spawn(Place::Attacker, move || {

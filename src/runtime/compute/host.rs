@@ -124,7 +124,9 @@ impl EngineHost {
     }
 
     pub(super) async fn ship(&self, shipment: &Shipment) -> Result<Transfer, Problem> {
-        let report = |progress| drop(self.progress().insert(shipment.job, progress));
+        let report = |progress| {
+            self.progress().insert(shipment.job, progress);
+        };
         if shipment.to_host == self.this() {
             return streams::copy(&self.client, shipment, report).await;
         }

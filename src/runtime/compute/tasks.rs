@@ -7,8 +7,10 @@ use std::time::Duration;
 use api::ports::RunsOn;
 use engines::Client;
 use projections::decide::Report;
+use projections::plan::orders::Order;
+use tokio::time::{sleep, timeout};
 
-use super::host::EngineHost;
+use super::host::{EngineHost, LOOK_WITHIN};
 use crate::runtime::runner::{Next, Ran, Task};
 
 /// How often the service is asked what it can do.
@@ -21,18 +23,33 @@ const MISSES: u32 = 5;
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 
 /// Starts the engine service of a host that root runs by hand, if `storage init` has made its
-/// folder. The package has a unit for that. Call it before the process gives up its privileges.
-pub(crate) fn start_service(data: &Path) {
+/// folder and it does not run. The package has a unit for that. Call it before the process gives up
+/// its privileges.
+///
+/// Such a service ends when it gets no orders, and reading the log may take long. The future keeps
+/// it company.
+pub(crate) fn start_service(data: &Path) -> Option<impl Future<Output = ()> + use<>> {
     let client = Client::beside(data);
     if !rustix::process::geteuid().is_root() || !client.directory().exists() {
-        return;
+        return None;
     }
-    let started = std::env::current_exe().map_err(|error| error.to_string());
-    if let Err(error) =
-        started.and_then(|program| engines::spawn(&program, &client, 0).map_err(|problem| problem.detail))
-    {
-        tracing::warn!(error, "cannot start the engine service");
+    let start = || -> anyhow::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let answer = runtime.block_on(async { timeout(LOOK_WITHIN, client.order(Order::Observe)).await });
+        if !matches!(answer, Ok(Ok(_))) {
+            engines::spawn(&std::env::current_exe()?, &client, 0)?;
+        }
+        Ok(())
+    };
+    if let Err(error) = start() {
+        tracing::warn!("cannot start the engine service: {error:#}");
     }
+    Some(async move {
+        loop {
+            drop(client.order(Order::Observe).await);
+            sleep(SURVEY_EVERY / 2).await;
+        }
+    })
 }
 
 /// Writes down what this host's engine service can do. A host that never had one writes nothing.

@@ -1,12 +1,12 @@
 //! Derives the policy of this host's sensors from the cluster's settings.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{PortRange, Rule, RuleMode, Text};
-use projections::decide::{Preset, Settings};
-use sensors::{Mode, Policy};
+use log_format::event::{OwnRules, PortRange, Rule, RuleMode, Text};
+use projections::decide::{Compute, Preset, Settings};
+use sensors::{Mode, Policy, SystemRules};
 
 use crate::config::Surroundings;
 
@@ -54,6 +54,36 @@ pub(crate) fn policy_of(
         policy.modes.set(rule, mode_of(settings.mode_of(rule)));
     }
     policy
+}
+
+/// What the sensors know of the virtual servers of all hosts, since a server can change its host.
+#[derive(Default)]
+pub(crate) struct Servers {
+    /// Of the state from which this was made.
+    pub(crate) revision: u64,
+    addresses: Vec<IpAddr>,
+    decoys: Vec<IpNet>,
+    rules: BTreeMap<IpAddr, SystemRules>,
+}
+
+impl Servers {
+    pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
+        let own =
+            compute.servers().filter(|vps| vps.profile.rules != OwnRules::default()).filter_map(|vps| {
+                let OwnRules { modes, bad_registrations_per_minute } = vps.profile.rules.clone();
+                let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
+                Some((vps.profile.nic.as_ref()?.address, SystemRules { modes, bad_registrations_per_minute }))
+            });
+        let (addresses, decoys) = (compute.addresses().collect(), compute.decoys(hosts));
+        Self { revision: compute.revision(), addresses, decoys, rules: own.collect() }
+    }
+
+    /// They are never blamed, the gaps between them may be decoys, and each may have its own rules.
+    pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
+        policy.never.extend(&self.addresses);
+        policy.decoys.extend(&self.decoys);
+        Policy { systems: self.rules.clone(), ..policy }
+    }
 }
 
 /// Ports that a block closes besides the cluster's SIP ports: SIP over connections, and what phones

@@ -1,5 +1,5 @@
-//! Background task that updates the sensors' policy when settings, exemptions or business partners
-//! change.
+//! Background task that updates the sensors' policy when settings, exemptions, virtual servers or
+//! business partners change.
 
 use std::net::IpAddr;
 use std::sync::{Arc, PoisonError};
@@ -14,7 +14,7 @@ use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{Next, Ran, Task};
 use crate::runtime::sensing::partners::{LOOK_EVERY, Partners};
-use crate::runtime::sensing::policy::policy_of;
+use crate::runtime::sensing::policy::{Servers, policy_of};
 use crate::runtime::sensing::sensor;
 
 pub(crate) struct SensorPolicy {
@@ -27,6 +27,7 @@ pub(crate) struct SensorPolicy {
     /// Networks and systems that this host protects, as its configuration says.
     pub(crate) protected: Vec<IpNet>,
     pub(crate) surroundings: Surroundings,
+    pub(crate) servers: Servers,
 }
 
 impl Task for SensorPolicy {
@@ -38,9 +39,14 @@ impl Task for SensorPolicy {
         let settings = {
             let views = self.host.views();
             self.partners.look(&views, &self.orders, self.host.clocks.now());
+            if self.servers.revision != views.compute.revision() {
+                let hosts: Vec<IpAddr> =
+                    views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
+                self.servers = Servers::of(&views.compute, &hosts);
+            }
             views.settings.current().clone()
         };
-        let policy = policy_of(&settings, &self.own, &never_block, &self.surroundings);
+        let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
         let (partners, protected) = (self.partners.known(), self.protected.clone());
         self.sensors.set_policy(Policy { partners, protected, ..policy });
         // Partners are read at most this often, so the last change may still wait.

@@ -29,7 +29,7 @@ mod partners;
 mod phones;
 mod released;
 mod reported;
-mod talk;
+pub(crate) mod talk;
 mod together;
 
 type Address = [u8; 4];

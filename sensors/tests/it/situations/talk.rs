@@ -83,7 +83,7 @@ pub(super) fn options(wire: &mut Wire, way: Way, user: &str, status: u16) {
 }
 
 /// A registration at any system: challenged first, then accepted or rejected by the password.
-pub(super) fn register_at(wire: &mut Wire, phone: &Phone, at: SocketAddrV4, password: &str) {
+pub(crate) fn register_at(wire: &mut Wire, phone: &Phone, at: SocketAddrV4, password: &str) {
     let way = (phone.at, at);
     let nonce = format!("{:08x}", wire.fresh().wrapping_mul(0x9e37_79b9));
     let plain = wire.register(phone, None);
@@ -113,7 +113,7 @@ pub(super) fn blocks(wire: &Wire) -> impl Iterator<Item = &Verdict> {
 }
 
 /// Whether any source was blocked.
-pub(super) fn is_blocked(wire: &Wire) -> bool {
+pub(crate) fn is_blocked(wire: &Wire) -> bool {
     blocks(wire).next().is_some()
 }
 

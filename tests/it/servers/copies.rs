@@ -1,0 +1,155 @@
+//! Replication, takeover, failback, moves and backups.
+
+use std::fs;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{Host1, Host2, Host3, Wire};
+
+use super::Lab;
+use super::life::guess_at;
+use crate::support::{output_of, wait_for, wait_until};
+
+const ADDRESS: &str = "10.77.0.20";
+
+fn mark(lab: &Lab, name: &str) -> String {
+    fs::read_to_string(lab.file(name, "mark")).unwrap()
+}
+
+fn set_mark(lab: &Lab, text: &str) {
+    fs::write(lab.file("pbx1", "mark"), text).unwrap();
+}
+
+fn kinds(lab: &Lab) -> Vec<String> {
+    let kind = |point: &Value| {
+        format!("{} {}", point["host"]["name"].as_str().unwrap(), point["kind"].as_str().unwrap())
+    };
+    let mut kinds: Vec<String> = lab.rows("vps points pbx1").iter().map(kind).collect();
+    kinds.sort();
+    kinds
+}
+
+#[test]
+fn a_server_is_replicated_taken_over_and_brought_back() {
+    let Some(lab) = Lab::start("a_server_is_replicated_taken_over_and_brought_back") else { return };
+    lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
+    lab.refused(
+        "replication add offsite --to host2 --every 1h --at 23:15",
+        2,
+        "needs a cycle of two hours or more",
+    );
+    lab.refused("vps takeover pbx1 --to host2", 3, "host host2 has no recovery point of pbx1");
+    // Paused, so that no slot falls into the test.
+    let added = lab.run("replication add offsite --to host2 --every 4h --at 23:15 --vps pbx1");
+    assert!(added.contains("the link from host1 to host2 carries"), "{added}");
+    lab.run("replication pause offsite");
+    for (text, sync) in [("one", "FULL"), ("two", "INCR"), ("three", "INCR")] {
+        set_mark(&lab, text);
+        let run = lab.run("replication run offsite");
+        assert!(run.contains(sync), "{run}");
+    }
+    assert!(lab.run("replication show offsite").contains("too little to judge the link"));
+    assert_eq!(kinds(&lab), ["host1 base", "host1 base", "host2 replica", "host2 replica"]);
+    assert!(lab.run("vps drill pbx1 --on host2").contains("in isolation and answered SIP"));
+    guess_at(&lab, "10.77.0.66", ADDRESS);
+
+    set_mark(&lab, "not replicated");
+    let mac = lab.vps("pbx1")["mac"].clone();
+    lab.run("vps takeover pbx1 --to host2");
+    lab.register_at(ADDRESS);
+    assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("three".to_owned(), &mac));
+    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
+    wait_until("the attacker stays out", || lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into()));
+    lab.settle();
+    assert!(kinds(&lab).contains(&"host1 diverged".to_owned()));
+
+    set_mark(&lab, "written at host2");
+    assert!(lab.run("vps failback pbx1").contains("incremental"));
+    lab.register_at(ADDRESS);
+    assert_eq!(mark(&lab, "pbx1"), "written at host2");
+    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
+    assert!(lab.run("replication run offsite").contains("INCR"));
+
+    lab.run("vps delete pbx1");
+    lab.settle();
+    assert_eq!([Host1, Host2].map(|place| lab.subvolumes(place).len()), [0, 0]);
+}
+
+#[test]
+fn a_host_that_is_cut_off_stops_its_server_before_another_takes_it_over() {
+    let Some(lab) = Lab::start("a_host_that_is_cut_off_stops_its_server_before_another_takes_it_over") else {
+        return;
+    };
+    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+    lab.run("replication add offsite --to host2 --every 24h --no-measure");
+    lab.run("replication run offsite");
+    let wire = |state: &str| {
+        output_of(lab.cluster.network.run_in(Wire, "/usr/sbin/ip").args(["link", "set", "to-host1", state]));
+    };
+    wire("down");
+    wait_until("the others notice", || lab.rows_at(Host3, "vps list")[0]["state"] == "unknown");
+    let (code, failed) = lab.attempt(Host3, "replication run offsite");
+    assert!(code == 1 && failed.contains("pbx1: host host1 does not answer"), "{failed}");
+    lab.run_at(Host3, "vps takeover pbx1 --to host2 --no-wait");
+    wait_until("the second host runs it", || lab.containers(Host2) == 1);
+    assert_eq!(lab.containers(Host1), 0, "its lease has run out");
+    lab.register_at(ADDRESS);
+    wire("up");
+    lab.settle();
+    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
+}
+
+#[test]
+fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
+    let Some(lab) = Lab::start("a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone") else {
+        return;
+    };
+    lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
+    set_mark(&lab, "backed up");
+    lab.run("backup dataset add vault --host host2 --keep-last 2 --check");
+    backup_job_add_causes_a_traceback(&lab);
+    lab.run("backup job add nightly --dataset vault --every 1m");
+    lab.run("vps clone pbx1 scratch --exclude-from-backup always");
+    lab.run("backup dataset add empty");
+    // The first slot is up to a minute away.
+    let has_run = || lab.rows("backup job list")[0]["last_run"]["scheduled_at"].is_string();
+    wait_for(3, "the job runs by itself", has_run);
+    lab.run("backup job pause nightly");
+    lab.settle();
+    let backups = lab.rows("backup list --dataset vault");
+    assert!(
+        !backups.is_empty() && backups.iter().all(|backup| backup["vps"]["name"] == "pbx1"),
+        "{backups:?}"
+    );
+    assert!(lab.rows("backup list --dataset empty").is_empty());
+    assert!(lab.rows("tasks").iter().any(|task| task["kind"] == "drill" && task["answers_sip"] == true));
+
+    let mac = lab.vps("pbx1")["mac"].clone();
+    lab.run("vps delete pbx1");
+    lab.run("backup restore pbx1");
+    lab.register_at(ADDRESS);
+    assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("backed up".to_owned(), &mac));
+    vps_list_breaks_during_move(&lab);
+}
+
+fn backup_job_add_causes_a_traceback(lab: &Lab) {
+    for (options, words) in [
+        ("--dataset valut", "dataset: 'valut' is no dataset"),
+        ("--dataset vault --every 5h", "every: '5h' is no cycle"),
+        ("--dataset vault --at 25:00", "at: '25:00' is not a time of day such as 23:15"),
+        ("--dataset vault --vps pbx9", "vps: 'pbx9' is no virtual server"),
+    ] {
+        lab.refused(&format!("backup job add nightly {options}"), 2, words);
+    }
+}
+
+fn vps_list_breaks_during_move(lab: &Lab) {
+    let ids = |rows: &[Value]| rows.iter().map(|row| row["id"].clone()).collect::<Vec<_>>();
+    let before = ids(&lab.rows("vps list"));
+    lab.run("vps move pbx1 --to host1 --no-wait");
+    wait_until("it runs on its new host", || {
+        let rows = lab.rows("vps list");
+        assert_eq!(ids(&rows), before);
+        rows[0]["host"]["name"] == "host1" && rows[0]["state"] == "running"
+    });
+    assert_eq!(mark(lab, "pbx1"), "backed up");
+}

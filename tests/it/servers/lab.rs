@@ -1,0 +1,221 @@
+//! Three hosts on a wire, of which the first two have an engine service and a pool.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use serde_json::Value;
+use traffic::namespaces::Namespaces;
+use traffic::namespaces::Place::{self, Host1, Host2};
+use traffic::phones::office::{self, OfficeOptions};
+use traffic::stop::Stop;
+
+use crate::support::{may_make_namespaces, output_of, print_last_lines, thread_in, wait_until};
+use crate::wire_cluster::{WireCluster, binary};
+
+const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs.sh");
+/// The hosts with an engine service.
+pub(super) const READY: [Place; 2] = [Host1, Host2];
+
+/// The hosts and their services. Dropping it stops all their servers.
+pub(crate) struct Lab {
+    pub(crate) cluster: WireCluster,
+    /// The engine services, each with its host.
+    services: Vec<(Place, Child)>,
+}
+
+impl Lab {
+    /// Hosts with bridges and no engine service; `None` without root.
+    pub(super) fn bare(test: &str) -> Option<Self> {
+        may_make_namespaces(test).then(|| {
+            let network = Namespaces::create().unwrap();
+            Place::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
+            let cluster = WireCluster::start_on(network, |configuration| {
+                configuration + "\n[vps]\nlease_seconds = 15\n"
+            });
+            Self { cluster, services: Vec::new() }
+        })
+    }
+
+    /// Two hosts with a pool of btrfs, and the wire as the network `LAN`.
+    pub(crate) fn start(test: &str) -> Option<Self> {
+        let mut lab = Self::bare(test)?;
+        for place in READY {
+            lab.start_service(place, false);
+            lab.run_at(place, "storage init --loop 1G");
+        }
+        lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+        Some(lab)
+    }
+
+    fn directory(&self, place: Place) -> PathBuf {
+        self.cluster.data(place).with_file_name("data-engines")
+    }
+
+    /// Starts a host's engine service, as its unit would.
+    pub(super) fn start_service(&mut self, place: Place, with_zfs: bool) {
+        let directory = self.directory(place);
+        let log = File::options().create(true).append(true).open(directory.with_extension("log")).unwrap();
+        let mut command =
+            self.cluster.network.run_in(place, if with_zfs { WITH_ZFS } else { "/usr/bin/env" });
+        command.arg(binary()).args(["engines", "--user", "0", "--directory"]).arg(&directory);
+        let socket = directory.join("orders.sock");
+        let _gone = fs::remove_file(&socket);
+        self.services.push((place, command.stdin(Stdio::null()).stderr(log).spawn().unwrap()));
+        wait_until("the engine service listens", || socket.exists());
+    }
+
+    /// Kills a host and its engine service; its servers run on.
+    pub(super) fn kill(&mut self, place: Place) {
+        self.cluster.kill(place);
+        for (_, mut service) in self.services.extract_if(.., |(at, ..)| *at == place) {
+            service.kill().unwrap();
+            service.wait().unwrap();
+        }
+    }
+
+    /// Stops a host's servers, as its machine does before it goes down; returns whether that worked.
+    pub(super) fn shut_down(&self, place: Place) -> bool {
+        let mut stop = self.cluster.network.run_in(place, binary());
+        stop.args(["engines", "--stop-servers", "--directory"]).arg(self.directory(place));
+        stop.output().is_ok_and(|output| output.status.success())
+    }
+
+    /// Starts the host and its engine service again.
+    pub(super) fn revive(&mut self, place: Place) {
+        self.start_service(place, false);
+        self.cluster.restart(place);
+    }
+
+    /// A command, whose words stand between spaces.
+    pub(super) fn command(&self, place: Place, line: &str) -> Command {
+        self.cluster.palisade(place, &line.split(' ').collect::<Vec<_>>())
+    }
+
+    /// The exit code of a command, and all that it prints.
+    pub(super) fn attempt(&self, place: Place, line: &str) -> (i32, String) {
+        let output = self.command(place, line).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    /// Runs a command that must succeed. One that found no leader had no effect, and is repeated.
+    pub(super) fn run_at(&self, place: Place, line: &str) -> String {
+        let mut ended = (0, String::new());
+        wait_until("the cluster has a leader", || {
+            ended = self.attempt(place, line);
+            ended.0 != 4
+        });
+        assert_eq!(ended.0, 0, "`palisade {line}`: {}", ended.1);
+        ended.1
+    }
+
+    pub(crate) fn run(&self, line: &str) -> String {
+        self.run_at(Host1, line)
+    }
+
+    /// Runs a command that must end with this code and these words.
+    pub(super) fn refused(&self, line: &str, code: i32, words: &str) {
+        let ended = self.attempt(Host1, line);
+        assert!(ended.0 == code && ended.1.contains(words), "`palisade {line}`: {ended:?}");
+    }
+
+    /// The rows of a list, according to a host.
+    pub(super) fn rows_at(&self, place: Place, line: &str) -> Vec<Value> {
+        let output = output_of(&mut self.command(place, &format!("{line} --format jsonl")));
+        output.lines().map(|row| serde_json::from_str(row).unwrap()).collect()
+    }
+
+    pub(super) fn rows(&self, line: &str) -> Vec<Value> {
+        self.rows_at(Host1, line)
+    }
+
+    /// A server with its figures.
+    pub(super) fn vps(&self, name: &str) -> Value {
+        serde_json::from_str(&output_of(&mut self.command(Host1, &format!("vps show {name} --format json"))))
+            .unwrap()
+    }
+
+    /// Waits until a phone of the office has registered at this address.
+    pub(super) fn register_at(&self, address: &str) {
+        let options = OfficeOptions {
+            address: Place::Office.ipv4().unwrap().into(),
+            first_port: 0,
+            phones: 1,
+            first_account: 100,
+            domain: "pbx.example.net".to_owned(),
+            registrar: SocketAddr::new(address.parse::<IpAddr>().unwrap(), 5060),
+            interval: Duration::from_secs(1),
+            keep_alive: None,
+            spread: Duration::ZERO,
+        };
+        let (stop, (registered, heard)) = (Stop::new(), std::sync::mpsc::channel());
+        let inside = stop.clone();
+        let phone = thread_in(&self.cluster.network, Place::Office, move || {
+            office::run(&options, &inside, |figures| drop(registered.send(figures.registered))).unwrap()
+        });
+        wait_until("a phone registers", || {
+            stop.ask_for_report();
+            heard.try_recv() == Ok(1)
+        });
+        stop.end();
+        phone.join().unwrap();
+    }
+
+    /// The number of containers that are attached to a host's bridge.
+    pub(super) fn containers(&self, place: Place) -> usize {
+        let mut ports = self.cluster.network.run_in(place, "/usr/sbin/ip");
+        output_of(ports.args(["-o", "link", "show", "master", "br0"])).lines().count() - 1
+    }
+
+    /// The folder of a host's pool of btrfs, as its engine service sees it.
+    fn pool(&self, place: Place) -> PathBuf {
+        let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
+        let mounts = fs::read_to_string(format!("/proc/{}/mountinfo", service.id())).unwrap();
+        let mount =
+            mounts.lines().find(|line| line.contains(" - btrfs ") && line.split(' ').nth(3) == Some("/"));
+        format!("/proc/{}/root{}", service.id(), mount.unwrap().split(' ').nth(4).unwrap()).into()
+    }
+
+    /// The paths of all subvolumes in a host's pool.
+    pub(super) fn subvolumes(&self, place: Place) -> BTreeSet<String> {
+        let listed = output_of(Command::new("btrfs").args(["subvolume", "list"]).arg(self.pool(place)));
+        listed.lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+    }
+
+    /// A file in the volume of a server, on its present host.
+    pub(super) fn file(&self, name: &str, file: &str) -> PathBuf {
+        let vps = self.vps(name);
+        let place = READY.into_iter().find(|place| vps["host"]["name"] == place.name()).unwrap();
+        let (pool, id) = (self.pool(place), vps["id"].as_str().unwrap());
+        let volume =
+            self.subvolumes(place).into_iter().find(|path| path.contains(id) && path.ends_with("/live"));
+        pool.join(volume.unwrap()).join("rootfs").join(file)
+    }
+
+    /// Waits until no task is at work and hosts have removed all that tasks have left.
+    pub(super) fn settle(&self) {
+        let is_over = |task: &Value| task["state"] != "running" && task["cleaning_up"] == false;
+        wait_until("all tasks have ended", || {
+            self.rows_at(Place::Host3, "tasks --limit 200").iter().all(is_over)
+        });
+    }
+}
+
+impl Drop for Lab {
+    fn drop(&mut self) {
+        Place::HOSTS.into_iter().for_each(|place| self.cluster.kill(place));
+        for place in Place::HOSTS.into_iter().filter(|place| self.directory(*place).exists()) {
+            self.shut_down(place);
+            if std::thread::panicking() {
+                print_last_lines(&self.directory(place).with_extension("log"));
+            }
+        }
+        for (_, service) in &mut self.services {
+            let _killed = service.kill();
+            let _waited = service.wait();
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The life of a virtual server on one host, and what protection knows of it.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use traffic::attackers::AttackOptions;
+use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
+use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+use traffic::stop::Stop;
+
+use super::Lab;
+use crate::support::{output_of, thread_in, wait_until};
+
+/// Guesses passwords at a server from this address until the guesses get no answer.
+pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
+    let (source, target) =
+        (SocketAddr::new(source.parse().unwrap(), 0), SocketAddr::new(victim.parse().unwrap(), 5060));
+    let attack = AttackOptions {
+        source,
+        pace: Duration::from_millis(10),
+        requests: 200,
+        give_up: Duration::from_secs(1),
+    };
+    let words = Words::Numbers { first: 1_000, digits: 4 };
+    let options = GuessOptions { attack, target, account: "101".to_owned(), words, manner: Manner::Fpbx };
+    thread_in(&lab.cluster.network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap())
+        .join()
+        .unwrap();
+}
+
+#[test]
+fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
+    let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else { return };
+    lab.refused("vps create pbx1", 3, "does not run; run `sudo palisade storage init --loop 8G`");
+    lab.start_service(Host1, false);
+    lab.refused("vps create pbx1", 3, "it has no pool of btrfs; run `sudo palisade storage init --loop 8G`");
+    lab.run("storage init --loop 1G");
+    lab.start_service(Host2, true);
+    lab.run_at(Host2, "storage init --loop 1G --kind zfs");
+    lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+    let pools = lab.run_at(Host3, "storage list");
+    assert!(
+        pools.contains("btrfs") && pools.contains("zfs") && pools.contains("host host3 is not ready"),
+        "{pools}"
+    );
+    for (place, address) in [(Host1, "10.77.0.20"), (Host2, "10.77.0.30")] {
+        lab.run_at(place, &format!("vps create pbx --template registrar --memory 64M --address {address}"));
+        lab.register_at(address);
+        edit_vps_lacks_storage_info(&lab, place);
+        vps_list_breaks_during_rename(&lab);
+        clones_get_addresses_of_their_own(&lab, address);
+        a_new_mac_address_applies_live_or_at_the_next_start(&lab, address);
+        assert_eq!(lab.containers(place), 2);
+        for name in ["main", "copy"] {
+            lab.run(&format!("vps delete {name}"));
+        }
+        assert_eq!((lab.rows("vps list").len(), lab.containers(place)), (0, 0));
+    }
+    lab.settle();
+    assert_eq!(lab.subvolumes(Host1).iter().filter(|path| path.ends_with("/live")).count(), 0);
+    lab.run("network remove LAN");
+}
+
+fn edit_vps_lacks_storage_info(lab: &Lab, place: Place) {
+    wait_until("the volume is counted", || !lab.vps("pbx")["storage"]["referenced_bytes"].is_null());
+    let vps = lab.vps("pbx");
+    assert_eq!((&vps["state"], &vps["host"]["name"]), (&"running".into(), &place.name().into()));
+    let [used, room] =
+        ["referenced_bytes", "provisioned_bytes"].map(|key| vps["storage"][key].as_u64().unwrap());
+    assert!(1 << 20 < used && used < room, "{vps}");
+}
+
+fn vps_list_breaks_during_rename(lab: &Lab) {
+    let mut row = lab.rows("vps list").remove(0);
+    lab.run("vps rename pbx main");
+    row["name"] = "main".into();
+    assert_eq!(lab.rows("vps list"), [row]);
+}
+
+fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
+    lab.refused(&format!("vps clone main copy --address {address}"), 3, "in use by the virtual server main");
+    let free = lab.rows("network list")[0]["next_free_address"].clone();
+    lab.run("vps clone main copy --exclude-from-backup next");
+    let (original, clone) = (lab.vps("main"), lab.vps("copy"));
+    assert!(clone["address"] == free && clone["running_mac"] != original["running_mac"], "{clone}");
+    lab.register_at(free.as_str().unwrap());
+}
+
+fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str) {
+    let taken = lab.vps("copy")["mac"].as_str().unwrap().to_owned();
+    lab.refused(&format!("vps mac main {taken}"), 3, "in use by the virtual server copy");
+    lab.refused("vps mac main 01:00:5e:00:00:01", 2, "is a multicast address");
+    lab.run("vps mac main 02-AA-00-00-00-01 --live");
+    assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:01");
+    wait_until("the office has heard of the new address", || {
+        let mut neighbours = lab.cluster.network.run_in(Place::Office, "/usr/sbin/ip");
+        output_of(neighbours.args(["neighbour", "show", address])).contains("02:aa:00:00:00:01")
+    });
+    assert!(
+        lab.run("vps mac main 02:aa:00:00:00:02")
+            .contains("from its next start; it runs with 02:aa:00:00:00:01")
+    );
+    assert!(lab.run("vps stop main").contains("has stopped gracefully"));
+    assert_eq!(lab.vps("main")["last_stop"]["grace_seconds"], 60);
+    lab.run("vps start main");
+    assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:02");
+}
+
+#[test]
+fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
+    let Some(mut lab) = Lab::start("protection_knows_a_server_and_a_host_that_restarts_brings_it_back")
+    else {
+        return;
+    };
+    lab.run("vps create pbx1 --template registrar --address 10.77.0.20");
+    lab.register_at("10.77.0.20");
+    guess_at(&lab, "10.77.0.66", "10.77.0.20");
+    wait_until("the attack names the server", || lab.run("attacks").contains("pbx1"));
+    wait_until("its host drops the attacker", || lab.cluster.kernel_holds(Host1, [10, 77, 0, 66].into()));
+    lab.run("vps set pbx1 --rule sweep=observe --bad-registrations-per-minute 30");
+    assert!(lab.run("vps show pbx1").contains("sweep=observe, 30 bad registrations a minute"));
+
+    fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
+    lab.kill(Host1);
+    assert!(lab.shut_down(Host1));
+    assert_eq!(lab.containers(Host1), 0);
+    lab.revive(Host1);
+    lab.register_at("10.77.0.20");
+    wait_until("the host has caught up", || lab.attempt(Host1, "vps show pbx1").0 == 0);
+    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
+}
