@@ -69,6 +69,24 @@ need_cargo_deb() {
     cargo install --quiet --locked --debug --no-default-features --root "$root" --version 3.8.0 cargo-deb
 }
 
+# A small kernel of Debian and a few of its modules, which a test boots in QEMU. Nothing is installed.
+need_guest_kernel() {
+    local folder=target/tools/guest-kernel package module
+    [ -e $folder/vmlinuz ] && return
+    package=$(apt-cache depends linux-image-cloud-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p') || true
+    [ -n "$package" ] || { say "apt knows no linux-image-cloud-amd64: no test boots a virtual machine"; return; }
+    say "fetching $package (about 30 MB) into $folder"
+    rm -rf $folder
+    mkdir -p $folder/package $folder/modules
+    (cd $folder/package && apt-get download -qq "$package" 2>/dev/null && dpkg -x ./*.deb .)
+    for module in 'virtio*' failover net_failover button evdev; do
+        find $folder/package -name "$module.ko*" -exec cp -t $folder/modules {} +
+    done
+    find $folder/modules -name '*.xz' -exec xz -d {} +
+    mv $folder/package/boot/vmlinuz-* $folder/vmlinuz
+    rm -rf $folder/package
+}
+
 need_rust
 need_node
 case "${1:-build}" in
@@ -87,6 +105,9 @@ test)
     need_packages netbase procps openssl
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
+    # The engines and stores of virtual servers.
+    need_packages lxc busybox-static btrfs-progs zfs-fuse qemu-system-x86 qemu-utils cpio xz-utils
+    need_guest_kernel
     need_modules api/console
     need_modules tests/console
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack

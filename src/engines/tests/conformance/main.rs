@@ -1,1 +1,14 @@
-//! x
+//! The engine service as a real process, with real engines and stores. Every test has a host of its
+//! own: a folder, a network namespace and a mount namespace.
+
+#![cfg(test)]
+#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+
+mod containers;
+mod host;
+mod images;
+mod layout;
+mod machines;
+mod pairs;
+mod service;
+mod virtualization;

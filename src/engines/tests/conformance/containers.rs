@@ -1,0 +1,162 @@
+//! The engine `lxc`, and the fixed bugs that concern it.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use log_format::event::{ProblemCode, StoreKind};
+use projections::plan::orders::{Answer, Contents, Order, Running};
+
+use crate::host::{Host, fence, mac, make, make_template, need_root, point, running, vps, wait_until};
+
+const IDLE: &str = "while :; do sleep 1000 & wait $!; done";
+
+#[test]
+fn a_container_has_its_name_address_and_memory_and_no_root() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    host.start(1);
+    assert_eq!(host.shell(1, "hostname; id -u; touch /root/new"), "pbx1\n0\n");
+    assert_eq!(fs::metadata(host.inside(1, "root/new")).unwrap().uid(), 0x7000_0000);
+    assert!(host.shell(1, "ip route").contains("default via 10.9.0.254"));
+    wait_until("it answers", || host.reaches("10.9.0.1"));
+    let limits = "cat */lxc.payload.$0/memory.limit_in_bytes lxc.payload.$0/memory.max";
+    assert_eq!(host.in_cgroups(1, limits), format!("{}\n", 64 << 20));
+    assert!(host.stop(1, 600).unwrap().is_graceful);
+}
+
+#[test]
+fn stop_15_s_to_60_s_a_process_gets_4_s_to_flush_and_the_file_is_whole() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    host.start(1);
+    let service = "#!/bin/sh\ntrap 'echo begun >/root/calls; sleep 4; echo whole >>/root/calls; exit' TERM\n\
+                   echo >/dev/ready; while :; do sleep 0.1; done";
+    host.shell(1, &format!("cd /etc/services.d; cat >pbx <<'END'\n{service}\nEND\nchmod +x pbx"));
+    let stop_after = |grace_seconds| {
+        host.stop(1, 0);
+        host.start(1);
+        wait_until("the service runs", || !host.shell(1, "cat /dev/ready 2>/dev/null; true").is_empty());
+        let stop = host.stop(1, grace_seconds).unwrap();
+        host.start(1);
+        assert_eq!(stop.grace_seconds, grace_seconds);
+        (stop.is_graceful, fs::read_to_string(host.inside(1, "root/calls")).unwrap_or_default())
+    };
+    let (is_graceful, calls) = stop_after(1);
+    assert_eq!(is_graceful, calls.contains("whole"), "a kill is reported as one");
+    assert_eq!(stop_after(60), (true, "begun\nwhole\n".to_owned()));
+}
+
+#[test]
+fn lxc_stop_not_graceful_each_image_gets_its_own_stop_signal() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    let traps = [(1, "PWR", "SIGPWR"), (2, "TERM", "SIGTERM"), (3, "37", "SIGRTMIN+3"), (4, "TERM", "")];
+    for (number, trap, signal) in traps {
+        let script = format!("trap 'echo flushed >/last; exit' {trap}; echo >/ready; {IDLE}");
+        host.make_script(number, &script, signal);
+        host.start(number);
+        host.read(number, "ready");
+        assert!(host.stop(number, 120).unwrap().is_graceful, "{signal}");
+        host.start(number);
+        assert_eq!(host.read(number, "last"), "flushed\n");
+    }
+    host.make_script(5, &format!("trap '' PWR; trap exit TERM; {IDLE}"), "SIGPWR");
+    host.start(5);
+    assert!(!host.stop(5, 1).unwrap().is_graceful);
+    assert_eq!(host.running().len(), traps.len());
+}
+
+#[test]
+fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    for (number, address, gateway) in [(1, "10.9.0.1", "10.9.0.254"), (2, "fd09::2", "fd09::fe")] {
+        let mut definition = host.definition(number);
+        let card = definition.card.as_mut().unwrap();
+        card.address = format!("{address}/24").parse().unwrap();
+        (card.gateway, card.bridge) = (gateway.parse().unwrap(), Some(format!("br{number}")));
+        host.ok(make_template(fence(number), "busybox"));
+        host.ok(Order::Start(fence(number), definition.clone()));
+        wait_until("it answers", || host.reaches(address));
+        // Nothing is sent to it from here on, so only an announcement changes the entry.
+        let is_known_as = |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
+        let changed = Running { vps: vps(number), mac: Some(mac(77)) };
+        assert_eq!(host.ok(Order::SetMac(fence(number), mac(77))), Answer::Started(changed));
+        wait_until("a live change is announced", || is_known_as(77));
+        host.stop(number, 0);
+        // The bridge forgets its neighbours when its last port goes.
+        let old = mac(77);
+        host.run(&format!("ip link add keep{number} master br{number} up type veth peer name end{number}"));
+        host.run(&format!("ip link set end{number} up"));
+        host.run(&format!("ip neighbour replace {address} dev br{number} lladdr {old} nud stale"));
+        host.ok(Order::Start(fence(number), definition));
+        wait_until("a start is announced", || is_known_as(number));
+    }
+    host.shell(1, &format!("ip link set eth0 address {}", mac(88)));
+    assert_eq!(host.running(), [Running { vps: vps(1), mac: Some(mac(88)) }, running(2)]);
+}
+
+#[test]
+fn top_5_processes_at_high_cpu_are_listed() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    let spin = "(printf 'b) \\377usy' >/proc/self/comm; while :; do :; done) &";
+    host.make_script(1, &format!("for _ in 1 2 3 4 5 6; do sleep 1000 & done; {spin} {spin} wait"), "");
+    host.start(1);
+    wait_until("the busy processes lead the list", || {
+        let top = host.usage(1).processes;
+        let is_busy = |at: usize| top[at].name == "b) \u{fffd}usy" && top[at].cpu_permille > 0 && top[at].id < 20;
+        top.len() == 5 && is_busy(0) && is_busy(1) && top[0].memory_bytes > 0
+    });
+}
+
+#[test]
+fn clone_timed_out_under_heavy_io_it_finishes_while_the_disk_is_saturated() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    let write = "while :; do dd if=/dev/zero of=/load bs=1M count=32 conv=fsync; echo >/busy; done";
+    host.make_script(1, &format!("[ $(hostname) = pbx1 ] || exec sleep 1000; {write}"), "");
+    host.start(1);
+    host.read(1, "busy");
+    host.ok(Order::Snapshot(fence(1), point(1)));
+    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    host.start(2);
+    assert_eq!(host.running(), [running(1), running(2)]);
+}
+
+#[test]
+fn a_trial_has_no_network_and_says_whether_sip_is_answered() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    let trial = |number| Order::Try(fence(number), host.definition(number));
+    host.ok(make_template(fence(1), "registrar"));
+    host.ok(make_template(fence(2), "busybox"));
+    host.make_script(3, "sleep 0.5; echo no licence", "");
+    std::thread::scope(|scope| {
+        let silent = scope.spawn(|| host.ok(trial(2)));
+        assert_eq!(host.ok(trial(1)), Answer::Tried { answers_sip: true });
+        host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
+        assert_eq!(host.running(), []);
+        assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
+        assert_eq!(silent.join().unwrap(), Answer::Tried { answers_sip: false });
+    });
+    assert_eq!(host.stop(2, 0), None);
+    host.start(1);
+    host.refuses(trial(1), ProblemCode::Invalid, "runs here");
+    assert_eq!(host.running(), [running(1)]);
+}
+
+#[test]
+fn two_services_of_one_machine_keep_the_same_server_apart() {
+    need_root!();
+    let hosts = [Host::new(StoreKind::Btrfs), Host::new(StoreKind::Btrfs)];
+    for host in &hosts {
+        host.ok(make_template(fence(1), "busybox"));
+        host.start(1);
+    }
+    hosts[0].ok(Order::Wipe(fence(1)));
+    assert_eq!((hosts[0].running(), hosts[1].running()), (vec![], vec![running(1)]));
+    wait_until("the other one answers", || hosts[1].reaches("10.9.0.1"));
+}

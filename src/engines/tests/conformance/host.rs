@@ -1,0 +1,329 @@
+//! A host with its engine service, and the values of orders.
+
+use std::fs::{self, DirBuilder, Permissions};
+use std::io::Write;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use engines::Client;
+use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
+use log_format::ids::{Epoch, PointId, VpsId};
+use projections::plan::orders::{Answer, Card, Contents, Definition, Fence, Order, Password, Running, Usage};
+
+use crate::layout::Layout;
+
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_engines-under-test");
+pub(crate) const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+/// The host's user.
+pub(crate) const USER: u32 = 65_534;
+pub(crate) const POOL: &str = "main";
+/// Longest wait for a condition that must be reached: far more than a loaded machine needs.
+const DEADLINE: Duration = Duration::from_secs(180);
+/// What `ip netns exec` does to /sys: the cgroups are gone afterwards.
+const NEW_SYS: &str = r#"umount --no-mtab --lazy /sys && mount --no-mtab -t sysfs sysfs /sys && exec "$@""#;
+
+/// A folder that goes with its test.
+pub(crate) struct Scratch(pub(crate) PathBuf);
+
+pub(crate) struct Host {
+    pub(crate) client: Client,
+    kind: StoreKind,
+    service: Option<Child>,
+    /// Keeps the namespaces, and the daemon of ZFS.
+    keeper: Child,
+    pub(crate) scratch: Scratch,
+}
+
+/// Ends a test that needs root, and says so even if the harness captures output.
+macro_rules! need_root {
+    () => {
+        if !rustix::process::geteuid().is_root() {
+            return crate::host::not_run("virtual servers need root");
+        }
+    };
+}
+pub(crate) use need_root;
+
+pub(crate) fn not_run(why: &str) {
+    let test = std::thread::current().name().unwrap_or_default().to_owned();
+    writeln!(std::io::stderr(), "NOT RUN {test}: {why}").unwrap();
+}
+
+impl Scratch {
+    pub(crate) fn new() -> Self {
+        static COUNT: AtomicU32 = AtomicU32::new(0);
+        let name = format!("engines-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let path = std::env::temp_dir().join(name);
+        fs::create_dir(&path).unwrap();
+        fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+        Self(path)
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+impl Host {
+    /// A host with one pool. Its service's folder is below one that only root may enter, and its
+    /// path is too long for a socket's address.
+    pub(crate) fn new(kind: StoreKind) -> Self {
+        let scratch = Scratch::new();
+        let closed = scratch.0.join("closed-and-long-".repeat(7));
+        DirBuilder::new().mode(0o700).create(&closed).unwrap();
+        fs::create_dir(scratch.0.join("bin")).unwrap();
+        let mut keeper = Command::new("setpriv");
+        keeper.args(["--pdeathsig", "KILL"]);
+        if kind == StoreKind::Zfs {
+            keeper.arg(format!("{WORKSPACE}/scripts/with-zfs.sh")).args(["unshare", "--net"]);
+        } else {
+            keeper.args(["unshare", "--net", "--mount"]);
+        }
+        let keeper = keeper.arg("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let name = format!("/proc/{}/comm", keeper.id());
+        let mut host = Self { client: Client::beside(&closed.join("data")), kind, service: None, keeper, scratch };
+        wait_until("the namespaces exist", || fs::read_to_string(&name).unwrap() == "cat\n");
+        host.start_service(&[]);
+        let site = if kind == StoreKind::Qcow2 { PoolSite::Default } else { PoolSite::Loop(1 << 30) };
+        host.ok(Order::MakePool { name: POOL.to_owned(), kind, site });
+        host
+    }
+
+    /// Starts a service in a new mount namespace, and waits until the earlier one has ended.
+    pub(crate) fn start_service(&mut self, flags: &[&str]) {
+        let mut command = self.command("unshare");
+        command.args(["--mount", "--propagation", "slave", "setpriv", "--pdeathsig", "KILL"]);
+        if self.kind == StoreKind::Btrfs {
+            command.args(["sh", "-c", NEW_SYS, "sh"]);
+        }
+        command.args([PROGRAM, "engines", "--user", &USER.to_string()]).args(flags);
+        command.env("PATH", format!("{}/bin:/usr/sbin:/usr/bin:/sbin:/bin", self.scratch.0.display()));
+        let service = command.arg("--directory").arg(self.client.directory()).spawn().unwrap();
+        if let Some(mut earlier) = self.service.replace(service) {
+            wait_until("the earlier service ends", || earlier.try_wait().unwrap().is_some());
+        }
+        wait_until("the service answers", || self.order(Order::Observe).is_ok());
+    }
+
+    pub(crate) fn kill_service(&mut self) {
+        if let Some(mut service) = self.service.take() {
+            service.kill().unwrap();
+            service.wait().unwrap();
+        }
+    }
+
+    pub(crate) fn has_service_ended(&mut self) -> bool {
+        self.service.as_mut().is_none_or(|service| service.try_wait().unwrap().is_some())
+    }
+
+    /// A program on this host.
+    pub(crate) fn command(&self, program: &str) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args(["--net", "--mount", "--target", &self.keeper.id().to_string(), program]);
+        command
+    }
+
+    /// The output of a command line without quotes, which must succeed.
+    pub(crate) fn run(&self, line: &str) -> String {
+        output_of(self.command("env").args(line.split(' ')))
+    }
+
+    pub(crate) fn reaches(&self, address: &str) -> bool {
+        let mut ping = self.command("busybox");
+        ping.args(["ping", "-c", "1", "-W", "1", address]).output().unwrap().status.success()
+    }
+
+    pub(crate) fn order(&self, order: Order) -> Result<Answer, Problem> {
+        block_on(self.client.order(order))
+    }
+
+    #[track_caller]
+    pub(crate) fn ok(&self, order: Order) -> Answer {
+        self.order(order).unwrap()
+    }
+
+    /// The order must fail with this code and these words.
+    #[track_caller]
+    pub(crate) fn refuses(&self, order: Order, code: ProblemCode, words: &str) {
+        let problem = self.order(order.clone()).unwrap_err();
+        assert!(problem.code == code && problem.detail.contains(words), "{order:?}: {problem:?}");
+    }
+
+    /// Makes the volume of a container whose first process is this script.
+    #[track_caller]
+    pub(crate) fn make_script(&self, number: u8, script: &str, stop_signal: &str) {
+        let config = serde_json::json!({"Cmd": ["/bin/sh", "-c", script], "StopSignal": stop_signal});
+        self.ok(make_image(number, &Layout::of_busybox(config).write(&self.scratch.0)));
+    }
+
+    #[track_caller]
+    pub(crate) fn start(&self, number: u8) -> Running {
+        let Answer::Started(running) = self.ok(Order::Start(fence(number), self.definition(number))) else {
+            panic!("another answer");
+        };
+        running
+    }
+
+    #[track_caller]
+    pub(crate) fn stop(&self, number: u8, grace_seconds: u32) -> Option<Stop> {
+        let Answer::Stopped(stop) = self.ok(Order::Stop(fence(number), grace_seconds)) else {
+            panic!("another answer");
+        };
+        stop
+    }
+
+    pub(crate) fn running(&self) -> Vec<Running> {
+        let Answer::Running(running) = self.ok(Order::Observe) else { panic!("another answer") };
+        running
+    }
+
+    pub(crate) fn usage(&self, number: u8) -> Usage {
+        let Answer::Usage(usage) = self.ok(Order::Inspect(vps(number))) else { panic!("another answer") };
+        usage
+    }
+
+    /// Server 2 has the address 10.9.0.2.
+    pub(crate) fn definition(&self, number: u8) -> Definition {
+        let engine = self.kind.engine();
+        Definition {
+            name: format!("pbx{number}"),
+            engine,
+            pool: POOL.to_owned(),
+            memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
+            may_emulate: true,
+            card: Some(Card {
+                bridge: Some("br9".to_owned()),
+                address: format!("10.9.0.{number}/24").parse().unwrap(),
+                gateway: "10.9.0.254".parse().unwrap(),
+                mac: mac(number),
+            }),
+        }
+    }
+
+    /// The process in a PID file of a server.
+    pub(crate) fn process(&self, number: u8, file: &str) -> String {
+        let folder = self.client.directory().join("servers").join(vps(number).to_string());
+        fs::read_to_string(folder.join(file)).unwrap().trim().to_owned()
+    }
+
+    /// The output of a script among the cgroups, in which `$0` is a running container's name.
+    pub(crate) fn in_cgroups(&self, number: u8, script: &str) -> String {
+        let monitor = self.process(number, "pid");
+        let title = fs::read_to_string(format!("/proc/{monitor}/cmdline")).unwrap();
+        let name = title.split([' ', '\0']).find(|word| word.starts_with("palisade-")).unwrap();
+        let mut command = Command::new("sh");
+        command.args(["-c", script, name]).current_dir(format!("/proc/{monitor}/root/sys/fs/cgroup"));
+        String::from_utf8(command.output().unwrap().stdout).unwrap()
+    }
+
+    /// The folder of a volume, through the mounts of the service.
+    pub(crate) fn volume(&self, number: u8) -> PathBuf {
+        let (service, folder) = (self.service.as_ref().unwrap().id(), self.client.directory().display());
+        let mut find = Command::new("find");
+        find.arg(format!("/proc/{service}/root{folder}/pools")).args(["-maxdepth", "5", "-type", "d", "-path"]);
+        output_of(find.arg(format!("*/volumes/{}", vps(number)))).trim().into()
+    }
+
+    /// A file of a running container.
+    pub(crate) fn inside(&self, number: u8, path: &str) -> PathBuf {
+        format!("/proc/{}/root/run/rootfs/{path}", self.process(number, "pid")).into()
+    }
+
+    /// Waits for a whole line in a file of a running container.
+    pub(crate) fn read(&self, number: u8, path: &str) -> String {
+        let text = || fs::read_to_string(self.inside(number, path)).unwrap_or_default();
+        wait_until(path, || text().ends_with('\n'));
+        text()
+    }
+
+    /// Runs a script as a running container's root.
+    pub(crate) fn shell(&self, number: u8, script: &str) -> String {
+        let monitor = self.process(number, "pid");
+        let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
+        let mut command = Command::new("nsenter");
+        command.args(["--user", "--mount", "--net", "--uts", "--pid", "--root", "--wd", "--target", init.trim()]);
+        output_of(command.args(["/bin/sh", "-c", script]))
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(self.scratch.0.join("gate"));
+        if self.has_service_ended() {
+            self.start_service(&[]);
+        }
+        for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
+            let vps = VpsId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
+            let _ = self.order(Order::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
+        }
+        self.kill_service();
+        let _ = self.keeper.kill();
+        let _ = self.keeper.wait();
+    }
+}
+
+pub(crate) fn vps(number: u8) -> VpsId {
+    VpsId::new([number; 16])
+}
+
+pub(crate) fn point(number: u8) -> PointId {
+    PointId::new([number; 16])
+}
+
+pub(crate) fn mac(number: u8) -> Mac {
+    Mac([2, 0, 0, 0, 9, number])
+}
+
+pub(crate) fn fence(number: u8) -> Fence {
+    fence_in(number, 1)
+}
+
+pub(crate) fn fence_in(number: u8, epoch: u64) -> Fence {
+    Fence { vps: vps(number), epoch: Epoch::new(epoch) }
+}
+
+pub(crate) fn running(number: u8) -> Running {
+    Running { vps: vps(number), mac: Some(mac(number)) }
+}
+
+pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> Order {
+    let password = password.map(|text| Password(text.to_owned()));
+    Order::MakeVolume { fence, pool: POOL.to_owned(), contents, password }
+}
+
+pub(crate) fn make_template(fence: Fence, name: &str) -> Order {
+    make(fence, Contents::Template(name.to_owned()), None)
+}
+
+pub(crate) fn make_image(number: u8, path: &Path) -> Order {
+    make(fence(number), image(path), Some("a new pass phrase"))
+}
+
+pub(crate) fn image(path: &Path) -> Contents {
+    Contents::Image(path.to_str().unwrap().to_owned())
+}
+
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
+}
+
+#[track_caller]
+pub(crate) fn output_of(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[track_caller]
+pub(crate) fn wait_until(what: &str, mut is_reached: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !is_reached() {
+        assert!(start.elapsed() < DEADLINE, "not reached in {DEADLINE:?}: {what}");
+        std::thread::park_timeout(Duration::from_millis(20));
+    }
+}

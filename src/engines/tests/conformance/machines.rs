@@ -1,0 +1,107 @@
+//! The engine `qemu`, under emulation where the processor cannot help.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use log_format::event::{ProblemCode, StoreKind, Virtualization};
+use projections::plan::orders::{Answer, Contents, Definition, Order, Running};
+
+use crate::host::{
+    Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running, vps,
+    wait_until,
+};
+
+/// Takes its address from the kernel's command line, serves a shell, and waits for the power button.
+const INIT: &str = r#"#!/bin/busybox sh
+/bin/busybox --install -s /bin
+mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
+for module in virtio virtio_ring virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk \
+    failover net_failover virtio_net evdev button; do insmod /modules/$module.ko; done
+address=$(sed 's/.* ip=\([^:]*\):.*/\1/' /proc/cmdline)
+ip link set eth0 up; ip address add $address/24 dev eth0
+printf booted >/dev/vda; sync
+exec 3</dev/input/$(basename $(dirname $(dirname $(grep -l Power /sys/class/input/event*/device/name | tail -1))))
+nc -ll -p 23 -e sh &
+dd bs=24 count=1 <&3
+printf flushed >/dev/vda; sync
+poweroff -f
+"#;
+const PACK: &str = r#"set -e; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
+cp "$0/vmlinuz" .; cp -r "$0/modules" root; printf %s "$1" >root/init; chmod +x root/init
+(cd root; find . | cpio --quiet -o -H newc) >initrd; chmod a+r vmlinuz initrd"#;
+
+pub(crate) fn empty_disk(folder: &Path, name: &str, options: &[&str]) -> PathBuf {
+    let create = r#"umask 022; exec qemu-img create -q -f qcow2 "$@" 16M"#;
+    output_of(Command::new("sh").args(["-c", create, "sh"]).args(options).arg(name).current_dir(folder));
+    folder.join(name)
+}
+
+pub(crate) fn disk_of(host: &Host, number: u8) -> PathBuf {
+    host.volume(number).join("disk.qcow2")
+}
+
+pub(crate) fn start_of_disk(host: &Host, number: u8) -> String {
+    let (input, output) = (disk_of(host, number), host.scratch.0.join("sector"));
+    let files = [format!("if={}", input.display()), format!("of={}", output.display())];
+    output_of(Command::new("qemu-img").args(["dd", "-U", "-f", "qcow2", "bs=512", "count=1"]).args(files));
+    fs::read_to_string(output).unwrap().trim_end_matches('\0').to_owned()
+}
+
+#[test]
+fn kvm_vps_had_the_wrong_mac_a_machine_boots_is_read_back_and_stops_gracefully() {
+    need_root!();
+    let kernel = Path::new(WORKSPACE).join("target/tools/guest-kernel");
+    if !kernel.join("vmlinuz").exists() {
+        return not_run("`make setup-test` on Debian fetches the kernel");
+    }
+    let host = Host::new(StoreKind::Qcow2);
+    output_of(Command::new("sh").args(["-c", PACK]).arg(kernel).arg(INIT).current_dir(&host.scratch.0));
+    empty_disk(&host.scratch.0, "disk.qcow2", &[]);
+    host.ok(make(fence(1), image(&host.scratch.0), None));
+    assert_eq!(host.start(1), running(1));
+    let status = fs::read_to_string(format!("/proc/{}/status", host.process(1, "qemu.pid"))).unwrap();
+    assert!(status.contains("Uid:\t1879113728\t1879113728\t1879113728"), "{status}");
+    let in_guest = |script: &str| {
+        let send = r#"echo "$0; exit" | busybox nc -w 5 10.9.0.1 23"#;
+        String::from_utf8(host.command("sh").args(["-c", send, script]).output().unwrap().stdout).unwrap()
+    };
+    wait_until("the guest has the address", || in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string());
+
+    host.ok(Order::Snapshot(fence(1), point(1)));
+    host.refuses(Order::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
+    in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
+    wait_until("the guest's change shows", || host.running() == [Running { vps: vps(1), mac: Some(mac(88)) }]);
+    assert!(host.stop(1, 120).unwrap().is_graceful);
+    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
+}
+
+#[test]
+fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
+    need_root!();
+    let host = Host::new(StoreKind::Qcow2);
+    let folder = &host.scratch.0;
+    let refuses = |path: &Path, words| host.refuses(make(fence(1), image(path), None), ProblemCode::Invalid, words);
+    let plain = empty_disk(folder, "plain", &[]);
+    let backed = empty_disk(folder, "backed", &["-b", "plain", "-F", "qcow2"]);
+    refuses(&backed, "has a backing file");
+    refuses(&empty_disk(folder, "split", &["-o", "data_file=data"]), "has an external data file");
+    refuses(&folder.join("data"), "not in the format qcow2");
+    refuses(folder, "vmlinuz");
+    host.refuses(make(fence(1), image(&plain), Some("word")), ProblemCode::Invalid, "leave it out");
+    host.refuses(make_template(fence(1), "busybox"), ProblemCode::Invalid, "no virtual machine");
+
+    host.ok(make(fence(1), image(&plain), None));
+    let Answer::Survey(survey) = host.ok(Order::Survey) else { panic!("another answer") };
+    let start = Order::Start(fence(1), Definition { may_emulate: false, ..host.definition(1) });
+    if survey.virtualization == Virtualization::Active {
+        host.ok(start);
+        host.stop(1, 0);
+    } else {
+        host.refuses(start, ProblemCode::Missing, &survey.virtualization.to_string());
+    }
+    // As a snapshot from another host could have it.
+    fs::copy(backed, disk_of(&host, 1)).unwrap();
+    host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Invalid, "has a backing file");
+}

@@ -1,0 +1,101 @@
+//! The same life of a server with every pair of engine and store.
+
+use std::fs;
+use std::process::Command;
+
+use log_format::event::{ProblemCode, StoreKind};
+use projections::plan::orders::{Answer, Contents, Order};
+
+use crate::host::{
+    Host, POOL, fence, fence_in, image, make, need_root, output_of, point, running, vps, wait_until,
+};
+use crate::machines;
+
+/// What differs between the engines: how a volume is filled, and how a test sees into it.
+struct Pair {
+    host: Host,
+    contents: Contents,
+    mark: fn(&Host, u8, &str),
+    read_mark: fn(&Host, u8) -> String,
+}
+
+#[test]
+fn lxc_on_btrfs() {
+    need_root!();
+    live(containers(StoreKind::Btrfs));
+}
+
+#[test]
+fn lxc_on_zfs() {
+    need_root!();
+    live(containers(StoreKind::Zfs));
+}
+
+/// No guest boots here: `machines` has the test with a kernel.
+#[test]
+fn qemu_on_qcow2() {
+    need_root!();
+    let host = Host::new(StoreKind::Qcow2);
+    let disk = machines::empty_disk(&host.scratch.0, "disk.qcow2", &[]);
+    let mark = |host: &Host, number, text: &str| {
+        host.stop(number, 0);
+        let write = format!("write -P {} 0 1", text.as_bytes()[0]);
+        output_of(Command::new("qemu-io").args(["-c", &write]).arg(machines::disk_of(host, number)));
+        host.start(number);
+    };
+    live(Pair { host, contents: image(&disk), mark, read_mark: machines::start_of_disk });
+}
+
+fn containers(kind: StoreKind) -> Pair {
+    Pair {
+        host: Host::new(kind),
+        contents: Contents::Template("busybox".to_owned()),
+        mark: |host, number, text| drop(host.shell(number, &format!("echo -n {text} >/root/mark"))),
+        read_mark: |host, number| fs::read_to_string(host.inside(number, "root/mark")).unwrap(),
+    }
+}
+
+fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
+    host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Missing, "has no volume");
+    // Every order can be repeated.
+    for _ in 0..2 {
+        host.ok(make(fence(1), contents.clone(), None));
+        assert_eq!(host.start(1), running(1));
+    }
+    mark(&host, 1, "a");
+    for _ in 0..2 {
+        host.ok(Order::Snapshot(fence(1), point(1)));
+        mark(&host, 1, "b");
+    }
+    wait_until("the volume is counted", || host.usage(1).referenced_bytes.is_some_and(|bytes| bytes > 0));
+    wait_until("the memory is counted", || host.usage(1).memory_bytes.is_some_and(|bytes| bytes > 0));
+    assert!(matches!(host.ok(Order::Space), Answer::Space(pools) if pools[0].free_bytes > 0));
+
+    // The server outlives the service, and the next one goes on with it.
+    host.kill_service();
+    host.start_service(&[]);
+    assert_eq!(host.running(), [running(1)]);
+    let first = Contents::Point { of: vps(1), point: point(1) };
+    host.ok(make(fence(2), first.clone(), None));
+    host.start(2);
+    assert_eq!(host.running(), [running(1), running(2)]);
+    assert_eq!((read_mark(&host, 1), read_mark(&host, 2)), ("b".into(), "a".into()));
+    assert!(host.stop(2, 0).is_some_and(|stop| !stop.is_graceful));
+    assert_eq!(host.stop(2, 60), None);
+    host.ok(Order::Snapshot(fence(2), point(2)));
+
+    // A takeover: the old volume must go first, and the snapshot outlives it.
+    host.refuses(make(fence_in(1, 2), first.clone(), None), ProblemCode::Invalid, "earlier epoch");
+    for _ in 0..2 {
+        host.ok(Order::Wipe(fence_in(1, 2)));
+    }
+    assert_eq!(host.running(), []);
+    host.refuses(Order::Inspect(vps(1)), ProblemCode::Missing, "has no volume");
+    host.ok(make(fence_in(1, 3), first.clone(), None));
+    host.ok(Order::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) });
+    host.refuses(make(fence(3), first, None), ProblemCode::Missing, "");
+    host.ok(Order::Start(fence_in(1, 3), host.definition(1)));
+    assert_eq!(read_mark(&host, 1), "a");
+    host.ok(Order::Wipe(fence_in(1, 3)));
+    wait_until("no card is left", || host.run("ip -oneline link show master br9").is_empty());
+}

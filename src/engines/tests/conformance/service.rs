@@ -1,0 +1,286 @@
+//! The service itself: its socket, fences, leases, turns and end.
+
+use std::fs::{self, Permissions};
+use std::io::{Read, Write};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::process::Command;
+use std::thread;
+
+use engines::Client;
+use log_format::event::{EngineKind, Mac, ProblemCode, StoreKind};
+use projections::plan::orders::{Answer, Card, Definition, Order};
+use rustix::fs::Uid;
+use serde_json::json;
+
+use crate::host::{
+    Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, need_root, output_of, point,
+    running, vps, wait_until,
+};
+
+const HOUR: u64 = 3_600_000;
+/// Counts for as long as it is not frozen.
+const COUNTER: &str = "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
+
+fn lease(millis: u64, number: u8, grace_seconds: u32) -> Order {
+    Order::Lease { millis, renewed: vec![(vps(number), grace_seconds)], released: Vec::new() }
+}
+
+/// Sends an order, which is cancelled when the stream is dropped.
+fn begin(host: &Host, order: &Order) -> UnixStream {
+    let mut stream = connect(host);
+    writeln!(stream, "{}", json!({"Order": order})).unwrap();
+    stream
+}
+
+fn connect(host: &Host) -> UnixStream {
+    let folder = fs::File::open(host.client.directory()).unwrap();
+    UnixStream::connect(format!("/proc/self/fd/{}/orders.sock", folder.as_raw_fd())).unwrap()
+}
+
+/// Makes `btrfs` wait when it is called with this word, as it would on a saturated disk.
+fn close_gate(host: &Host, word: &str) {
+    let scratch = host.scratch.0.display();
+    let script = format!(
+        "#!/bin/sh\ncase \" $* \" in *' {word} '*)\n  echo $$ >{scratch}/waiting\n  \
+         while [ -e {scratch}/gate ]; do sleep 0.05; done\nesac\nPATH=${{PATH#*:}} exec btrfs \"$@\"\n"
+    );
+    // Another process writes it: a fork by some other test could keep it open for writing.
+    let write = "printf %s \"$0\" >bin/btrfs; chmod +x bin/btrfs; : >gate; : >waiting";
+    output_of(Command::new("sh").args(["-c", write, &script]).current_dir(&host.scratch.0));
+}
+
+/// The process that waits at the gate.
+fn wait_at_gate(host: &Host) -> String {
+    let waiting = || fs::read_to_string(host.scratch.0.join("waiting")).unwrap();
+    wait_until("btrfs waits", || waiting().ends_with('\n'));
+    waiting().trim().to_owned()
+}
+
+fn has_ended(process: &str) -> bool {
+    fs::read(format!("/proc/{process}/cmdline")).unwrap_or_default().is_empty()
+}
+
+fn wait_until_it_counts(host: &Host, number: u8) {
+    let before = host.read(number, "count");
+    wait_until("it counts", || host.read(number, "count") != before);
+}
+
+#[test]
+fn only_root_and_the_hosts_user_give_orders() {
+    need_root!();
+    let scratch = Scratch::new();
+    let client = Client::beside(&scratch.0.join("data"));
+    let stop = || output_of(Command::new(PROGRAM).arg("--stop-servers").arg("--directory").arg(client.directory()));
+    let order_as = |uid| {
+        let order = || {
+            rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(uid), Uid::ROOT).unwrap();
+            block_on(client.order(Order::Observe)).map_err(|problem| problem.code)
+        };
+        thread::scope(|scope| scope.spawn(order).join().unwrap())
+    };
+    for _ in 0..2 {
+        engines::spawn(Path::new(PROGRAM), &client, USER).unwrap();
+    }
+    let (served, refused) = (Ok(Answer::Running(Vec::new())), Err(ProblemCode::EnginesUnreachable));
+    let mut answers = vec![order_as(0), order_as(USER), order_as(USER - 1)];
+    fs::set_permissions(client.directory().join("orders.sock"), Permissions::from_mode(0o666)).unwrap();
+    answers.push(order_as(USER - 1));
+    stop();
+    answers.push(order_as(0));
+    assert_eq!(answers, [served.clone(), served, refused.clone(), refused.clone(), refused]);
+
+    std::os::unix::fs::chown(&scratch.0, Some(USER), None).unwrap();
+    let problem = engines::spawn(Path::new(PROGRAM), &client, USER).unwrap_err();
+    assert!(problem.detail.contains("the host's user can change"), "{problem}");
+}
+
+#[test]
+fn bad_values_are_refused_before_anything_runs() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    let refuses = |words, edit: &dyn Fn(&mut Definition)| {
+        let mut definition = host.definition(1);
+        edit(&mut definition);
+        host.refuses(Order::Start(fence(1), definition), ProblemCode::Invalid, words);
+    };
+    let refuses_card =
+        |words, edit: &dyn Fn(&mut Card)| refuses(words, &|given| edit(given.card.as_mut().unwrap()));
+    for text in ["", "-a", "a b", "a\nlxc.idmap =", "../a", "a,b", "a\0", "ä", "a=b", &"a".repeat(64)] {
+        refuses("is not a host name", &|definition| definition.name = text.to_owned());
+        refuses_card("is not a bridge's name", &|card| card.bridge = Some(text.to_owned()));
+    }
+    refuses("bytes of memory", &|definition| definition.memory_bytes = 0);
+    refuses("the other engine", &|definition| definition.engine = EngineKind::Qemu);
+    refuses_card("'lo' is not a bridge", &|card| card.bridge = Some("lo".to_owned()));
+    refuses_card("is not another address", &|card| card.gateway = "fd00::1".parse().unwrap());
+    refuses_card("not a server's address", &|card| card.address = "127.0.0.2/8".parse().unwrap());
+    refuses_card("multicast", &|card| card.mac = Mac([1; 6]));
+    host.refuses(Order::SetMac(fence(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
+    host.refuses(Order::Stop(fence(1), 601), ProblemCode::Invalid, "0 to 600");
+    host.refuses(lease(u64::MAX, 1, 60), ProblemCode::Invalid, "longer than a day");
+    let (mut stream, mut answer) = (connect(&host), String::new());
+    stream.write_all(b"start everything\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
+    assert!(answer.contains("cannot read the order"), "{answer}");
+
+    let crowd: Vec<_> = (0..260).map(|_| connect(&host)).collect();
+    host.refuses(Order::Observe, ProblemCode::EnginesUnreachable, "");
+    drop(crowd);
+    wait_until("there is room again", || host.order(Order::Observe) == Ok(Answer::Running(Vec::new())));
+}
+
+#[test]
+fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence_in(1, 5), "busybox"));
+    host.ok(Order::Wipe(fence_in(2, 5)));
+    host.start_service(&[]);
+    for (fence, words) in [(fence_in(1, 4), "(epoch 4 < 5)"), (fence_in(2, 5), "was removed")] {
+        let late = [
+            make_template(fence, "busybox"),
+            Order::Start(fence, host.definition(1)),
+            Order::Try(fence, host.definition(1)),
+            Order::Stop(fence, 0),
+            Order::SetMac(fence, crate::host::mac(7)),
+            Order::Snapshot(fence, point(1)),
+        ];
+        late.into_iter().for_each(|order| host.refuses(order, ProblemCode::Fenced, words));
+    }
+    host.refuses(Order::Wipe(fence_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
+    host.ok(Order::Wipe(fence_in(2, 5)));
+    host.ok(make_template(fence_in(2, 6), "busybox"));
+}
+
+#[test]
+fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    host.make_script(1, COUNTER, "");
+    host.make_script(2, "exec sleep 1000", "");
+    host.make_script(3, "exec sleep 1000", "");
+    for number in 1..=3 {
+        host.ok(lease(HOUR, number, 60));
+        host.start(number);
+    }
+    wait_until_it_counts(&host, 1);
+    host.ok(lease(0, 1, 600));
+    // This one ignores its signal, and its lease runs out under the next service.
+    host.ok(lease(500, 2, 1));
+    host.start_service(&[]);
+    wait_until("both are stopped", || host.running() == [running(3)]);
+    for number in [1, 2] {
+        host.refuses(Order::Start(fence(number), host.definition(number)), ProblemCode::Fenced, "lease");
+    }
+    host.ok(Order::Lease { millis: HOUR, renewed: vec![(vps(1), 60)], released: vec![vps(2)] });
+    host.start(1);
+    host.start(2);
+    assert_eq!(host.read(1, "last"), "stopped\n");
+
+    // After a new boot the ends of all leases mean nothing.
+    host.ok(lease(HOUR, 3, 0));
+    host.kill_service();
+    let ends = host.client.directory().join("lease-ends.json");
+    fs::write(&ends, fs::read_to_string(&ends).unwrap().replace(r#""boot":""#, r#""boot":"earlier"#)).unwrap();
+    host.start_service(&[]);
+    wait_until("only the server without a lease runs", || host.running() == [running(2)]);
+}
+
+#[test]
+fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    close_gate(&host, "snapshot");
+    let copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
+    let program = wait_at_gate(&host);
+    host.ok(lease(HOUR, 1, 60));
+    host.start(1);
+    assert_eq!(host.running(), [running(1)]);
+    assert!(host.stop(1, 600).unwrap().is_graceful);
+    assert!(!has_ended(&program));
+    drop(copy);
+    wait_until("the copy is cancelled", || has_ended(&program));
+
+    host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
+    host.start(2);
+    host.read(2, "ready");
+    let stop = begin(&host, &Order::Stop(fence(2), 2));
+    drop(stop);
+    wait_until("a stop goes on without its client", || host.running().is_empty());
+}
+
+#[test]
+fn a_frozen_container_thaws_when_the_service_is_killed() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    host.make_script(1, COUNTER, "");
+    host.start(1);
+    close_gate(&host, "snapshot");
+    let _copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
+    let program = wait_at_gate(&host);
+    host.kill_service();
+    wait_until("the service's program ends with it", || has_ended(&program));
+    wait_until_it_counts(&host, 1);
+}
+
+#[test]
+fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.make_script(1, COUNTER, "");
+    host.start(1);
+    close_gate(&host, "snapshot");
+    let _copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
+    let states = "cat lxc.payload.$0/cgroup.events */lxc.payload.$0/cgroup.events */lxc.payload.$0/freezer.state";
+    let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
+    wait_until("it is frozen", is_frozen);
+    let program = wait_at_gate(&host);
+    wait_until("it is thawed", || !is_frozen());
+    wait_until_it_counts(&host, 1);
+    assert!(!has_ended(&program));
+}
+
+#[test]
+fn top_5_processes_come_in_time_and_late_figures_are_marked_stale() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.make_script(1, "exec sleep 1000", "");
+    host.start(1);
+    close_gate(&host, "du");
+    wait_until("the processes come without the sizes", || {
+        let usage = host.usage(1);
+        assert!(usage.stale_millis.is_some() && usage.referenced_bytes.is_none(), "{usage:?}");
+        usage.processes.first().is_some_and(|first| (first.id, first.name.as_str()) == (1, "sleep"))
+    });
+    fs::remove_file(host.scratch.0.join("gate")).unwrap();
+    wait_until("the sizes follow", || host.usage(1).referenced_bytes.is_some());
+}
+
+#[test]
+fn an_idle_service_ends_unless_a_leased_server_runs() {
+    need_root!();
+    let [mut leased, mut free] = [(); 2].map(|()| {
+        let mut host = Host::new(StoreKind::Btrfs);
+        host.start_service(&["--until-idle"]);
+        host.make_script(1, COUNTER, "");
+        host.start(1);
+        host
+    });
+    leased.ok(lease(HOUR, 1, 60));
+    wait_until_it_counts(&leased, 1);
+    free.start_service(&["--until-idle"]);
+    wait_until("the service without leases ends", || free.has_service_ended());
+    wait_until_it_counts(&free, 1);
+    assert!(!leased.has_service_ended());
+
+    // What a shutdown of the machine does.
+    output_of(leased.command(PROGRAM).arg("--stop-servers").arg("--directory").arg(leased.client.directory()));
+    leased.start_service(&[]);
+    assert_eq!(leased.running(), []);
+    leased.start(1);
+    assert_eq!(leased.read(1, "last"), "stopped\n");
+}
