@@ -52,8 +52,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 pub(super) fn registrar() -> Result<(), Failure> {
     let stop = Stop::new();
     stop.follow_signals().context("watch for signals")?;
-    let options =
-        RegistrarOptions { accounts: numbered_accounts(FIRST_ACCOUNT, ACCOUNTS), ..RegistrarOptions::default() };
+    let options = RegistrarOptions {
+        accounts: numbered_accounts(FIRST_ACCOUNT, ACCOUNTS),
+        ..RegistrarOptions::default()
+    };
     let server = Server::bind_everywhere(SIP_PORT, options).context("start the registrar")?;
     Ok(server.run(&stop, |_| {}).context("run the registrar")?)
 }

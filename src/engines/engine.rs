@@ -57,14 +57,20 @@ pub(crate) trait VpsEngine: Send + Sync {
     fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem>;
 
     /// Starts a server that does not run. Its bridge exists. Its volume is not trusted.
-    fn start(&self, place: &Place, definition: &Definition, volume: &Path) -> Result<Box<dyn Guest>, Problem>;
+    fn start(&self, place: &Place, definition: &Definition, volume: &Path)
+    -> Result<Box<dyn Guest>, Problem>;
 
     /// The server, if it runs.
     fn find(&self, place: &Place) -> Option<Box<dyn Guest>>;
 
     /// Takes a snapshot that shows one instant, even if the server starts or stops meanwhile.
-    fn snapshot(&self, place: &Place, store: &dyn VolumeStore, point: PointId, work: &Work)
-    -> Result<(), Problem>;
+    fn snapshot(
+        &self,
+        place: &Place,
+        store: &dyn VolumeStore,
+        point: PointId,
+        work: &Work,
+    ) -> Result<(), Problem>;
 
     /// Removes what a server that has ended left outside its folder.
     fn clean_up(&self, place: &Place);

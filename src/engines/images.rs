@@ -34,7 +34,9 @@ pub(crate) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(
         }
         Contents::Image(path) => {
             if filling.password.is_none() {
-                return Err(invalid("a server from an OCI image needs a root password: the image's own is public"));
+                return Err(invalid(
+                    "a server from an OCI image needs a root password: the image's own is public",
+                ));
             }
             let root = Root::create(&rootfs)?;
             complete(draft, &root, &oci::unpack(Path::new(path), filling.reader, &root, work)?)?;

@@ -19,6 +19,7 @@ mod records;
 mod service;
 mod spawn;
 pub mod stores;
+pub mod streams;
 mod user;
 pub mod virtualization;
 mod wire;

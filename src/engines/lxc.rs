@@ -50,7 +50,12 @@ impl VpsEngine for Lxc {
         images::fill(draft, filling, work)
     }
 
-    fn start(&self, place: &Place, definition: &Definition, volume: &Path) -> Result<Box<dyn Guest>, Problem> {
+    fn start(
+        &self,
+        place: &Place,
+        definition: &Definition,
+        volume: &Path,
+    ) -> Result<Box<dyn Guest>, Problem> {
         let launch = Launch::read(volume)?;
         let rootfs = volume.join(ROOTFS);
         if !fs::symlink_metadata(&rootfs).is_ok_and(|found| found.is_dir()) {
@@ -67,7 +72,15 @@ impl VpsEngine for Lxc {
             // The other end of the card is then alone in a namespace.
             command.arg("--net");
         }
-        command.args(["--mount", "--propagation", "slave", "sh", "-c", include_str!("lxc/start.sh"), "start"]);
+        command.args([
+            "--mount",
+            "--propagation",
+            "slave",
+            "sh",
+            "-c",
+            include_str!("lxc/start.sh"),
+            "start",
+        ]);
         command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&launch.command);
         let started = program::run(&mut command, &Work::default());
         Container::find(place).filter(|container| container.init().is_some()).map_or_else(
@@ -112,9 +125,10 @@ fn why_not_running(place: &Place, problem: Option<Problem>) -> Problem {
     match (cause, problem) {
         (Some(cause), _) => failed(format!("LXC cannot start the container: {cause}")),
         (None, Some(problem)) => problem,
-        (None, None) => {
-            failed(format!("the container ended at once: {}", records::tail(&place.folder.join("console.log"))))
-        }
+        (None, None) => failed(format!(
+            "the container ended at once: {}",
+            records::tail(&place.folder.join("console.log"))
+        )),
     }
 }
 
@@ -183,7 +197,11 @@ impl Guest for Container {
             }
             self.monitor.has_ended()
         });
-        if has_ended { Ok(()) } else { Err(failed("the container was killed, but its processes have not ended")) }
+        if has_ended {
+            Ok(())
+        } else {
+            Err(failed("the container was killed, but its processes have not ended"))
+        }
     }
 
     fn has_ended(&self) -> bool {

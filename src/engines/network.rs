@@ -54,7 +54,10 @@ pub(crate) fn provide_bridge(bridge: &str, card: &Card) -> Result<(), Problem> {
         if found.contains(r#""info_kind":"bridge""#) {
             return Ok(());
         }
-        return Err(invalid(format!("the interface {} is not a bridge; name one, such as br0", quoted(bridge))));
+        return Err(invalid(format!(
+            "the interface {} is not a bridge; name one, such as br0",
+            quoted(bridge)
+        )));
     }
     // Without an address of its own, a bridge changes it as servers come and go.
     let mut address = [0; 6];

@@ -55,7 +55,12 @@ impl VpsEngine for Qemu {
         image::fill(draft, filling, work)
     }
 
-    fn start(&self, place: &Place, definition: &Definition, volume: &Path) -> Result<Box<dyn Guest>, Problem> {
+    fn start(
+        &self,
+        place: &Place,
+        definition: &Definition,
+        volume: &Path,
+    ) -> Result<Box<dyn Guest>, Problem> {
         let mut command = command(place, definition, volume)?;
         self.clean_up(place);
         if let Some(Card { bridge: Some(bridge), .. }) = &definition.card {
@@ -118,7 +123,12 @@ fn command(place: &Place, definition: &Definition, volume: &Path) -> Result<Comm
     // In memory, since a guest could fill the host's disk through a file.
     command.args(["-chardev", "ringbuf,id=console,size=65536", "-serial", "chardev:console"]);
     command.args(["-blockdev", &qcow2(copy::DISK_NODE, disk).to_string()]);
-    command.args(["-device", &format!("virtio-blk-pci,drive={}", copy::DISK_NODE), "-device", "virtio-rng-pci"]);
+    command.args([
+        "-device",
+        &format!("virtio-blk-pci,drive={}", copy::DISK_NODE),
+        "-device",
+        "virtio-rng-pci",
+    ]);
     if let Some(card) = &definition.card {
         command.args(["-netdev", &format!("tap,id=net,ifname={},script=no,downscript=no", tap(place))]);
         command.args(["-device", &format!("virtio-net-pci,id=card,netdev=net,romfile=,mac={}", card.mac)]);

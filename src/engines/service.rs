@@ -179,7 +179,10 @@ impl Service {
 impl Places {
     fn new(directory: &Path) -> Self {
         let hash = ring::digest::digest(&ring::digest::SHA256, directory.as_os_str().as_encoded_bytes());
-        Self { directory: directory.to_owned(), tag: HEXLOWER.encode(hash.as_ref()).chars().take(12).collect() }
+        Self {
+            directory: directory.to_owned(),
+            tag: HEXLOWER.encode(hash.as_ref()).chars().take(12).collect(),
+        }
     }
 
     fn of(&self, vps: VpsId) -> Place {
@@ -189,7 +192,8 @@ impl Places {
 
     fn all(&self) -> Vec<Place> {
         let entries = fs::read_dir(self.directory.join(folder::SERVERS)).into_iter().flatten().flatten();
-        let ids: BTreeSet<_> = entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect();
+        let ids: BTreeSet<_> =
+            entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect();
         ids.into_iter().map(|vps| self.of(vps)).collect()
     }
 

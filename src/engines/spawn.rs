@@ -32,7 +32,8 @@ pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
     if fs::metadata(&log).is_ok_and(|found| found.len() > MAX_LOG_BYTES) {
         records::remove(&log).doing("remove the service's log")?;
     }
-    let output = File::options().append(true).create(true).mode(0o600).open(&log).doing("open the service's log")?;
+    let output =
+        File::options().append(true).create(true).mode(0o600).open(&log).doing("open the service's log")?;
     let mut command = Command::new("setsid");
     command.arg(std::path::absolute(program).doing("find the program")?).current_dir("/");
     command.args(["engines", "--until-idle", "--user", &uid.to_string(), "--directory"]).arg(&directory);
@@ -50,7 +51,10 @@ pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
         return Ok(());
     }
     let last_line = records::tail(&log).lines().last().unwrap_or_default().to_owned();
-    Err(Problem::new(ProblemCode::EnginesUnreachable, format!("the engine service did not start: {last_line}")))
+    Err(Problem::new(
+        ProblemCode::EnginesUnreachable,
+        format!("the engine service did not start: {last_line}"),
+    ))
 }
 
 /// The process that answers on the socket.

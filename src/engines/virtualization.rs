@@ -70,7 +70,11 @@ impl Facts {
         let mut modules: Vec<_> = names.filter(|name| name.starts_with("kvm")).collect();
         modules.sort();
         let mut facts = Self {
-            cpu_flags: processors.lines().find(|line| line.starts_with("flags")).unwrap_or_default().to_owned(),
+            cpu_flags: processors
+                .lines()
+                .find(|line| line.starts_with("flags"))
+                .unwrap_or_default()
+                .to_owned(),
             modules,
             device: File::options().read(true).write(true).open("/dev/kvm").map(drop).map_err(number),
             guest: None,

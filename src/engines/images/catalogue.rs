@@ -96,7 +96,11 @@ fn registrar(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> 
     // This path stays valid when an upgrade replaces the program's file.
     let this_program = PathBuf::from(format!("/proc/{}/exe", std::process::id()));
     programs::install(root, &this_program, "usr/bin/palisade", work)?;
-    root.put("etc/services.d/registrar", Access::root(0o755), "#!/bin/sh\nexec /usr/bin/palisade registrar\n")?;
+    root.put(
+        "etc/services.d/registrar",
+        Access::root(0o755),
+        "#!/bin/sh\nexec /usr/bin/palisade registrar\n",
+    )?;
     Ok(launch)
 }
 

@@ -130,7 +130,8 @@ impl Layer<'_> {
 
     fn hide_all_in(&self, path: &Path) -> io::Result<()> {
         let folder = self.root.folder(path)?;
-        fs::read_dir(records::path_of(&folder))?.try_for_each(|entry| self.hide(&path.join(entry?.file_name())))
+        fs::read_dir(records::path_of(&folder))?
+            .try_for_each(|entry| self.hide(&path.join(entry?.file_name())))
     }
 }
 

@@ -88,7 +88,10 @@ pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &Work) -> Res
     let image: Image = layout.document(&config)?;
     if !image.platform.is_ours() {
         let platform = quoted(format!("{}/{}", image.platform.os, image.platform.architecture));
-        return Err(invalid(format!("the image is for {platform}; this host needs linux/{}", architecture())));
+        return Err(invalid(format!(
+            "the image is for {platform}; this host needs linux/{}",
+            architecture()
+        )));
     }
     let total = layers.iter().fold(0, |sum: u64, layer| sum.saturating_add(layer.size));
     let mut before = 0;
@@ -98,7 +101,8 @@ pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &Work) -> Res
             work.check()
         };
         let mut blob = layout.blob(descriptor, &watch)?;
-        let applied = decompressed(&mut blob).doing("read a layer").and_then(|tar| layer::apply(tar, root, work));
+        let applied =
+            decompressed(&mut blob).doing("read a layer").and_then(|tar| layer::apply(tar, root, work));
         // A wrong digest is the cause of whatever else went wrong.
         blob.verify().and(applied)?;
         before += descriptor.size;
@@ -115,7 +119,9 @@ impl Layout<'_> {
             listing.manifests.dedup_by(|one, other| one.digest == other.digest);
             let [only] = listing.manifests.as_slice() else {
                 let (count, architecture) = (listing.manifests.len(), architecture());
-                return Err(invalid(format!("the layout has {count} images for linux/{architecture}; it needs one")));
+                return Err(invalid(format!(
+                    "the layout has {count} images for linux/{architecture}; it needs one"
+                )));
             };
             listing = self.document(only)?;
             if listing.layers.len() > MAX_LAYERS {
@@ -145,7 +151,9 @@ impl Layout<'_> {
         let algorithm = match (name, HEXLOWER.decode(digits.as_bytes()).map(|bytes| bytes.len())) {
             ("sha256", Ok(32)) => &SHA256,
             ("sha512", Ok(64)) => &SHA512,
-            _ => return Err(invalid(format!("{} is not a digest like sha256:…", quoted(&descriptor.digest)))),
+            _ => {
+                return Err(invalid(format!("{} is not a digest like sha256:…", quoted(&descriptor.digest))));
+            }
         };
         let file = self.reader.open_image(&self.path.join("blobs").join(name).join(digits))?;
         let file = file.take(descriptor.size.saturating_add(1));
@@ -189,7 +197,8 @@ fn architecture() -> &'static str {
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
-    serde_json::from_slice(bytes).map_err(|error| invalid(format!("{name} is not part of an OCI image: {error}")))
+    serde_json::from_slice(bytes)
+        .map_err(|error| invalid(format!("{name} is not part of an OCI image: {error}")))
 }
 
 fn decompressed<'a>(blob: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {

@@ -80,7 +80,10 @@ impl Root {
         let (mut walked, mut folder) = (PathBuf::new(), self.0.try_clone()?);
         for part in path {
             walked.push(part);
-            if self.find(&walked, OFlags::DIRECTORY).is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+            if self
+                .find(&walked, OFlags::DIRECTORY)
+                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+            {
                 rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
                 Access::root(0o755).apply(&records::path_of(&folder).join(part))?;
             }

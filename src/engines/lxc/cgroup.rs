@@ -74,7 +74,8 @@ impl<'a> Cgroups<'a> {
 
     /// Does something while no process of the container runs, or for the first ten seconds of it.
     pub(super) fn while_frozen(&self, work: impl FnOnce() -> Result<(), Problem>) -> Result<(), Problem> {
-        let opened = |freezer: Freezer| Some((File::options().write(true).open(&freezer.switch).ok()?, freezer));
+        let opened =
+            |freezer: Freezer| Some((File::options().write(true).open(&freezer.switch).ok()?, freezer));
         let Some((switch, freezer)) = self.freezer().and_then(opened) else {
             tracing::warn!("a container has no freezer; its snapshot is crash-consistent");
             return work();
@@ -113,12 +114,14 @@ impl<'a> Cgroups<'a> {
         let Some((folder, file)) = v1.or_else(|| Some((self.folder("")?, "memory.current"))) else {
             return Load::default();
         };
-        let memory_bytes = fs::read_to_string(folder.join(file)).ok().and_then(|text| text.trim().parse().ok());
+        let memory_bytes =
+            fs::read_to_string(folder.join(file)).ok().and_then(|text| text.trim().parse().ok());
         Load { memory_bytes, processes: self.busiest(members(&folder)) }
     }
 
     fn busiest(&self, members: Vec<u32>) -> Vec<orders::Process> {
-        let stat = |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
+        let stat =
+            |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
         let before: Vec<_> =
             members.into_iter().filter_map(|id| Some((id, stat(id)?.cpu_ticks, Instant::now()))).collect();
         thread::sleep(SAMPLE);
@@ -146,7 +149,8 @@ fn members(top: &Path) -> Vec<u32> {
     for _ in 0..MAX_CGROUPS {
         let Some(folder) = waiting.pop() else { break };
         let listed = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
-        found.extend(listed.lines().filter_map(|id| id.parse::<u32>().ok()).take(MAX_PROCESSES - found.len()));
+        found
+            .extend(listed.lines().filter_map(|id| id.parse::<u32>().ok()).take(MAX_PROCESSES - found.len()));
         let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
         let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
         waiting.extend(below.map(|entry| entry.path()).take(MAX_CGROUPS - waiting.len()));

@@ -44,7 +44,8 @@ impl Launch {
 
     pub(crate) fn read(folder: &Path) -> Result<Self, Problem> {
         let launch: Option<Self> = records::read(&folder.join(FILE)).map_err(invalid)?;
-        let launch = launch.ok_or_else(|| invalid(format!("the volume holds no container: it has no {FILE}")))?;
+        let launch =
+            launch.ok_or_else(|| invalid(format!("the volume holds no container: it has no {FILE}")))?;
         launch.check()?;
         Ok(launch)
     }
@@ -55,7 +56,8 @@ impl Launch {
         if texts.map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
             return Err(invalid("the image's command and environment are longer than 64 KiB"));
         }
-        if self.command.first().is_none_or(String::is_empty) || self.command.iter().any(|word| word.contains('\0'))
+        if self.command.first().is_none_or(String::is_empty)
+            || self.command.iter().any(|word| word.contains('\0'))
         {
             return Err(invalid("the image has no usable command; give it an Entrypoint or a Cmd"));
         }
@@ -63,10 +65,16 @@ impl Launch {
         // Without `=`, LXC would hand over the host's own variable.
         let is_variable = |text: &str| is_line(text) && text.find('=').is_some_and(|at| at > 0);
         if let Some(variable) = self.environment.iter().find(|text| !is_variable(text)) {
-            return Err(invalid(format!("the image's variable {} is not one line of NAME=value", quoted(variable))));
+            return Err(invalid(format!(
+                "the image's variable {} is not one line of NAME=value",
+                quoted(variable)
+            )));
         }
         if let Some(path) = self.directory.as_ref().filter(|path| !is_line(path) || !path.starts_with('/')) {
-            return Err(invalid(format!("the image's working directory {} is not a path like /srv", quoted(path))));
+            return Err(invalid(format!(
+                "the image's working directory {} is not a path like /srv",
+                quoted(path)
+            )));
         }
         if self.uid.max(self.gid) >= IDS {
             return Err(invalid(format!("the image's user {}:{} is not below {IDS}", self.uid, self.gid)));

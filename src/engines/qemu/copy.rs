@@ -31,7 +31,10 @@ pub(super) fn disk(place: &Place, disk: &Path, target: &Path, work: &Work) -> Re
         if let Some(machine) = Machine::find(place) {
             let copied = of_running(&machine, disk, target, work);
             // QEMU closes its socket a moment before it ends.
-            if copied.is_ok() || work.check().is_err() || !wait_for(super::QUICK_ANSWER, || machine.has_ended()) {
+            if copied.is_ok()
+                || work.check().is_err()
+                || !wait_for(super::QUICK_ANSWER, || machine.has_ended())
+            {
                 return copied;
             }
         } else {

@@ -25,11 +25,16 @@ const EXTERNAL_DATA_FILE: u64 = 1 << 2;
 
 pub(super) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
     if filling.password.is_some() {
-        return Err(invalid("the root password of a virtual machine cannot be set from outside; leave it out"));
+        return Err(invalid(
+            "the root password of a virtual machine cannot be set from outside; leave it out",
+        ));
     }
     match filling.contents {
         Contents::Template(name) => {
-            return Err(invalid(format!("the template {} is no virtual machine; give an image", quoted(name))));
+            return Err(invalid(format!(
+                "the template {} is no virtual machine; give an image",
+                quoted(name)
+            )));
         }
         Contents::Image(path) => import(Path::new(path), draft, filling, work)?,
         Contents::Point { .. } => {}
@@ -53,7 +58,8 @@ fn import(path: &Path, draft: &Path, filling: &Filling<'_>, work: &Work) -> Resu
 
 pub(super) fn make_disk(path: &Path, bytes: u64, work: &Work) -> Result<(), Problem> {
     let mut command = program::command("qemu-img");
-    program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), work).map(drop)
+    program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), work)
+        .map(drop)
 }
 
 pub(super) fn copy(source: File, target: &Path, work: &Work) -> Result<(), Problem> {
@@ -77,7 +83,9 @@ pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
     disk_bytes(&volume.join(DISK))?;
     let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
     for name in [KERNEL, INITRD].into_iter().filter(|_| has_kernel) {
-        records::open_plain(&volume.join(name)).doing(format_args!("read the volume's {name}")).map_err(invalid)?;
+        records::open_plain(&volume.join(name))
+            .doing(format_args!("read the volume's {name}"))
+            .map_err(invalid)?;
     }
     Ok(has_kernel)
 }

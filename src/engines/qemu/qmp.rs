@@ -30,7 +30,8 @@ impl Qmp {
     /// Each step may take as long as `patience`.
     pub(super) fn connect(folder: &Path, patience: Duration) -> Result<Self, Problem> {
         let steps = || {
-            let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+            let socket =
+                net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
             let stream = UnixStream::from(socket);
             stream.set_read_timeout(Some(patience))?;
             // This one also limits the wait for a connection.
@@ -79,7 +80,12 @@ impl Qmp {
         if !files.is_empty() {
             control.push(SendAncillaryMessage::ScmRights(&files));
         }
-        let sent = net::sendmsg(self.0.get_ref(), &[IoSlice::new(line.as_bytes())], &mut control, SendFlags::NOSIGNAL)?;
+        let sent = net::sendmsg(
+            self.0.get_ref(),
+            &[IoSlice::new(line.as_bytes())],
+            &mut control,
+            SendFlags::NOSIGNAL,
+        )?;
         if sent == line.len() { Ok(()) } else { Err(io::ErrorKind::WriteZero.into()) }
     }
 }

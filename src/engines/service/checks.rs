@@ -44,10 +44,15 @@ pub(super) fn order(order: &Order) -> Result<(), Problem> {
 fn definition(definition: &Definition) -> Result<(), Problem> {
     if !is_word(&definition.name, MAX_HOST_NAME, "-") {
         let name = quoted(&definition.name);
-        return Err(invalid(format!("{name} is not a host name; use letters, digits and hyphens, such as pbx1")));
+        return Err(invalid(format!(
+            "{name} is not a host name; use letters, digits and hyphens, such as pbx1"
+        )));
     }
     if !MEMORY_BYTES.contains(&definition.memory_bytes) {
-        return Err(invalid(format!("{} bytes of memory are not from 4 MiB to 64 TiB", definition.memory_bytes)));
+        return Err(invalid(format!(
+            "{} bytes of memory are not from 4 MiB to 64 TiB",
+            definition.memory_bytes
+        )));
     }
     definition.card.as_ref().map_or(Ok(()), card)
 }
@@ -55,7 +60,9 @@ fn definition(definition: &Definition) -> Result<(), Problem> {
 fn card(card: &Card) -> Result<(), Problem> {
     if let Some(bridge) = card.bridge.as_ref().filter(|name| !is_word(name, MAX_INTERFACE_NAME, "-_.")) {
         let bridge = quoted(bridge);
-        return Err(invalid(format!("{bridge} is not a bridge's name; use up to 15 letters and digits, such as br0")));
+        return Err(invalid(format!(
+            "{bridge} is not a bridge's name; use up to 15 letters and digits, such as br0"
+        )));
     }
     let (address, gateway) = (card.address.addr(), card.gateway);
     let is_odd = address.is_unspecified() || address.is_loopback() || address.is_multicast();
@@ -63,7 +70,10 @@ fn card(card: &Card) -> Result<(), Problem> {
         return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", card.address)));
     }
     if !card.address.contains(&gateway) || gateway == address {
-        return Err(invalid(format!("the gateway '{gateway}' is not another address of {}", card.address.trunc())));
+        return Err(invalid(format!(
+            "the gateway '{gateway}' is not another address of {}",
+            card.address.trunc()
+        )));
     }
     mac(card.mac)
 }

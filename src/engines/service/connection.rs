@@ -15,6 +15,7 @@ use super::Service;
 use crate::problem::{failed, invalid};
 use crate::records::held;
 use crate::stores::Work;
+use crate::streams;
 use crate::user::User;
 use crate::wire::{MAX_LINE, Reply, Request};
 
@@ -37,6 +38,11 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
     let result = match request(&mut reader) {
         Ok(Request::Order(order)) => carry_out(service, order, reader.get_ref()),
+        Ok(Request::Stream(side, shipment)) => {
+            let check_epoch = |fence| service.fences.admit_stream(fence);
+            // The client waits for an answer, so the reader holds nothing more.
+            return streams::serve(reader.into_inner(), (side, &shipment), &service.pools, &check_epoch);
+        }
         Err(error) => Err(invalid(format!("the engine service cannot read the order: {error}"))),
     };
     let _gone = send(reader.get_ref(), &Reply::Result(result));
@@ -57,7 +63,8 @@ fn carry_out(service: &Arc<Service>, order: Order, stream: &UnixStream) -> Resul
     let work = &Work::new(move |progress| *held(&reported) = Some(progress));
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
-        let started = thread::Builder::new().spawn_scoped(scope, move || finish.send(service.carry_out(order, work)));
+        let started =
+            thread::Builder::new().spawn_scoped(scope, move || finish.send(service.carry_out(order, work)));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {
             let waited = finished.recv_timeout(REPORT);

@@ -36,6 +36,11 @@ impl Fences {
         self.change(fence, |record| record.refuse_if_wiped(fence))
     }
 
+    /// The same for a transfer. Snapshots outlive their volume, so a wipe does not matter.
+    pub(super) fn admit_stream(&self, fence: Fence) -> Result<(), Problem> {
+        self.change(fence, |_| Ok(())).map(drop)
+    }
+
     /// The same, and ends the epoch for every other order.
     pub(super) fn admit_wipe(&self, fence: Fence) -> Result<Record, Problem> {
         self.change(fence, |record| {
@@ -52,7 +57,11 @@ impl Fences {
         self.change(fence, note).map(drop)
     }
 
-    fn change(&self, fence: Fence, edit: impl FnOnce(&mut Record) -> Result<(), Problem>) -> Result<Record, Problem> {
+    fn change(
+        &self,
+        fence: Fence,
+        edit: impl FnOnce(&mut Record) -> Result<(), Problem>,
+    ) -> Result<Record, Problem> {
         let _turn = self.turns.take(fence.vps, Lane::Volume, &Work::default())?;
         let path = self.path(fence.vps);
         let before: Record = records::read(&path)?.unwrap_or_default();

@@ -74,7 +74,8 @@ pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
     let is_ours = wait_for(TAKEOVER_LIMIT, || {
         // The kernel names the holder of this kind of lock, and children do not inherit it.
         if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
-            let _ended = kill_process(holder, if start.elapsed() < PATIENCE { Signal::TERM } else { Signal::KILL });
+            let _ended =
+                kill_process(holder, if start.elapsed() < PATIENCE { Signal::TERM } else { Signal::KILL });
         }
         fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
     });

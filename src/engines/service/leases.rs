@@ -48,21 +48,28 @@ impl Leases {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")?;
         let saved: Vec<(VpsId, Duration)> = records::read(&directory.join(GRACES))?.unwrap_or_default();
-        let ends = records::read::<Ends>(&directory.join(ENDS)).ok().flatten().filter(|ends| ends.boot == boot);
+        let ends =
+            records::read::<Ends>(&directory.join(ENDS)).ok().flatten().filter(|ends| ends.boot == boot);
         let ends: BTreeMap<_, _> = ends.into_iter().flat_map(|ends| ends.ends).collect();
         let lease = |&(vps, grace)| (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace });
         let current = Mutex::new(saved.iter().map(lease).collect());
         Ok(Self { directory: directory.to_owned(), boot, current, saved: Mutex::new(saved) })
     }
 
-    pub(super) fn renew(&self, length: Duration, renewed: &[(VpsId, u32)], released: &[VpsId]) -> Result<(), Problem> {
+    pub(super) fn renew(
+        &self,
+        length: Duration,
+        renewed: &[(VpsId, u32)],
+        released: &[VpsId],
+    ) -> Result<(), Problem> {
         let end = since_boot() + length;
         let mut current = held(&self.current);
         released.iter().for_each(|vps| _ = current.remove(vps));
         if current.len() + renewed.iter().filter(|(vps, _)| !current.contains_key(vps)).count() > MAX_LEASES {
             return Err(invalid(format!("a host keeps at most {MAX_LEASES} leases")));
         }
-        let lease = |&(vps, seconds): &(VpsId, u32)| (vps, Lease { end, grace: Duration::from_secs(seconds.into()) });
+        let lease =
+            |&(vps, seconds): &(VpsId, u32)| (vps, Lease { end, grace: Duration::from_secs(seconds.into()) });
         current.extend(renewed.iter().map(lease));
         drop(current);
         self.save()

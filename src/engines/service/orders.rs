@@ -41,8 +41,12 @@ impl Service {
             }
             Order::MakeVolume { fence, pool, contents, password } => {
                 let cache = self.places.directory.join(folder::CACHE);
-                let filling =
-                    Filling { contents: &contents, password: password.as_ref(), reader: self.user, cache: &cache };
+                let filling = Filling {
+                    contents: &contents,
+                    password: password.as_ref(),
+                    reader: self.user,
+                    cache: &cache,
+                };
                 self.make_volume(fence, &pool, &filling, work).map(done)
             }
             Order::Start(fence, definition) => self.start(fence, &definition, work).map(Answer::Started),
@@ -51,7 +55,9 @@ impl Service {
             Order::SetMac(fence, mac) => self.set_mac(fence, mac, work).map(Answer::Started),
             Order::Wipe(fence) => self.wipe(fence, work).map(done),
             Order::Snapshot(fence, point) => self.snapshot(fence, point, work).map(done),
-            Order::DropSnapshot { vps, pool, point } => self.pools.get(&pool)?.drop_snapshot(vps, point).map(done),
+            Order::DropSnapshot { vps, pool, point } => {
+                self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
+            }
             Order::Lease { millis, renewed, released } => {
                 self.leases.renew(Duration::from_millis(millis), &renewed, &released).map(done)
             }
@@ -83,14 +89,22 @@ impl Service {
         self.fences.admit(fence).map(|_| turn)
     }
 
-    fn make_volume(&self, fence: Fence, pool: &str, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+    fn make_volume(
+        &self,
+        fence: Fence,
+        pool: &str,
+        filling: &Filling<'_>,
+        work: &Work,
+    ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
         let _turn = self.turn(fence, Lane::Volume, work)?;
         if self.pools.find_volume(vps)?.is_some() {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
                 return Ok(());
             }
-            return Err(invalid(format!("{vps} has a volume here already, of an earlier epoch or in another pool")));
+            return Err(invalid(format!(
+                "{vps} has a volume here already, of an earlier epoch or in another pool"
+            )));
         }
         self.fences.note_volume(fence, Some(pool))?;
         let from = match filling.contents {
@@ -136,7 +150,8 @@ impl Service {
             return Err(missing(lack));
         }
         let volume = store.volume(place.vps)?;
-        let volume = volume.ok_or_else(|| missing(format!("{} has no volume in the pool {pool}", place.vps)))?;
+        let volume =
+            volume.ok_or_else(|| missing(format!("{} has no volume in the pool {pool}", place.vps)))?;
         if let Some(card @ Card { bridge: Some(bridge), .. }) = &definition.card {
             network::provide_bridge(bridge, card)?;
         }

@@ -54,9 +54,11 @@ impl Meters {
 impl Service {
     pub(super) fn inspect(self: &Arc<Self>, vps: VpsId) -> Result<Usage, Problem> {
         let (meter, start) = (self.meters.of(vps), Instant::now());
-        self.measure(&meter, |meter| &meter.load, move |service| {
-            guest(&service.places.of(vps)).map(|guest| guest.load()).unwrap_or_default()
-        })?;
+        self.measure(
+            &meter,
+            |meter| &meter.load,
+            move |service| guest(&service.places.of(vps)).map(|guest| guest.load()).unwrap_or_default(),
+        )?;
         self.measure(&meter, |meter| &meter.size, move |service| Some(service.size(vps)))?;
         let is_fresh = |measured: Option<Instant>| measured.is_some_and(|at| at >= start);
         wait_for(DEADLINE, || is_fresh(held(&meter.load).measured) && is_fresh(held(&meter.size).measured));
@@ -77,7 +79,8 @@ impl Service {
     }
 
     fn size(&self, vps: VpsId) -> Result<VolumeSize, Problem> {
-        let (store, _) = self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
+        let (store, _) =
+            self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
         store.size(vps, &Work::default())
     }
 
@@ -93,7 +96,8 @@ impl Service {
             let meter = Arc::clone(meter);
             background(self, move |service| {
                 let value = measure(service);
-                *held(gauge_of(&meter)) = Gauge { value, measured: Some(Instant::now()), is_measuring: false };
+                *held(gauge_of(&meter)) =
+                    Gauge { value, measured: Some(Instant::now()), is_measuring: false };
             })?;
             gauge.is_measuring = true;
         }

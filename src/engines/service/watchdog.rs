@@ -24,7 +24,9 @@ fn watch(places: &Places, leases: &Leases) {
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
         for (vps, grace) in leases.expired() {
-            let Some(guest) = guest(&places.of(vps)).filter(|_| !stopping.contains_key(&vps)) else { continue };
+            let Some(guest) = guest(&places.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
+                continue;
+            };
             let started = Builder::new().spawn(move || {
                 let stop = guest.stop(grace);
                 tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out");

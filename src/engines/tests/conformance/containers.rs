@@ -81,7 +81,8 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         host.ok(Order::Start(fence(number), definition.clone()));
         wait_until("it answers", || host.reaches(address));
         // Nothing is sent to it from here on, so only an announcement changes the entry.
-        let is_known_as = |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
+        let is_known_as =
+            |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
         let changed = Running { vps: vps(number), mac: Some(mac(77)) };
         assert_eq!(host.ok(Order::SetMac(fence(number), mac(77))), Answer::Started(changed));
         wait_until("a live change is announced", || is_known_as(77));
@@ -107,7 +108,8 @@ fn top_5_processes_at_high_cpu_are_listed() {
     host.start(1);
     wait_until("the busy processes lead the list", || {
         let top = host.usage(1).processes;
-        let is_busy = |at: usize| top[at].name == "b) \u{fffd}usy" && top[at].cpu_permille > 0 && top[at].id < 20;
+        let is_busy =
+            |at: usize| top[at].name == "b) \u{fffd}usy" && top[at].cpu_permille > 0 && top[at].id < 20;
         top.len() == 5 && is_busy(0) && is_busy(1) && top[0].memory_bytes > 0
     });
 }

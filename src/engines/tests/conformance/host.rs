@@ -86,7 +86,8 @@ impl Host {
         }
         let keeper = keeper.arg("cat").stdin(Stdio::piped()).spawn().unwrap();
         let name = format!("/proc/{}/comm", keeper.id());
-        let mut host = Self { client: Client::beside(&closed.join("data")), kind, service: None, keeper, scratch };
+        let mut host =
+            Self { client: Client::beside(&closed.join("data")), kind, service: None, keeper, scratch };
         wait_until("the namespaces exist", || fs::read_to_string(&name).unwrap() == "cat\n");
         host.start_service(&[]);
         let site = if kind == StoreKind::Qcow2 { PoolSite::Default } else { PoolSite::Loop(1 << 30) };
@@ -225,7 +226,13 @@ impl Host {
     pub(crate) fn volume(&self, number: u8) -> PathBuf {
         let (service, folder) = (self.service.as_ref().unwrap().id(), self.client.directory().display());
         let mut find = Command::new("find");
-        find.arg(format!("/proc/{service}/root{folder}/pools")).args(["-maxdepth", "5", "-type", "d", "-path"]);
+        find.arg(format!("/proc/{service}/root{folder}/pools")).args([
+            "-maxdepth",
+            "5",
+            "-type",
+            "d",
+            "-path",
+        ]);
         output_of(find.arg(format!("*/volumes/{}", vps(number)))).trim().into()
     }
 
@@ -246,7 +253,17 @@ impl Host {
         let monitor = self.process(number, "pid");
         let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
         let mut command = Command::new("nsenter");
-        command.args(["--user", "--mount", "--net", "--uts", "--pid", "--root", "--wd", "--target", init.trim()]);
+        command.args([
+            "--user",
+            "--mount",
+            "--net",
+            "--uts",
+            "--pid",
+            "--root",
+            "--wd",
+            "--target",
+            init.trim(),
+        ]);
         output_of(command.args(["/bin/sh", "-c", script]))
     }
 }

@@ -69,7 +69,8 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
     });
     let path = Layout::of_busybox(config).and(lower.gzip()).and(upper.zstd()).write(&host.scratch.0);
     let mut reports = Vec::new();
-    block_on(host.client.order_with_progress(make_image(1, &path), |progress| reports.push(progress))).unwrap();
+    block_on(host.client.order_with_progress(make_image(1, &path), |progress| reports.push(progress)))
+        .unwrap();
     assert_eq!(reports.last().map(|last| Some(last.done_bytes) == last.total_bytes), Some(true));
     host.ok(Order::Snapshot(fence(1), point(1)));
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
@@ -163,7 +164,8 @@ fn a_volume_from_another_host_is_checked_before_it_runs() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let volume = host.volume(1);
-    let refuses = |words| host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Invalid, words);
+    let refuses =
+        |words| host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Invalid, words);
     let (launch, rootfs) = (volume.join("launch.json"), volume.join("rootfs"));
     let good = fs::read_to_string(&launch).unwrap();
     fs::write(&launch, good.replace("[]", r#"["A=1\nlxc.idmap ="]"#)).unwrap();
@@ -171,7 +173,9 @@ fn a_volume_from_another_host_is_checked_before_it_runs() {
     fs::write(volume.join("other"), &good).and_then(|()| fs::remove_file(&launch)).unwrap();
     symlink("other", &launch).unwrap();
     refuses("not a regular file");
-    fs::rename(volume.join("other"), &launch).and_then(|()| fs::rename(&rootfs, volume.join("other"))).unwrap();
+    fs::rename(volume.join("other"), &launch)
+        .and_then(|()| fs::rename(&rootfs, volume.join("other")))
+        .unwrap();
     symlink("other", &rootfs).unwrap();
     refuses("no folder rootfs");
 }

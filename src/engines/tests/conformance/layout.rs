@@ -30,7 +30,13 @@ impl Layer {
         self.with(EntryType::Regular, path, data)
     }
 
-    pub(crate) fn owned(mut self, (id, mode): (u64, u32), kind: EntryType, path: &str, mut data: &[u8]) -> Self {
+    pub(crate) fn owned(
+        mut self,
+        (id, mode): (u64, u32),
+        kind: EntryType,
+        path: &str,
+        mut data: &[u8],
+    ) -> Self {
         let mut header = Header::new_gnu();
         header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
         if kind.is_symlink() || kind.is_hard_link() {
@@ -89,10 +95,12 @@ impl Layout {
             json!({"digest": format!("sha256:{}", digest(bytes)), "size": bytes.len()})
         };
         let document = |value: Value| blob(value.to_string().as_bytes());
-        let config = document(json!({"os": "linux", "architecture": self.architecture, "config": self.config}));
+        let config =
+            document(json!({"os": "linux", "architecture": self.architecture, "config": self.config}));
         let layers: Vec<_> = self.layers.iter().map(|layer| blob(layer)).collect();
         let manifest = document(json!({"schemaVersion": 2, "config": config, "layers": layers}));
-        let foreign = json!({"digest": "sha256:0", "size": 0, "platform": {"os": "linux", "architecture": "s390x"}});
+        let foreign =
+            json!({"digest": "sha256:0", "size": 0, "platform": {"os": "linux", "architecture": "s390x"}});
         let platforms = document(json!({"schemaVersion": 2, "manifests": [foreign, manifest]}));
         fs::write(folder.join("oci-layout"), r#"{"imageLayoutVersion":"1.0.0"}"#).unwrap();
         fs::write(folder.join("index.json"), json!({"manifests": [platforms]}).to_string()).unwrap();

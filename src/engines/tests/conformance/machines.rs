@@ -8,8 +8,8 @@ use log_format::event::{ProblemCode, StoreKind, Virtualization};
 use projections::plan::orders::{Answer, Contents, Definition, Order, Running};
 
 use crate::host::{
-    Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running, vps,
-    wait_until,
+    Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running,
+    vps, wait_until,
 };
 
 /// Takes its address from the kernel's command line, serves a shell, and waits for the power button.
@@ -66,12 +66,16 @@ fn kvm_vps_had_the_wrong_mac_a_machine_boots_is_read_back_and_stops_gracefully()
         let send = r#"echo "$0; exit" | busybox nc -w 5 10.9.0.1 23"#;
         String::from_utf8(host.command("sh").args(["-c", send, script]).output().unwrap().stdout).unwrap()
     };
-    wait_until("the guest has the address", || in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string());
+    wait_until("the guest has the address", || {
+        in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string()
+    });
 
     host.ok(Order::Snapshot(fence(1), point(1)));
     host.refuses(Order::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
-    wait_until("the guest's change shows", || host.running() == [Running { vps: vps(1), mac: Some(mac(88)) }]);
+    wait_until("the guest's change shows", || {
+        host.running() == [Running { vps: vps(1), mac: Some(mac(88)) }]
+    });
     assert!(host.stop(1, 120).unwrap().is_graceful);
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
     assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
@@ -82,7 +86,8 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     need_root!();
     let host = Host::new(StoreKind::Qcow2);
     let folder = &host.scratch.0;
-    let refuses = |path: &Path, words| host.refuses(make(fence(1), image(path), None), ProblemCode::Invalid, words);
+    let refuses =
+        |path: &Path, words| host.refuses(make(fence(1), image(path), None), ProblemCode::Invalid, words);
     let plain = empty_disk(folder, "plain", &[]);
     let backed = empty_disk(folder, "backed", &["-b", "plain", "-F", "qcow2"]);
     refuses(&backed, "has a backing file");

@@ -22,7 +22,8 @@ fn main() -> ExitCode {
 
 fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     let has = |word: &str| arguments.iter().any(|given| given == word);
-    let value = |flag: &str| arguments.iter().skip_while(|given| *given != flag).nth(1).ok_or(flag.to_owned());
+    let value =
+        |flag: &str| arguments.iter().skip_while(|given| *given != flag).nth(1).ok_or(flag.to_owned());
     if has("registrar") {
         let socket = UdpSocket::bind("0.0.0.0:5060")?;
         loop {

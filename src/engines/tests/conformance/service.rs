@@ -73,7 +73,8 @@ fn only_root_and_the_hosts_user_give_orders() {
     need_root!();
     let scratch = Scratch::new();
     let client = Client::beside(&scratch.0.join("data"));
-    let stop = || output_of(Command::new(PROGRAM).arg("--stop-servers").arg("--directory").arg(client.directory()));
+    let stop =
+        || output_of(Command::new(PROGRAM).arg("--stop-servers").arg("--directory").arg(client.directory()));
     let order_as = |uid| {
         let order = || {
             rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(uid), Uid::ROOT).unwrap();
@@ -184,7 +185,8 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.ok(lease(HOUR, 3, 0));
     host.kill_service();
     let ends = host.client.directory().join("lease-ends.json");
-    fs::write(&ends, fs::read_to_string(&ends).unwrap().replace(r#""boot":""#, r#""boot":"earlier"#)).unwrap();
+    fs::write(&ends, fs::read_to_string(&ends).unwrap().replace(r#""boot":""#, r#""boot":"earlier"#))
+        .unwrap();
     host.start_service(&[]);
     wait_until("only the server without a lease runs", || host.running() == [running(2)]);
 }
@@ -235,7 +237,8 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
     host.start(1);
     close_gate(&host, "snapshot");
     let _copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
-    let states = "cat lxc.payload.$0/cgroup.events */lxc.payload.$0/cgroup.events */lxc.payload.$0/freezer.state";
+    let states =
+        "cat lxc.payload.$0/cgroup.events */lxc.payload.$0/cgroup.events */lxc.payload.$0/freezer.state";
     let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
     wait_until("it is frozen", is_frozen);
     let program = wait_at_gate(&host);
@@ -278,7 +281,9 @@ fn an_idle_service_ends_unless_a_leased_server_runs() {
     assert!(!leased.has_service_ended());
 
     // What a shutdown of the machine does.
-    output_of(leased.command(PROGRAM).arg("--stop-servers").arg("--directory").arg(leased.client.directory()));
+    output_of(
+        leased.command(PROGRAM).arg("--stop-servers").arg("--directory").arg(leased.client.directory()),
+    );
     leased.start_service(&[]);
     assert_eq!(leased.running(), []);
     leased.start(1);

@@ -2,7 +2,8 @@
 
 use engines::virtualization::{Facts, run_guest};
 
-const INTEL: &str = "flags\t\t: fpu vme de pse tsc msr pae lm pni pclmulqdq dtes64 monitor ds_cpl vmx smx est ept vpid";
+const INTEL: &str =
+    "flags\t\t: fpu vme de pse tsc msr pae lm pni pclmulqdq dtes64 monitor ds_cpl vmx smx est ept vpid";
 const AMD: &str = "flags\t\t: fpu vme de pse tsc msr pae lm lahf_lm cmp_legacy svm extapic npt svm_lock";
 /// A guest without nested virtualization. `svm_lock` alone is not `svm`.
 const GUEST: &str = "flags\t\t: fpu vme de pse tsc msr pae lm pni x2apic hypervisor svm_lock";

@@ -1,1 +1,37 @@
-//! x
+//! The stores and the transfers between them, with real file systems and real services. Needs root.
+
+#![cfg(test)]
+#![expect(clippy::disallowed_methods, reason = "tests are shells: these start programs and use files")]
+
+/// Runs each of these functions as a test of each store.
+macro_rules! for_every_store {
+    ($($test:ident),* $(,)?) => {
+        $(mod $test {
+            use log_format::event::StoreKind;
+
+            #[test]
+            fn btrfs() {
+                crate::machine::isolated(super::$test(StoreKind::Btrfs));
+            }
+
+            #[test]
+            fn zfs() {
+                crate::machine::isolated_with_zfs(super::$test(StoreKind::Zfs));
+            }
+
+            #[test]
+            fn qcow2() {
+                crate::machine::isolated(super::$test(StoreKind::Qcow2));
+            }
+        })*
+    };
+}
+
+mod btrfs;
+mod faults;
+mod host;
+mod machine;
+mod pools;
+mod rates;
+mod transfers;
+mod volumes;

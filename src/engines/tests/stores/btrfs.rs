@@ -1,0 +1,158 @@
+//! What only btrfs can do, or get wrong.
+
+use std::io::{BufRead, Read};
+
+use engines::stores::{Cargo, Incoming, Pools, Snapshot, Work};
+use engines::streams;
+use log_format::event::{PoolSite, Problem, StoreKind};
+use projections::plan::orders::Shipment;
+
+use crate::host::{Host, MIB, POOL, VPS, connection, point, ship, shipment};
+use crate::machine::{isolated, noise, sh};
+
+fn path_of(host: &Host, number: u16) -> String {
+    format!("{}/pools/main/mount/palisade/points/{VPS}-{}", host.client.directory().display(), point(number))
+}
+
+#[test]
+fn an_idle_volume_costs_under_4_kib_more_than_btrfs_send() {
+    isolated(async {
+        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        a.create(MIB);
+        (1..=2).for_each(|number| a.snapshot(number));
+        a.ship(&b, &shipment(1, None)).await.unwrap();
+        let ((near, mut left), (mut right, far)) = (connection().await, connection().await);
+        let step = shipment(2, Some(1));
+        let counting = tokio::io::copy_bidirectional(&mut left, &mut right);
+        let (sent, counts) = tokio::join!(ship(&a.client, &b.client, (near, far), &step), counting);
+        let plain: u64 =
+            sh(&format!("btrfs send -q -p {} {} | wc -c", path_of(&a, 1), path_of(&a, 2))).parse().unwrap();
+        let (forth, back) = counts.unwrap();
+        assert!(sent.unwrap().rate.bytes == plain && forth < plain + 4_096, "{forth} bytes against {plain}");
+        println!("figures: {forth} bytes forth and {back} back; btrfs send has {plain}");
+    });
+}
+
+#[test]
+fn a_snapshot_that_was_made_writable_is_no_base() {
+    isolated(async {
+        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let data = a.create(MIB);
+        (1..=3).for_each(|number| a.snapshot(number));
+        a.ship(&b, &shipment(1, None)).await.unwrap();
+        a.ship(&b, &shipment(2, Some(1))).await.unwrap();
+        let path = path_of(&b, 2);
+        sh(&format!(
+            "btrfs property set -f {path} ro false; echo > {path}/data; btrfs property set {path} ro true"
+        ));
+        assert_eq!(a.ship(&b, &shipment(3, Some(2))).await.unwrap().base, Some(point(1)));
+        b.assert_holds(3, &data);
+        assert!(a.ship(&b, &shipment(2, Some(1))).await.unwrap_err().detail.contains("other contents"));
+    });
+}
+
+#[test]
+fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
+    isolated(async {
+        sh(
+            "cd /mnt; truncate -s 256M disk; mkfs.btrfs -q disk; mkdir fs; mount disk fs; mkdir fs/main fs/backup",
+        );
+        let mut host = Host::new("a", StoreKind::Btrfs, &PoolSite::Existing("/mnt/fs/main".into()));
+        let pools = Pools::open(host.client.directory()).unwrap();
+        pools
+            .make("backup", StoreKind::Btrfs, &PoolSite::Existing("/mnt/fs/backup".into()), &Work::default())
+            .unwrap();
+        host.start(&[]).await;
+        host.create(MIB);
+        let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
+        inside(
+            "mkdir d; cp --reflink data d/same; ln data hard; ln -s /nowhere link; mknod null c 1 3; mkfifo fifo",
+        );
+        inside("chown 7:8 d/same; chmod 4755 d/same; btrfs subvolume create nested");
+        host.snapshot(1);
+        inside("cp --reflink data later; mv d e; ln -s e/same near");
+        host.change(0, &noise(2, 4_096), 2);
+        for (number, base) in [(1, None), (2, Some(1))] {
+            let backup = Shipment { to_pool: "backup".into(), ..shipment(number, base) };
+            assert_eq!(streams::copy(&host.client, &backup, |_| {}).await.unwrap().base, base.map(point));
+        }
+        let list = |pool: &str| {
+            let find = "find . ! -name nested -printf '%p %y %m %U:%G %n %l\\n' | sort; cat data later e/same | cksum";
+            sh(&format!("cd /mnt/fs/{pool}/palisade/points/{VPS}-{}; {find}", point(2)))
+        };
+        assert_eq!(list("backup"), list(POOL));
+        host.store.wipe(VPS).unwrap();
+        assert_eq!(sh("cd /mnt/fs/main/palisade; find volumes drafts -mindepth 1"), "");
+    });
+}
+
+/// A stream whose sender has sent all of it.
+struct Whole<'a>(&'a [u8]);
+
+impl Read for Whole<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        Read::read(&mut self.0, buffer)
+    }
+}
+
+impl BufRead for Whole<'_> {
+    fn fill_buf(&mut self) -> std::io::Result<&[u8]> {
+        Ok(self.0)
+    }
+
+    fn consume(&mut self, count: usize) {
+        self.0.consume(count);
+    }
+}
+
+impl Incoming for Whole<'_> {
+    fn approve(&mut self) -> Result<(), Problem> {
+        Ok(())
+    }
+}
+
+fn command(number: u16, attributes: &[(u16, &[u8])]) -> Vec<u8> {
+    let attribute = |(number, value): &(u16, &[u8])| {
+        [&number.to_le_bytes(), &(value.len() as u16).to_le_bytes(), *value].concat()
+    };
+    let body: Vec<u8> = attributes.iter().flat_map(attribute).collect();
+    let with = |sum: u32| {
+        [&(body.len() as u32).to_le_bytes()[..], &number.to_le_bytes(), &sum.to_le_bytes(), &body].concat()
+    };
+    with(!crc32c::crc32c_append(!0, &with(0)))
+}
+
+#[test]
+fn a_received_stream_writes_through_no_path_link_or_device() {
+    isolated(async {
+        let host = Host::new("a", StoreKind::Btrfs, &PoolSite::Loop(256 << 20));
+        sh("echo kept > /mnt/outside");
+        let (path, zero) = (15, &[0; 8][..]);
+        let write = |name: &[u8]| command(15, &[(path, name), (18, zero), (19, b"changed")]);
+        let null =
+            command(5, &[(path, b"f"), (5, &0o20_600_u64.to_le_bytes()), (8, &0x103_u64.to_le_bytes())]);
+        for (number, commands, refusal) in [
+            (1, [command(3, &[(path, b"f")]), write(b"f")], None),
+            (
+                2,
+                [command(3, &[(path, b"f")]), write(b"../../../../../../../../outside")],
+                Some("No such file"),
+            ),
+            (3, [command(8, &[(path, b"f"), (17, b"/mnt/outside")]), write(b"f")], Some("symbolic links")),
+            (4, [null, write(b"f")], Some("Permission denied")),
+        ] {
+            let opening = command(1, &[(path, b"x"), (1, &[7; 16]), (2, zero)]);
+            let stream =
+                [b"btrfs-stream\0\x01\0\0\0".to_vec(), opening, commands.concat(), command(21, &[])].concat();
+            let cargo =
+                Cargo { vps: VPS, snapshot: Snapshot { point: point(number), guid: [7; 16] }, base: None };
+            let result = host.store.receive(&cargo, &mut Whole(&stream), &Work::default());
+            assert_eq!(result.is_err(), refusal.is_some(), "{result:?}");
+            assert!(
+                result.as_ref().err().is_none_or(|problem| problem.detail.contains(refusal.unwrap())),
+                "{result:?}"
+            );
+        }
+        assert_eq!((host.points(), sh("cat /mnt/outside")), (vec![1], "kept".to_owned()));
+    });
+}

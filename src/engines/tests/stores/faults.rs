@@ -1,0 +1,227 @@
+//! Transfers through a proxy that cuts, changes and stalls them, and whose services are killed.
+
+use std::future::pending;
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode, StoreKind, Transfer};
+use log_format::ids::Epoch;
+use projections::plan::orders::{Fence, Order, Shipment};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::host::{Host, MIB, VPS, connection, point, ship, shipment};
+use crate::machine::{isolated, noise};
+
+/// How often each fault happens to each store.
+const ROUNDS: &str = "PALISADE_TRANSFER_ROUNDS";
+/// What changes between two snapshots; no stream is shorter.
+const CHANGE_BYTES: usize = 3 * MIB / 2;
+
+for_every_store!(no_fault_corrupts_or_loses_a_snapshot, resume_failed_due_to_snapshot_mismatch);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fault {
+    Cut,
+    Flip,
+    Stall,
+    KillSource,
+    KillTarget,
+    /// When the whole stream has passed.
+    CutAtEnd,
+    KillTargetAtEnd,
+}
+
+/// Passes bytes on both ways. After so many bytes of the source, or else after its last message, it
+/// calls `strike` with the bytes that follow. It goes on if that returns true.
+async fn proxy(
+    mut source: TcpStream,
+    mut target: TcpStream,
+    place: Option<usize>,
+    strike: impl AsyncFnOnce(&mut [u8]) -> bool,
+) {
+    let ((mut from_source, mut to_source), (mut from_target, mut to_target)) =
+        (source.split(), target.split());
+    let forth = async {
+        let (mut buffer, mut passed) = (vec![0; 64 << 10], Vec::new());
+        while place.map_or(
+            !passed[passed.len().saturating_sub(200)..].windows(7).any(|bytes| bytes == b"{\"End\":"),
+            |place| passed.len() < place,
+        ) {
+            let most = place.map_or(usize::MAX, |place| place - passed.len()).min(buffer.len());
+            let count @ 1.. = from_source.read(&mut buffer[..most]).await? else { return Ok(0) };
+            to_target.write_all(&buffer[..count]).await?;
+            passed.extend(&buffer[..count]);
+        }
+        let count = if place.is_some() { from_source.read(&mut buffer).await? } else { 0 };
+        if !strike(&mut buffer[..count]).await {
+            return Ok(0);
+        }
+        to_target.write_all(&buffer[..count]).await?;
+        tokio::io::copy(&mut from_source, &mut to_target).await
+    };
+    tokio::select! {
+        _ = forth => {}
+        _ = tokio::io::copy(&mut from_target, &mut to_source) => {}
+    }
+}
+
+async fn through_proxy(
+    clients: [engines::Client; 2],
+    shipment: &Shipment,
+    place: Option<usize>,
+    strike: impl AsyncFnOnce(&mut [u8]) -> bool,
+) -> Result<Transfer, Problem> {
+    let ((near, from_source), (to_target, far)) = (connection().await, connection().await);
+    tokio::join!(
+        ship(&clients[0], &clients[1], (near, far), shipment),
+        proxy(from_source, to_target, place, strike)
+    )
+    .0
+}
+
+/// One attempt with a fault. Both services run afterwards.
+async fn attempt(a: &mut Host, b: &mut Host, shipment: &Shipment, (fault, place): (Fault, usize)) {
+    let patience = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
+    let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(patience));
+    let is_at_end = matches!(fault, Fault::CutAtEnd | Fault::KillTargetAtEnd);
+    let strike = async |bytes: &mut [u8]| {
+        match fault {
+            Fault::Cut | Fault::CutAtEnd => return false,
+            Fault::Flip => bytes[0] ^= 1 << (place % 8),
+            Fault::Stall => pending().await,
+            Fault::KillSource => a.kill(),
+            Fault::KillTarget | Fault::KillTargetAtEnd => b.kill(),
+        }
+        true
+    };
+    let result = through_proxy(clients, shipment, Some(place).filter(|_| !is_at_end), strike).await;
+    let (expected, killed): (&[_], _) = match fault {
+        Fault::Cut | Fault::CutAtEnd => (&[Some(ProblemCode::TargetUnreachable)], None),
+        Fault::Flip => (&[Some(ProblemCode::CorruptStream)], None),
+        Fault::Stall => (&[Some(ProblemCode::CopyTimeout)], None),
+        // What the service had written before may be all.
+        Fault::KillSource => (&[Some(ProblemCode::EnginesUnreachable), None], Some(a)),
+        Fault::KillTarget => (&[Some(ProblemCode::EnginesUnreachable)], Some(b)),
+        Fault::KillTargetAtEnd => (&[Some(ProblemCode::EnginesUnreachable), None], Some(b)),
+    };
+    assert!(
+        expected.contains(&result.as_ref().err().map(|problem| problem.code)),
+        "{fault:?} at {place}: {result:?}"
+    );
+    if let Some(host) = killed {
+        host.start(&[]).await;
+    }
+}
+
+async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
+    use Fault::{Cut, CutAtEnd, Flip, KillSource, KillTarget, KillTargetAtEnd, Stall};
+    let rounds: u64 = std::env::var(ROUNDS).map_or(1, |text| text.parse().unwrap());
+    let (mut attempts, mut resumed, mut committed) = (0, 0, 0);
+    let (mut a, mut b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    a.create(2 * MIB);
+    let mut earlier: Option<(u16, Vec<u8>)> = None;
+    for round in 0..rounds {
+        for fault in [Cut, Flip, Stall, KillSource, KillTarget, CutAtEnd, KillTargetAtEnd] {
+            attempts += 1;
+            let dice = noise(round << 8 | fault as u64, 5);
+            // A quarter of the places are among the first messages.
+            let range = if dice[4] < 64 { 1_000 } else { CHANGE_BYTES };
+            let place = u32::from_le_bytes(*dice.first_chunk().unwrap()) as usize % range;
+            let data = a.change(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
+            let shipment = shipment(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
+            attempt(&mut a, &mut b, &shipment, (fault, place)).await;
+            let transfer = a
+                .ship(&b, &shipment)
+                .await
+                .unwrap_or_else(|problem| panic!("{fault:?} at {place}: {problem}"));
+            resumed += u32::from(0 < transfer.resumed_from);
+            committed += u32::from(transfer.base == Some(shipment.point));
+            b.assert_holds(attempts as u16, &data);
+            if let Some((number, data)) = earlier.replace((attempts as u16, data)) {
+                b.assert_holds(number, &data);
+                tokio::join!(a.drop_point(number), b.drop_point(number));
+            }
+            // Every third copy is full.
+            if let Some((number, _)) = earlier.take_if(|_| attempts % 3 == 0) {
+                tokio::join!(a.drop_point(number), b.drop_point(number));
+            }
+        }
+    }
+    b.drop_point(attempts as u16).await;
+    assert_eq!(b.contents(), "");
+    println!(
+        "figures: {attempts} faults, {resumed} resumed, {committed} committed before the answer was lost"
+    );
+}
+
+/// Cuts a transfer once the target has kept a part of it.
+async fn cut(a: &Host, b: &Host, shipment: &Shipment) -> std::path::PathBuf {
+    let folder = b.client.directory().join("pools/main/mount");
+    let home = if b.store.kind() == StoreKind::Zfs { folder } else { folder.join("palisade") };
+    let spool = home.join(format!("spools/{VPS}-{}", shipment.point));
+    let strike = async |_: &mut [u8]| {
+        let mut looks = tokio::time::interval(Duration::from_millis(10));
+        while spool.metadata().map_or(0, |found| found.len()) < MIB as u64 {
+            looks.tick().await;
+        }
+        false
+    };
+    through_proxy([a.client.clone(), b.client.clone()], shipment, Some(3 * MIB / 2), strike)
+        .await
+        .unwrap_err();
+    spool
+}
+
+async fn resume_failed_due_to_snapshot_mismatch(kind: StoreKind) {
+    let (mut a, mut b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    a.create(3 * MIB);
+    let data = a.change(0, &noise(1, 2 * MIB), 1);
+    cut(&a, &b, &shipment(1, None)).await;
+    for host in [&mut a, &mut b] {
+        host.kill();
+        host.start(&[]).await;
+    }
+    let resumed = a.ship(&b, &shipment(1, None)).await.unwrap();
+    assert!(MIB as u64 <= resumed.resumed_from && resumed.rate.bytes < 5 * MIB as u64 / 2, "{resumed:?}");
+    b.assert_holds(1, &data);
+
+    // The base of a cut transfer is dropped: its bytes are of no use, and in no one's way.
+    let data = a.change(0, &noise(2, 2 * MIB), 2);
+    cut(&a, &b, &shipment(2, Some(1))).await;
+    a.drop_point(1).await;
+    let restarted = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
+    assert!(restarted.resumed_from == 0 && restarted.fallback.unwrap().contains("no longer common"));
+    b.assert_holds(2, &data);
+
+    // The snapshot of a cut transfer is dropped, and the next one goes.
+    a.change(0, &noise(3, 2 * MIB), 3);
+    let spool = cut(&a, &b, &shipment(3, Some(2))).await;
+    a.drop_point(3).await;
+    let data = a.change(0, &noise(4, 2 * MIB), 4);
+    assert_eq!(a.ship(&b, &shipment(4, Some(2))).await.unwrap().base, Some(point(2)));
+    b.assert_holds(4, &data);
+    b.drop_point(3).await;
+    assert!(!spool.exists());
+}
+
+#[test]
+fn a_drop_or_a_later_epoch_ends_a_running_transfer() {
+    isolated(async {
+        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        a.create(2 * MIB);
+        let clients = || [a.client.clone(), b.client.clone()];
+        a.snapshot(1);
+        let dropping = async |_: &mut [u8]| {
+            tokio::join!(a.drop_point(1), b.drop_point(1));
+            true
+        };
+        through_proxy(clients(), &shipment(1, None), Some(MIB), dropping).await.unwrap_err();
+        a.snapshot(2);
+        let taking_over = async |_: &mut [u8]| {
+            b.client.order(Order::Stop(Fence { vps: VPS, epoch: Epoch::new(2) }, 0)).await.is_ok()
+        };
+        let problem = through_proxy(clients(), &shipment(2, None), Some(MIB), taking_over).await.unwrap_err();
+        assert_eq!((problem.code, b.contents().as_str()), (ProblemCode::Fenced, ""));
+        assert!(!a.contents().contains(&point(1).to_string()), "{}", a.contents());
+    });
+}
