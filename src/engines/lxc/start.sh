@@ -17,6 +17,7 @@ bind --rbind /proc/self/fd/5 /run/cgroup
 exec 3<&- 4<&- 5<&-
 
 # LXC looks for the bridge in /sys, which after `unshare --net` shows another network.
+umount --no-mtab --lazy /sys
 mount --no-mtab -t sysfs sysfs /sys
 mount --no-mtab -t securityfs securityfs /sys/kernel/security 2>/dev/null || true
 
