@@ -30,7 +30,7 @@ fill_stage() {
     [ -e "$countries" ] || { echo "$countries is missing; \`make setup\` fetches it" >&2; exit 1; }
     install -D -s "$binary" $stage/bin/palisade
     install -D -m 644 -t $stage/share/palisade "$countries"
-    install -D -m 644 -t $stage/lib/systemd/system packaging/palisade.service
+    install -D -m 644 -t $stage/lib/systemd/system packaging/*.service
     install -D -m 644 -t $doc README.md ARCHITECTURE.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
     cp -r --no-preserve=mode docs $doc/docs
     "$binary" manual --out $stage/share/man/man1
@@ -55,7 +55,7 @@ target/tools/cargo-deb/bin/cargo-deb deb --quiet --no-build --no-strip --locked 
 if [ "$kind" = release ]; then
     install -m 644 -t $stage/share/doc/palisade packaging/copyright
     name=palisade-$version-linux-$(uname -m)
-    sed -i 's|/usr/bin/palisade|/usr/local/bin/palisade|' $stage/lib/systemd/system/palisade.service
+    sed -i 's|/usr/bin/palisade|/usr/local/bin/palisade|' $stage/lib/systemd/system/*.service
     mv $stage/share/zsh/{vendor-completions,site-functions}
     tar -C $stage --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
         --transform "s|^|$name/|" -c bin lib share | gzip -n >"$dist/$name.tar.gz"

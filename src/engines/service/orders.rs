@@ -231,7 +231,7 @@ fn watch(place: &Place, guest: &dyn Guest, definition: &Definition, work: &Work)
         work.check()?;
         if guest.has_ended() {
             let last_words = records::tail(&place.folder.join("console.log"));
-            return Err(failed(format!("the server did not stay up; its console ends with '{last_words}'")));
+            return Err(failed(format!("the server did not stay up. {last_words}")));
         }
         let limit = if is_answered { SHORTEST_TRIAL } else { engine(definition.engine).boot_limit() };
         if start.elapsed() >= limit {

@@ -16,7 +16,7 @@ use crate::host::{
 const INIT: &str = r#"#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
-for module in virtio virtio_ring virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk \
+for module in virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk \
     failover net_failover virtio_net evdev button; do insmod /modules/$module.ko; done
 address=$(sed 's/.* ip=\([^:]*\):.*/\1/' /proc/cmdline)
 ip link set eth0 up; ip address add $address/24 dev eth0
