@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 use super::{Side, timed_out};
 use crate::Client;
-use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
+use crate::wire::{MAX_LINE, Reply, Request};
 
 /// What a socket between a host and its service holds, if the system allows so much.
 pub(super) const SOCKET_BYTES: usize = 1 << 20;
@@ -43,7 +43,7 @@ fn plain(error: &io::Error) -> String {
 /// A connection to this host's service, which has agreed to its part.
 pub(super) async fn open(client: &Client, side: Side, shipment: &Shipment) -> Result<UnixStream, Problem> {
     let opening = async {
-        let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(client.directory()))?).await?;
+        let mut stream = client.connect().await?;
         rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;
         let mut line = serde_json::to_vec(&Request::Stream(side, shipment.clone()))?;
         line.push(b'\n');

@@ -57,14 +57,14 @@ fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<
         part.work.report(hasher.count(), None);
     }
     part.line.say(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
-    match part.line.listen().inspect_err(|error| note_cut(part, error))? {
-        Message::Start(offset) if offset == hasher.count() => spool.rewind()?,
-        Message::Start(0) => {
-            hasher.reset();
-            spool.set_len(0)?;
-        }
-        _ => return Err(frame::out_of_turn()),
+    let start = part.line.listen().inspect_err(|error| note_cut(part, error))?;
+    if start == Message::Start(0) {
+        hasher.reset();
+        spool.set_len(0)?;
+    } else if start != Message::Start(hasher.count()) {
+        return Err(frame::out_of_turn());
     }
+    spool.rewind()?;
     let mut inflow = Inflow {
         part,
         spool,

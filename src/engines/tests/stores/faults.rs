@@ -42,7 +42,7 @@ async fn proxy(
     let ((mut from_source, mut to_source), (mut from_target, mut to_target)) =
         (source.split(), target.split());
     let forth = async {
-        let (mut buffer, mut passed) = (vec![0; 64 << 10], Vec::new());
+        let (mut buffer, mut passed) = (vec![0; 64 << 10], Vec::<u8>::new());
         while place.map_or(
             !passed[passed.len().saturating_sub(200)..].windows(7).any(|bytes| bytes == b"{\"End\":"),
             |place| passed.len() < place,
