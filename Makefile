@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -15,6 +15,7 @@ help:
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
 	@echo 'make chaos    70 pauses, partitions and losses;  make powercuts    20 machines without power, in QEMU;  make diskfull    3 full disks'
 	@echo 'make million  hosts come and go under a million events;  make erasure    erased attacks are in no file'
+	@echo 'make transfers  1,050 copies of snapshots that are cut, changed, stalled or killed'
 	@echo 'make syscalls 300 writes and syncs that fail;  make bench-log    the log alone, and three hosts beside etcd'
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
@@ -72,6 +73,9 @@ bugs:
 kills: setup-test
 	cargo build --locked --workspace --all-targets
 	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost --nocapture --test-threads=1
+
+transfers: setup-test
+	PALISADE_TRANSFER_ROUNDS=50 cargo test --locked --workspace --test stores no_fault -- --nocapture
 
 syscalls: setup-test
 	cargo build --locked --workspace --all-targets

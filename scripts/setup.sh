@@ -87,6 +87,8 @@ test)
     need_packages netbase procps openssl
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
+    # The stores of virtual servers.
+    need_packages btrfs-progs zfs-fuse qemu-utils e2fsprogs
     need_modules api/console
     need_modules tests/console
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack

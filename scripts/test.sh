@@ -51,7 +51,7 @@ export PROPTEST_RNG_SEED=20
 nice -n 3 cargo test --locked --workspace --no-fail-fast > "$beside" 2>&1 &
 unit_tests=$!
 # Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
-step 'integration tests' cargo test --locked --workspace --test hosts -- --test-threads=3
+step 'integration tests' cargo test --locked --workspace --test hosts --test stores --no-fail-fast -- --test-threads=3
 started=$SECONDS
 wait "$unit_tests"
 unit_status=$?

@@ -140,6 +140,11 @@ pub trait VolumeStore: Send + Sync {
     /// About how many bytes a stream has.
     fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem>;
 
+    /// The bytes that receiving a stream takes besides those of the stream.
+    fn overhead(&self, _cargo: &Cargo) -> Result<u64, Problem> {
+        Ok(0)
+    }
+
     /// Writes a stream.
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem>;
 

@@ -159,7 +159,9 @@ impl VolumeStore for Btrfs {
             let base_copy = self.copy_base(cargo, folder, work)?;
             let mut receive = command("unshare");
             receive.args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED, "sh"]).arg(folder);
-            program::write_to(&mut receive, work, |pipe| stream::pass(input, pipe, cargo, base_copy))?;
+            program::write_to("btrfs receive", &mut receive, work, |pipe| {
+                stream::pass(input, pipe, cargo, base_copy)
+            })?;
             let arrived = folder.join(stream::NAME);
             if show(&arrived)?.received != Some(cargo.snapshot.guid) {
                 return Err(bad_stream("it holds another snapshot than was announced"));

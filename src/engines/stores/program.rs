@@ -97,13 +97,15 @@ pub(super) fn read_from<T>(
     Ok(found)
 }
 
-/// Runs a program while `write` gives it its input.
+/// Runs a program while `write` gives it its input. Errors call it by this name.
 pub(super) fn write_to(
+    name: &str,
     command: &mut Command,
     work: &Work,
     write: impl FnOnce(&mut Pipe<'_>) -> io::Result<()>,
 ) -> Result<(), Problem> {
     let mut running = Running::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
+    running.name = name.to_owned();
     let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), work)?);
     // A program that stopped reading has the better explanation.
     if written.as_ref().err().is_none_or(|error| error.kind() == ErrorKind::BrokenPipe) {

@@ -151,6 +151,11 @@ impl VolumeStore for Qcow2 {
         self.send(cargo, &mut scale, work).map(|()| scale.0)
     }
 
+    /// The snapshot starts as a copy of its base.
+    fn overhead(&self, cargo: &Cargo) -> Result<u64, Problem> {
+        self.base(cargo)?.map_or(Ok(0), |base| allocated(&base))
+    }
+
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
         let (folder, base) = (self.files(cargo.vps, cargo.snapshot)?, self.base(cargo)?);
         let mut out = BufWriter::with_capacity(PIECE_BYTES, out);

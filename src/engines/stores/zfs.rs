@@ -8,6 +8,7 @@ mod family;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
@@ -32,6 +33,9 @@ pub(super) struct Zfs {
     changing: Turns<VpsId>,
     /// Held while a stream arrives, and by everything that would move or destroy its line.
     receiving: Turns<VpsId>,
+    /// One entry for each stream that leaves. Destroying or moving its snapshots would fail on
+    /// OpenZFS, and wait for its end on zfs-fuse.
+    sending: Mutex<Vec<VpsId>>,
 }
 
 fn zfs(arguments: &[&str]) -> Result<String, Problem> {
@@ -86,7 +90,22 @@ impl Zfs {
         mount(root, &home)?;
         files::make_folder(&mounts)?;
         let inbox = Inbox::open(&home, records)?;
-        Ok(Self { root: root.to_owned(), mounts, inbox, changing: Turns::new(), receiving: Turns::new() })
+        Ok(Self {
+            root: root.to_owned(),
+            mounts,
+            inbox,
+            changing: Turns::new(),
+            receiving: Turns::new(),
+            sending: Mutex::default(),
+        })
+    }
+
+    fn sending(&self) -> MutexGuard<'_, Vec<VpsId>> {
+        self.sending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_sending(&self, vps: VpsId) -> bool {
+        self.sending().contains(&vps)
     }
 
     fn parent(&self, vps: VpsId) -> String {
@@ -135,7 +154,7 @@ impl Zfs {
         Ok(())
     }
 
-    /// Destroys what is not needed. While a stream arrives, that is left to its end.
+    /// Destroys what is not needed. While a stream arrives or leaves, that is left to its end.
     fn collect(&self, vps: VpsId) {
         if let Some(_turn) = self.receiving.if_free(vps) {
             self.collect_in_turn(vps);
@@ -144,6 +163,7 @@ impl Zfs {
 
     fn collect_in_turn(&self, vps: VpsId) {
         let step = |family: &Family| match family.chore() {
+            _ if self.is_sending(vps) => Ok(false),
             Some(Chore::Destroy(name)) => zfs(&["destroy", name]).map(|_| true),
             Some(Chore::Promote(name)) => zfs(&["promote", name]).map(|_| true),
             None if family.exists && family.lines.is_empty() => {
@@ -181,6 +201,11 @@ impl Zfs {
         if is_last && family.line_of(mark).is_some_and(|line| line.role == Role::Carrier) {
             return Ok(mark.line.clone());
         }
+        if self.is_sending(cargo.vps) {
+            let detail =
+                "the target is sending a recovery point of the same server; try again when it is done";
+            return Err(Problem::new(ProblemCode::EngineFailed, detail));
+        }
         let line = self.new_line(cargo.vps, family)?;
         zfs(&["clone", &mark.name, &line])?;
         zfs(&["promote", &line])?;
@@ -192,7 +217,7 @@ impl Zfs {
         let part = format!("{line}@part-{}", cargo.snapshot.point);
         let mut receive = command("zfs");
         receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(&part);
-        program::write_to(&mut receive, work, |pipe| {
+        program::write_to("zfs receive", &mut receive, work, |pipe| {
             let mut start = [0; 56];
             input.read_exact(&mut start)?;
             check_start(&start, cargo).map_err(io::Error::other)?;
@@ -216,6 +241,7 @@ impl Zfs {
         let total = self.estimate(&cargo, work)?;
         let line = self.with(vps, |family| self.new_line(vps, family))?;
         program::write_to(
+            "zfs receive",
             command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
             work,
             |pipe| {
@@ -338,7 +364,7 @@ impl VolumeStore for Zfs {
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &Family| {
             let line = family.mark(point).and_then(|mark| family.line_of(mark));
-            let clone = line.filter(|line| line.origin.is_some());
+            let clone = line.filter(|line| line.origin.is_some() && !self.is_sending(vps));
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
         if let Some(_turn) = self.receiving.if_free(vps) {
@@ -368,7 +394,13 @@ impl VolumeStore for Zfs {
     }
 
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
-        let result = program::pour(&mut self.send_command(cargo, &[])?, out, work);
+        self.sending().push(cargo.vps);
+        let result = self.send_command(cargo, &[]).and_then(|mut send| program::pour(&mut send, out, work));
+        let mut sending = self.sending();
+        if let Some(place) = sending.iter().position(|vps| *vps == cargo.vps) {
+            sending.swap_remove(place);
+        }
+        drop(sending);
         self.collect(cargo.vps);
         result
     }

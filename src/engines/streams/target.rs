@@ -48,7 +48,7 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
 }
 
 fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<()> {
-    let spare = spare_bytes(part, plan.estimate).map_err(io::Error::other)?;
+    let spare = spare_bytes(part, cargo, plan.estimate).map_err(io::Error::other)?;
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
     while let count @ 1.. = spool.read(&mut piece)? {
@@ -88,7 +88,8 @@ fn note_cut(part: &Part<'_>, error: &io::Error) {
 }
 
 /// The free bytes that the snapshot leaves.
-fn spare_bytes(part: &Part<'_>, estimate: u64) -> Result<u64, Problem> {
+fn spare_bytes(part: &Part<'_>, cargo: &Cargo, estimate: u64) -> Result<u64, Problem> {
+    let estimate = estimate.saturating_add(part.store.overhead(cargo)?);
     let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {
         let (host, free, need) = (part.shipment.to_host, size(free), size(need));

@@ -142,9 +142,11 @@ impl Site<'_> {
             }
         } else if !files::is_mounted(&mount) {
             files::make_folder(&mount)?;
+            // What is freed in the pool is freed in the file.
+            let discard = if self.record.kind == StoreKind::Btrfs { "discard=async" } else { "discard" };
             run(
                 command("mount")
-                    .args(["-o", "loop,noatime,discard"])
+                    .args(["-o", "loop,noatime", "-o", discard])
                     .arg(self.records.join(IMAGE))
                     .arg(mount),
                 &work,

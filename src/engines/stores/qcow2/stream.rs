@@ -4,8 +4,9 @@
 //! length of its name, which follows. `D` has an offset and a length, and the data follows. `Z` is
 //! the same for zeros, without data. A file starts as a copy of the base's file of the same name.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead, ErrorKind, Read, Seek, Write};
+use std::io::{self, BufRead, Read, Seek, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -36,13 +37,14 @@ fn number(input: &mut dyn BufRead) -> io::Result<u64> {
     input.read_exact(&mut bytes).map(|()| u64::from_le_bytes(bytes))
 }
 
-/// The file of this name in the base, if there is one. A base that is gone is an error.
-fn open_base(base: Option<&Path>, name: &str) -> io::Result<Option<File>> {
-    let Some(base) = base else { return Ok(None) };
-    match File::open(base.join(name)) {
-        Err(error) if error.kind() == ErrorKind::NotFound && base.exists() => Ok(None),
-        opened => opened.map(Some),
-    }
+/// Opens all files of a snapshot, which can then be dropped without harm.
+fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, File>> {
+    let Some(folder) = folder else { return Ok(BTreeMap::new()) };
+    let names = files::names(folder).map_err(io::Error::other)?;
+    let opened =
+        names.into_iter().map(|name| File::open(folder.join(&name)).map(|file| (name, file))).collect();
+    // A snapshot is renamed before its files go: if it is still there, the list was whole.
+    fs::metadata(folder).and(opened)
 }
 
 /// The first offset from this one on that is not in a hole.
@@ -69,19 +71,20 @@ fn read_block(file: Option<&File>, offset: u64, block: &mut [u8]) -> io::Result<
 /// Writes the stream of a folder.
 pub(super) fn write(folder: &Path, base: Option<&Path>, out: &mut dyn Write, work: &Work) -> io::Result<()> {
     let (mut new, mut old) = (Vec::new(), Vec::new());
-    for name in files::names(folder).map_err(io::Error::other)? {
-        let (file, before) = (File::open(folder.join(&name))?, open_base(base, &name)?);
+    let base = open_all(base)?;
+    for (name, file) in open_all(Some(folder))? {
+        let before = base.get(&name);
         let length = file.metadata()?.len();
         record(out, b'F', length, name.len() as u64)?;
         out.write_all(name.as_bytes())?;
         let mut offset = 0;
         loop {
-            let in_base = before.as_ref().map(|before| next_data(before, offset)).transpose()?.flatten();
+            let in_base = before.map(|before| next_data(before, offset)).transpose()?.flatten();
             let next = next_data(&file, offset)?.into_iter().chain(in_base).min();
             let Some(next) = next.filter(|next| *next < length) else { break };
             offset = next - next % BLOCK;
             let count = BLOCK.min(length - offset);
-            for (block, source) in [(&mut new, Some(&file)), (&mut old, before.as_ref())] {
+            for (block, source) in [(&mut new, Some(&file)), (&mut old, before)] {
                 block.resize(count as usize, 0);
                 read_block(source, offset, block)?;
             }
@@ -95,8 +98,7 @@ pub(super) fn write(folder: &Path, base: Option<&Path>, out: &mut dyn Write, wor
             work.report(offset, Some(length));
         }
     }
-    // The files of a snapshot that is dropped meanwhile may be missing from the list.
-    fs::metadata(folder).and_then(|_| out.flush())
+    out.flush()
 }
 
 /// Fills an empty folder from a stream.
@@ -107,6 +109,7 @@ pub(super) fn read(
     work: &Work,
 ) -> io::Result<()> {
     let (mut made, mut block) = (Vec::new(), Vec::new());
+    let base = open_all(base)?;
     while let Some(&letter) = input.fill_buf()?.first() {
         input.consume(1);
         let (first, count) = (number(input)?, number(input)?);
@@ -117,8 +120,8 @@ pub(super) fn read(
                 let name = String::from_utf8(name).ok().filter(|name| is_plain(name));
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
                 let file = File::create_new(folder.join(&name))?;
-                if let Some(before) = open_base(base, &name)? {
-                    copy(&before, &file, work)?;
+                if let Some(before) = base.get(&name) {
+                    copy(before, &file, work)?;
                 }
                 file.set_len(first)?;
                 made.push((file, first));

@@ -129,16 +129,22 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
         sh("echo kept > /mnt/outside");
         let (path, zero) = (15, &[0; 8][..]);
         let write = |name: &[u8]| command(15, &[(path, name), (18, zero), (19, b"changed")]);
-        let null =
-            command(5, &[(path, b"f"), (5, &0o20_600_u64.to_le_bytes()), (8, &0x103_u64.to_le_bytes())]);
+        let null = command(
+            5,
+            &[(path, b"f"), (3, zero), (5, &0o20_600_u64.to_le_bytes()), (8, &0x103_u64.to_le_bytes())],
+        );
         for (number, commands, refusal) in [
-            (1, [command(3, &[(path, b"f")]), write(b"f")], None),
+            (1, [command(3, &[(path, b"f"), (3, zero)]), write(b"f")], None),
             (
                 2,
-                [command(3, &[(path, b"f")]), write(b"../../../../../../../../outside")],
+                [command(3, &[(path, b"f"), (3, zero)]), write(b"../../../../../../../../outside")],
                 Some("No such file"),
             ),
-            (3, [command(8, &[(path, b"f"), (17, b"/mnt/outside")]), write(b"f")], Some("symbolic links")),
+            (
+                3,
+                [command(8, &[(path, b"f"), (3, zero), (17, b"/mnt/outside")]), write(b"f")],
+                Some("symbolic links"),
+            ),
             (4, [null, write(b"f")], Some("Permission denied")),
         ] {
             let opening = command(1, &[(path, b"x"), (1, &[7; 16]), (2, zero)]);

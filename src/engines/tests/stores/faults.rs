@@ -17,7 +17,11 @@ const ROUNDS: &str = "PALISADE_TRANSFER_ROUNDS";
 /// What changes between two snapshots; no stream is shorter.
 const CHANGE_BYTES: usize = 3 * MIB / 2;
 
-for_every_store!(no_fault_corrupts_or_loses_a_snapshot, resume_failed_due_to_snapshot_mismatch);
+for_every_store!(
+    no_fault_corrupts_or_loses_a_snapshot,
+    resume_failed_due_to_snapshot_mismatch,
+    snapshots_are_dropped_while_they_travel
+);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
@@ -110,6 +114,12 @@ async fn attempt(a: &mut Host, b: &mut Host, shipment: &Shipment, (fault, place)
     );
     if let Some(host) = killed {
         host.start(&[]).await;
+        // The daemon of zfs-fuse may still be busy with what the service had begun.
+        assert!(
+            host.store.kind() == StoreKind::Zfs || !host.contents().contains("incoming"),
+            "{}",
+            host.contents()
+        );
     }
 }
 
@@ -186,7 +196,7 @@ async fn resume_failed_due_to_snapshot_mismatch(kind: StoreKind) {
     b.assert_holds(1, &data);
 
     // The base of a cut transfer is dropped: its bytes are of no use, and in no one's way.
-    let data = a.change(0, &noise(2, 2 * MIB), 2);
+    let data = a.change(MIB, &noise(2, 2 * MIB), 2);
     cut(&a, &b, &shipment(2, Some(1))).await;
     a.drop_point(1).await;
     let restarted = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
@@ -204,24 +214,43 @@ async fn resume_failed_due_to_snapshot_mismatch(kind: StoreKind) {
     assert!(!spool.exists());
 }
 
+async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
+    let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    a.create(MIB);
+    a.snapshot(1);
+    a.ship(&b, &shipment(1, None)).await.unwrap();
+    // More than all buffers on the way hold, so the source is still reading.
+    let data = a.change(0, &noise(2, 16 * MIB), 2);
+    a.snapshot(3);
+    let clients = || [a.client.clone(), b.client.clone()];
+    let dropping = async |_: &mut [u8]| {
+        tokio::join!(a.drop_point(3), b.drop_point(3));
+        true
+    };
+    through_proxy(clients(), &shipment(3, Some(1)), Some(MIB), dropping).await.unwrap_err();
+    let dropping = async |_: &mut [u8]| {
+        tokio::join!(a.drop_point(1), b.drop_point(1));
+        a.client.order(Order::Wipe(shipment(2, None).fence)).await.unwrap();
+        true
+    };
+    through_proxy(clients(), &shipment(2, Some(1)), Some(MIB), dropping).await.unwrap();
+    assert_eq!((a.points(), b.points()), (vec![2], vec![2]));
+    b.assert_holds(2, &data);
+    tokio::join!(a.drop_point(2), b.drop_point(2));
+    assert_eq!(a.contents() + &b.contents(), "");
+}
+
 #[test]
-fn a_drop_or_a_later_epoch_ends_a_running_transfer() {
+fn a_later_epoch_ends_a_running_transfer() {
     isolated(async {
         let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
         a.create(2 * MIB);
-        let clients = || [a.client.clone(), b.client.clone()];
         a.snapshot(1);
-        let dropping = async |_: &mut [u8]| {
-            tokio::join!(a.drop_point(1), b.drop_point(1));
-            true
-        };
-        through_proxy(clients(), &shipment(1, None), Some(MIB), dropping).await.unwrap_err();
-        a.snapshot(2);
         let taking_over = async |_: &mut [u8]| {
             b.client.order(Order::Stop(Fence { vps: VPS, epoch: Epoch::new(2) }, 0)).await.is_ok()
         };
-        let problem = through_proxy(clients(), &shipment(2, None), Some(MIB), taking_over).await.unwrap_err();
+        let clients = [a.client.clone(), b.client.clone()];
+        let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over).await.unwrap_err();
         assert_eq!((problem.code, b.contents().as_str()), (ProblemCode::Fenced, ""));
-        assert!(!a.contents().contains(&point(1).to_string()), "{}", a.contents());
     });
 }
