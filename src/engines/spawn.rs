@@ -24,8 +24,8 @@ const START_LIMIT: Duration = Duration::from_secs(180);
 const MAX_LOG_BYTES: u64 = 1 << 20;
 
 /// Starts `program engines --until-idle` for the client's folder and the user with this id, and
-/// blocks until it answers. It outlives the caller, replaces a service that runs in that folder, and
-/// logs to `service.log` there. The caller must be root.
+/// blocks until it answers. It outlives the caller, replaces a service that runs in that folder,
+/// and logs to `service.log` there. The caller must be root.
 pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
     let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
     let log = directory.join("service.log");

@@ -12,7 +12,7 @@ use crate::host::{
     vps, wait_until,
 };
 
-/// Takes its address from the kernel's command line, serves a shell, and waits for the power button.
+/// Takes its address from the kernel, serves a shell, and waits for the power button.
 const INIT: &str = r#"#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
