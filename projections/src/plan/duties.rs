@@ -35,7 +35,8 @@ pub enum Name {
 pub enum Action {
     /// By an order. The secret is root's password for [`Order::MakeVolume`].
     Order(Order, Option<Sealed>),
-    /// By [`Order::Start`], once a majority has confirmed this state and the lease is renewed.
+    /// By [`Order::Start`], once a majority has confirmed the host's state, the lease is renewed,
+    /// and that state still allows it: see [`may_start`].
     StartLeased(Order),
     /// By two orders, the second whatever the first answers.
     Both(Order, Order),
@@ -126,6 +127,13 @@ pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> Order {
     }
 }
 
+/// Whether the state from which [`lease`] was just computed allows the order of an
+/// [`Action::StartLeased`]. A takeover may have begun since the duty did; then the server got no
+/// lease, and an engine that has never had one for it would run it without an end.
+pub fn may_start(compute: &Compute, start: &Order) -> bool {
+    matches!(start, Order::Start(given, _) if fence(compute, given.vps) == Some(*given))
+}
+
 /// How long a takeover waits for a silent host until the server is surely stopped.
 pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
     let lease = compute.host(vps.place.host).map_or(0, |host| host.lease_seconds);
@@ -144,7 +152,7 @@ pub fn shipment(compute: &Compute, job: &Job) -> Option<Shipment> {
     };
     Some(Shipment {
         job: job.id,
-        fence: Fence { vps, epoch: job.epoch },
+        fence: fence(compute, vps)?,
         point,
         from_pool: job.at.pool.clone(),
         to_host: to.host,
@@ -173,22 +181,21 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
 }
 
 fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let fence = || Some(Fence { vps: job.vps()?, epoch: job.epoch });
+    let own = || fence(compute, job.vps()?);
     let order = match (step, &job.work) {
         (Step::MakePool, Work::MakePool { kind, site }) => {
             Order::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
         }
-        (Step::Snapshot, Work::Clone { original }) => {
-            Order::Snapshot(Fence { vps: *original, epoch: compute.vps(*original)?.epoch }, job.point())
-        }
-        (Step::Snapshot, _) => Order::Snapshot(fence()?, job.point()),
-        (Step::LastSnapshot, _) => Order::Snapshot(fence()?, job.last_point()),
+        (Step::Snapshot, _) => Order::Snapshot(fence(compute, job.reads()?)?, job.point()),
+        (Step::LastSnapshot, _) => Order::Snapshot(own()?, job.last_point()),
         (Step::Send | Step::LastSend, _) => return shipment(compute, job).map(Action::Ship),
-        (Step::Stop, _) => Order::Stop(fence()?, compute.vps(job.vps()?)?.profile.grace_seconds),
-        (Step::Wipe, _) => Order::Wipe(fence()?),
+        (Step::Stop, _) => Order::Stop(own()?, compute.vps(job.vps()?)?.profile.grace_seconds),
+        (Step::Wipe, _) => Order::Wipe(own()?),
         (Step::MakeVolume, _) => return make_volume(job),
         (Step::Try, Work::Drill { point }) => {
-            let profile = &compute.point(job.vps()?, *point, &job.at)?.profile;
+            // The point goes when its server is deleted meanwhile.
+            let then = compute.point(job.vps()?, *point, &job.at).map(|point| &point.profile);
+            let profile = then.or(job.profile.as_ref())?;
             let mut definition = definition(compute, profile, &job.at.pool);
             definition.card.iter_mut().for_each(|card| card.bridge = None);
             Order::Try(stand_in(job), definition)
@@ -196,6 +203,10 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::MakePool | Step::Try, _) => return None,
     };
     Some(Action::Order(order, None))
+}
+
+fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
+    Some(Fence { vps, epoch: compute.vps(vps)?.epoch })
 }
 
 const fn stand_in(job: &Job) -> Fence {
@@ -255,13 +266,7 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Duty
         (true, None, _) if matches!(known, Condition::Running(_)) => tell(Condition::Stopped(None)),
         (true, None, _) => {
             let start = Order::Start(fence, definition(compute, &vps.profile, &vps.place.pool));
-            // During a move this state may be old, and the server at its new host.
-            let is_moving = compute.open_jobs().any(|job| job.vps() == Some(vps.id) && job.is_switching());
-            if is_moving || compute.is_leased(vps) {
-                Action::StartLeased(start)
-            } else {
-                Action::Order(start, None)
-            }
+            if compute.is_leased(vps) { Action::StartLeased(start) } else { Action::Order(start, None) }
         }
         (false, None, _) if vps.is_settled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) => Action::Order(Order::Stop(fence, vps.stop_grace), None),

@@ -46,13 +46,18 @@ impl Rules<'_> {
         Ok(Some(Nic { network: network.name.clone(), address, mac }))
     }
 
+    /// The network of an original or a backup, unless another partition has its name by now.
+    pub(super) fn former_network(&self, name: &str, partition: &str) -> Option<&VpsNetwork> {
+        self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
+    }
+
     fn network_for(
         &self,
         wish: &CardWish,
         partition: &str,
         usual: Option<&str>,
     ) -> Result<Option<&VpsNetwork>, Refused> {
-        let usual = usual.and_then(|name| self.compute.network(name));
+        let usual = usual.and_then(|name| self.former_network(name, partition));
         let may_use = |network: &&VpsNetwork| {
             let is_shared = network.partition == SYSTEM && self.rights.reaches(SYSTEM);
             network.partition == partition || is_shared || Some(*network) == usual
@@ -108,7 +113,7 @@ impl Rules<'_> {
                 format!("{flaw}; use one like {}", self.new_mac()),
             ));
         }
-        self.compute.holder_of(mac).filter(|holder| Some(holder.id) != own).map_or(Ok(mac), |holder| {
+        self.compute.other_holder(mac, own).map_or(Ok(mac), |holder| {
             Err(Refused::Conflict("mac_in_use", format!("{mac} is in use by {}", self.shown(holder))))
         })
     }

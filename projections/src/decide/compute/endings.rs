@@ -118,8 +118,7 @@ impl Rules<'_> {
     fn continue_from(&self, vps: &Vps, to: &Place, point: PointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         let then = self.compute.point(vps.id, point, to).and_then(|point| point.profile.nic.as_ref());
-        let holder =
-            then.and_then(|nic| self.compute.holder_of(nic.mac)).filter(|holder| holder.id != vps.id);
+        let holder = then.and_then(|nic| self.compute.other_holder(nic.mac, Some(vps.id)));
         if let (Some(nic), Some(then)) = (&mut after.nic, then) {
             nic.mac = if holder.is_some() { self.new_mac() } else { then.mac };
         }

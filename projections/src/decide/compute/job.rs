@@ -21,7 +21,7 @@ pub struct Job {
     pub subject: Option<Subject>,
     /// That server's settings at the start.
     pub profile: Option<VpsProfile>,
-    /// That server's epoch during the job.
+    /// That server's epoch during the job; of a move, from its stop on.
     pub epoch: Epoch,
     /// The place of the server, of the new pool, or of the point of a drill.
     pub at: Place,

@@ -156,9 +156,10 @@ impl Rules<'_> {
         Ok(Place { host, pool: pool.name.clone() })
     }
 
-    /// The place on the host with the fewest virtual servers.
-    pub(super) fn place_anywhere(&self, needs: Needs<'_>) -> Option<Place> {
-        let places = self.compute.hosts.keys().filter_map(|host| self.place_on(*host, needs).ok());
+    /// The place on the suitable host with the fewest virtual servers.
+    pub(super) fn place_anywhere(&self, needs: Needs<'_>, suits: impl Fn(HostId) -> bool) -> Option<Place> {
+        let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
+        let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
         places.min_by_key(|place| self.compute.servers().filter(|vps| vps.place.host == place.host).count())
     }
 

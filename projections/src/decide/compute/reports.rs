@@ -50,7 +50,12 @@ impl Rules<'_> {
             .compute
             .vps(id)
             .filter(|vps| vps.place.host == self.command.origin.host && vps.turn == turn)?;
-        let is_news = !vps.is_settled || vps.condition.0 != condition;
+        let is_same = match (&vps.condition.0, &condition) {
+            // The text may differ at every attempt, and each entry would bring the next attempt.
+            (Condition::Failed(known), Condition::Failed(found)) => known.code == found.code,
+            (known, found) => known == found,
+        };
+        let is_news = !vps.is_settled || !is_same;
         is_news.then(|| vec![VpsObserved { subject: vps.subject(), condition }.into()])
     }
 
@@ -59,7 +64,10 @@ impl Rules<'_> {
         let reporter = if is_lapse { job.work.target()?.host } else { job.host() };
         // A host that reports trouble with the stop is alive, and so may its server be.
         let may_lapse = matches!(job.work, Work::Takeover { .. }) && step == Step::Stop && job.failures == 0;
-        if reporter != self.command.origin.host || (is_lapse && !may_lapse) {
+        if reporter != self.command.origin.host
+            || (is_lapse && !may_lapse)
+            || self.removed_target(job).is_some()
+        {
             return None;
         }
         Some(match result {
@@ -110,24 +118,40 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// Takes up a job whose host stays silent: another host does it, or it ends.
-    fn rescue(&self, job: &Job) -> Option<Vec<Event>> {
-        let needed = match &job.work {
-            Work::Takeover { to, .. } => to.host,
-            Work::MakePool { .. }
-            | Work::Create { .. }
-            | Work::Clone { .. }
-            | Work::Restore { .. }
-            | Work::Delete
-            | Work::Copy { .. }
-            | Work::Move { .. }
-            | Work::Drill { .. } => job.host(),
+    /// The target of a job, if it has left the cluster. It gets no server and no point.
+    fn removed_target(&self, job: &Job) -> Option<HostId> {
+        job.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
+    }
+
+    /// Why a job cannot go on: a host that it waits for stays silent.
+    fn obstacle(&self, job: &Job) -> Option<Problem> {
+        let (to, doer) = match job.work.target().filter(|_| matches!(job.work, Work::Takeover { .. })) {
+            // It outwaits its silent source, unless that has reported trouble with the stop.
+            Some(to) => (Some(to.host), (0 < job.failures).then(|| job.host())),
+            None => (self.removed_target(job), Some(job.host())),
         };
-        let is_lost =
-            |host: &_| self.silent_since(*host).is_some_and(|since| PATIENCE <= self.now.log.since(since));
-        let lost = [needed].into_iter().chain(self.compute.awaited_by(job)).find(is_lost)?;
+        let is_long_ago = |since| PATIENCE <= self.now.log.since(since);
+        let awaited = self.compute.awaited_by(job);
+        let mut needed = [to, doer, awaited].into_iter().flatten();
+        if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
+            return Some(self.inactive(lost));
+        }
+        let host = awaited.filter(|_| is_long_ago(job.started_at))?;
+        let lack = self.compute.survey_of(host).err()?;
+        Some(Problem::new(ProblemCode::EnginesUnreachable, self.not_ready(host, &lack)))
+    }
+
+    /// Takes up a job that cannot go on: another host does it, or it ends.
+    fn rescue(&self, job: &Job) -> Option<Vec<Event>> {
+        let problem = self.obstacle(job)?;
+        // A host that still has to remove an earlier attempt would refuse to after a later epoch.
+        let is_clean = |host| {
+            let mut left = self.compute.leftovers.keys();
+            !left.any(|leftover| (Some(leftover.vps), leftover.place.host) == (job.vps(), host))
+        };
         if let (Work::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
-            && let Some(to) = self.place_anywhere(Needs { source: Some(source), ..Needs::of(profile) })
+            && let Some(to) =
+                self.place_anywhere(Needs { source: Some(source), ..Needs::of(profile) }, is_clean)
         {
             let volume =
                 Leftover { place: job.at.clone(), vps: job.vps()?, remains: Remains::Volume(job.epoch) };
@@ -136,10 +160,9 @@ impl Rules<'_> {
                     .concat(),
             );
         }
-        Some(self.end(
-            job,
-            if job.work == Work::Delete { Ending::Completed } else { Ending::Failed(self.inactive(lost)) },
-        ))
+        Some(
+            self.end(job, if job.work == Work::Delete { Ending::Completed } else { Ending::Failed(problem) }),
+        )
     }
 
     pub(super) fn inactive(&self, host: HostId) -> Problem {

@@ -45,9 +45,10 @@ impl<'a> Rules<'a> {
         let needs = Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::of(&profile) };
         // An image is a file of one host.
         let may_move = new.host.is_none() && new.pool.is_none() && matches!(new.source, Source::Template(_));
-        let place = self
-            .place_on(new.host.unwrap_or(self.command.origin.host), needs)
-            .or_else(|refused| may_move.then(|| self.place_anywhere(needs)).flatten().ok_or(refused))?;
+        let place =
+            self.place_on(new.host.unwrap_or(self.command.origin.host), needs).or_else(|refused| {
+                may_move.then(|| self.place_anywhere(needs, |_| true)).flatten().ok_or(refused)
+            })?;
         self.add(
             profile,
             place,
@@ -136,7 +137,7 @@ impl<'a> Rules<'a> {
     /// A restored server gets its old address and MAC address where they are free.
     fn restored_card(&self, old: &VpsProfile, mut wish: CardWish) -> Result<Option<Nic>, Refused> {
         if let Some(nic) = &old.nic
-            && let Some(network) = self.compute.network(&nic.network)
+            && let Some(network) = self.former_network(&nic.network, &old.partition)
             && wish.network.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(&nic.network))
         {
             wish.address = wish.address.or(self.check_address(network, nic.address).ok());
@@ -200,13 +201,16 @@ impl<'a> Rules<'a> {
             self.rights.need(Privilege::SettingsEdit)?;
             after.rules = checked_rules(rules)?;
         }
-        let is_running = self.compute.state_of(vps) == VpsState::Running;
+        let state = self.compute.state_of(vps);
+        let is_running = state == VpsState::Running;
         let is_live =
             change.is_live && change.mac.is_some() && is_running && before.engine == EngineKind::Lxc;
         if after == before && !is_live {
             return Ok(Vec::new());
         }
-        let named = name_endpoint(&after).filter(|_| after.name != before.name);
+        // The job that makes a server names its address, unless it is undone.
+        let named =
+            name_endpoint(&after).filter(|_| after.name != before.name && state != VpsState::Creating);
         Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())
     }
 

@@ -29,9 +29,15 @@ impl Slots {
 
     /// The slots strictly after a time, in order, without end.
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
-        let minutes = move || (self.start % self.cycle..MINUTES_A_DAY).step_by(self.cycle.into());
+        // The leader asks for the next slot all the time, so the earlier ones are not all computed.
+        let minutes = move |day| {
+            let all: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY).step_by(self.cycle.into()).collect();
+            let passed = all.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
+            all.into_iter().skip(passed)
+        };
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
-        let all = days.flat_map(move |day| minutes().map(move |minute| self.calendar.minute_of(day, minute)));
+        let all =
+            days.flat_map(move |day| minutes(day).map(move |minute| self.calendar.minute_of(day, minute)));
         // The slots of a gap fall on one moment, and become one.
         let mut last = time;
         all.filter(move |slot| {

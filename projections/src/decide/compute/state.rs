@@ -226,7 +226,13 @@ impl Compute {
 
     /// The virtual server that has a MAC address.
     pub fn holder_of(&self, mac: Mac) -> Option<&Vps> {
-        self.servers().find(|vps| {
+        self.other_holder(mac, None)
+    }
+
+    /// The same among all but one. A server that still runs with its former address can share that
+    /// with its new owner.
+    pub(super) fn other_holder(&self, mac: Mac, own: Option<VpsId>) -> Option<&Vps> {
+        self.servers().filter(|vps| Some(vps.id) != own).find(|vps| {
             vps.profile.nic.as_ref().is_some_and(|nic| nic.mac == mac)
                 || vps.condition.0 == Condition::Running(Some(mac))
         })

@@ -3,10 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use log_format::event::{
-    ComputeEvent, Condition, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobStarted, LeftoversNoted,
-    Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsObserved, Work,
+    ComputeEvent, Condition, Destination, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobStarted,
+    LeftoversNoted, Place, Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsObserved, Work,
 };
-use log_format::ids::{CommandId, Epoch, HostId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::{Compute, EngineHost, Plan, Vps};
@@ -47,17 +47,14 @@ impl Compute {
                 vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
             }),
             ComputeEvent::VpsObserved(observed) => self.observe(observed, at),
-            ComputeEvent::VpsMoved(moved) => self.order(moved.subject.id, |vps| {
-                vps.former_place = Some(std::mem::replace(&mut vps.place, moved.to.clone()));
-                vps.condition = (Condition::Stopped(None), at);
-            }),
+            ComputeEvent::VpsMoved(moved) => self.rehome(moved.subject.id, &moved.to, at),
             ComputeEvent::VpsRemoved(removed) => self.remove(removed.subject.id, at),
             ComputeEvent::JobStarted(started) => self.start(started, command, at),
             ComputeEvent::JobStepDone(done) => {
-                if let Some(job) = self.jobs.get_mut(&done.job) {
-                    job.done.push((at, done.output.clone()));
-                    (job.failures, job.problem) = (0, None);
-                }
+                let Some(job) = self.jobs.get_mut(&done.job) else { return };
+                job.done.push((at, done.output.clone()));
+                (job.failures, job.problem) = (0, None);
+                self.enter_epoch(done.job);
             }
             ComputeEvent::JobStepFailed(failed) => {
                 if let Some(job) = self.jobs.get_mut(&failed.job) {
@@ -165,6 +162,16 @@ impl Compute {
         }
     }
 
+    fn rehome(&mut self, id: VpsId, to: &Place, at: Timestamp) {
+        self.order(id, |vps| {
+            vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
+            vps.condition = (Condition::Stopped(None), at);
+        });
+        // No server is replicated to its own host.
+        let is_there = |plan: &&mut Plan| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
+        self.plans.values_mut().filter(is_there).for_each(|plan| plan.leave_out(id, at));
+    }
+
     fn remove(&mut self, id: VpsId, at: Timestamp) {
         self.retired.extend(self.servers.remove(&id).and_then(|vps| vps.profile.nic).map(|nic| nic.address));
         self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED));
@@ -172,25 +179,28 @@ impl Compute {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);
             }
-            plan.failing.remove(&id);
-            for run in &mut plan.runs {
-                run.waiting.retain(|waiting| *waiting != id);
-                run.end_if_done(at);
-            }
+            plan.leave_out(id, at);
         }
     }
 
     fn start(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
         let job = self.job_of(started, command, at);
-        if let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id)) {
-            vps.epoch = job.epoch;
-        }
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.waiting.retain(|waiting| Some(*waiting) != job.vps());
             run.jobs.push(job.id);
         }
         self.open.push(job.id);
         self.jobs.insert(job.id, job);
+        self.enter_epoch(started.job);
+    }
+
+    /// The epoch of a move or a takeover begins with its stop, which so fences every earlier start.
+    fn enter_epoch(&mut self, id: JobId) {
+        if let Some(job) = self.jobs.get(&id).filter(|job| job.is_switching() && job.holds_power())
+            && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
+        {
+            vps.epoch = job.epoch;
+        }
     }
 
     /// A job before its first step.
@@ -232,7 +242,7 @@ impl Compute {
         let Some(vps) = job.vps() else { return };
         if job.is_switching() {
             // The job's own epoch ends with its leftovers, on the host that does not get the server.
-            self.order(vps, |vps| vps.epoch = vps.epoch.next());
+            self.order(vps, |vps| vps.epoch = job.epoch.next());
         }
         if let (Work::Drill { .. }, Ending::Completed, Some(vps)) =
             (&job.work, ending, self.servers.get_mut(&vps))
@@ -305,6 +315,16 @@ impl Compute {
             && let Some(oldest) = plan.runs.iter().position(|run| run.ended_at.is_some())
         {
             plan.runs.remove(oldest);
+        }
+    }
+}
+
+impl Plan {
+    fn leave_out(&mut self, id: VpsId, at: Timestamp) {
+        self.failing.remove(&id);
+        for run in &mut self.runs {
+            run.waiting.retain(|waiting| *waiting != id);
+            run.end_if_done(at);
         }
     }
 }
