@@ -10,6 +10,7 @@
 
 mod acceptance;
 mod attacks;
+mod compute;
 mod explain;
 mod golden;
 mod once;

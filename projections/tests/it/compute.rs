@@ -1,0 +1,233 @@
+//! The rules for virtual servers. The simulator runs the same rules against engines and faults.
+
+mod copies;
+mod jobs;
+mod servers;
+
+use log_format::event::*;
+use log_format::ids::*;
+use projections::decide::*;
+use projections::plan::duties::{Action, Duty, duties};
+use projections::plan::orders::Running;
+
+use crate::world::World;
+
+const ONE: HostId = HostId::new(1);
+const TWO: HostId = HostId::new(2);
+const THREE: HostId = HostId::new(3);
+const FAST: Rate = Rate { bytes: 16 << 20, millis: 1_000, busy_millis: 1_000, limiter: Limiter::Link };
+
+/// Three hosts with a pool each, the network `lan`, and the server `pbx` on the first host.
+struct Cluster {
+    world: World,
+    pbx: VpsId,
+    /// What people show; `None`: they may do everything.
+    credential: Option<Credential>,
+}
+
+impl Cluster {
+    fn new() -> Self {
+        let mut cluster = Self { world: World::new(), pbx: VpsId::default(), credential: None };
+        for (number, host) in (1..).zip([ONE, TWO, THREE]) {
+            let (name, addresses) =
+                (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
+            cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
+        }
+        cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        for host in [ONE, TWO, THREE] {
+            cluster.report(host, Report::Survey(Some(survey()), 20));
+        }
+        cluster.grant(Wish::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM)));
+        cluster.pbx = cluster.create(new("pbx"));
+        cluster
+    }
+
+    fn state(&self) -> &Compute {
+        self.world.model.compute()
+    }
+
+    fn vps(&self, name: &str) -> &Vps {
+        self.state().named(name).unwrap()
+    }
+
+    fn nic(&self, name: &str) -> Nic {
+        self.vps(name).profile.nic.clone().unwrap()
+    }
+
+    /// The newest job.
+    fn job(&self) -> Job {
+        self.state().jobs().next().unwrap().clone()
+    }
+
+    fn order(&mut self, body: CommandBody) {
+        self.world.submit(body).unwrap();
+    }
+
+    fn ask(&mut self, wish: Wish) -> Result<Vec<Event>, Rejection> {
+        let mut command = self.world.command(1, 0, CommandBody::compute(wish));
+        command.by.credential = self.credential;
+        self.world.carry_out(command)
+    }
+
+    #[track_caller]
+    fn grant(&mut self, wish: Wish) -> Vec<Event> {
+        self.ask(wish).unwrap()
+    }
+
+    /// Checks that a wish is refused with a code and a text that has these words.
+    #[track_caller]
+    fn refuse(&mut self, wish: Wish, code: &str, words: &str) {
+        let rejection = self.ask(wish.clone()).expect_err(&format!("{wish:?}"));
+        assert!(rejection.code() == code && rejection.to_string().contains(words), "{wish:?}: {rejection:?}");
+    }
+
+    fn report(&mut self, host: HostId, report: Report) -> Vec<Event> {
+        let command = self.world.command(host.get(), 0, CommandBody::compute(Wish::Report(report)));
+        self.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap()
+    }
+
+    fn due(&mut self) -> Vec<Event> {
+        self.report(ONE, Report::Due)
+    }
+
+    /// Reports on the step that the newest job is at.
+    fn answer(&mut self, result: Result<Output, Problem>) -> Vec<Event> {
+        let job = self.job();
+        self.report(
+            job.host(),
+            Report::Step { job: job.id, step: job.step().unwrap(), failures: job.failures, result },
+        )
+    }
+
+    /// Does the steps of the newest job before this one; `None`: all.
+    fn work_until(&mut self, last: Option<Step>) {
+        let id = self.job().id;
+        while let Some(step) = self.state().job(id).unwrap().step().filter(|step| Some(*step) != last) {
+            self.answer(Ok(if matches!(step, Step::Send | Step::LastSend) {
+                sent(FAST)
+            } else {
+                Output::Done
+            }));
+        }
+    }
+
+    fn complete(&mut self, wish: Wish) {
+        self.grant(wish);
+        self.work_until(None);
+    }
+
+    fn create(&mut self, new: NewVps) -> VpsId {
+        self.complete(Wish::Create(new));
+        self.job().vps().unwrap()
+    }
+
+    /// Runs a schedule now, to its end.
+    fn run(&mut self, name: &str) {
+        self.grant(Wish::Run(name.to_owned()));
+        self.finish_runs();
+    }
+
+    fn finish_runs(&mut self) {
+        while !self.due().is_empty() {
+            self.work_until(None);
+        }
+    }
+
+    /// Gives `pbx` a recovery point on the second host, by the job `geo`.
+    fn replicate(&mut self) {
+        self.grant(Wish::AddSchedule(geo(2)));
+        self.run("geo");
+    }
+
+    fn observe(&mut self, name: &str, condition: Condition) -> Vec<Event> {
+        let Vps { id: vps, turn, place, .. } = self.vps(name).clone();
+        self.report(place.host, Report::Condition { vps, turn, condition })
+    }
+
+    /// Lets a host be silent for longer than any job waits.
+    fn lose(&mut self, host: HostId) {
+        self.order(CommandBody::MarkHostInactive { host, last_heard: self.world.now });
+        self.world.pass(31);
+    }
+
+    fn duties(&self, host: HostId, running: &[Running]) -> Vec<Duty> {
+        duties(self.state(), host, Some(running))
+    }
+
+    fn actions(&self, host: HostId) -> Vec<Action> {
+        self.duties(host, &[]).into_iter().map(|duty| duty.action).collect()
+    }
+
+    fn takeover(&self, is_forced: bool) -> Wish {
+        Wish::Takeover { vps: self.pbx, to: TWO, point: None, is_forced, reason: "test".to_owned() }
+    }
+}
+
+fn survey() -> Survey {
+    let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+    Survey {
+        engines: vec![(engine, None), (EngineKind::Qemu, None)],
+        stores: vec![(kind, None)],
+        virtualization: Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
+        templates: vec![Template { name: "busybox".to_owned(), engine, about: String::new(), lack: None }],
+        pools: vec![Pool { name: "main".to_owned(), kind, location: "/srv".to_owned(), lack: None }],
+    }
+}
+
+fn network(name: &str, range: &str, partition: &str) -> VpsNetwork {
+    let range: ipnet::IpNet = range.parse().unwrap();
+    let gateway = range.hosts().find(|address| *address != range.network()).unwrap_or(range.addr());
+    let [name, partition, bridge] = [name, partition, "br0"].map(str::to_owned);
+    VpsNetwork { name, partition, range, bridge, gateway, has_decoys: false }
+}
+
+fn new(name: &str) -> NewVps {
+    NewVps::named(name, Source::Template("busybox".to_owned()))
+}
+
+fn clone_of(original: VpsId, name: &str) -> Wish {
+    let (name, card) = (name.to_owned(), CardWish::default());
+    Wish::Clone { original, name, card, replicate: None, exclusion: BackupExclusion::Never }
+}
+
+fn mac(last: u8) -> Mac {
+    Mac([2, 0, 0, 0, 0, last])
+}
+
+fn set_mac(vps: VpsId, mac: Mac) -> Wish {
+    Wish::Change(vps, VpsChange { mac: Some(mac), ..VpsChange::default() })
+}
+
+/// A paused job that replicates all servers to the second host every four hours.
+fn geo(keep: u16) -> Schedule {
+    Schedule {
+        name: "geo".to_owned(),
+        destination: Destination::Host(TWO, keep),
+        selection: Selection::All,
+        is_enabled: false,
+        cycle_minutes: 240,
+        start_minute: 195,
+        time_zone: "UTC".to_owned(),
+        limit_mbps: None,
+    }
+}
+
+/// The dataset `vault` on the third host, and its job `nightly`.
+fn backups(retention: Retention, is_checked: bool) -> [Wish; 2] {
+    let (name, place) = ("vault".to_owned(), Place { host: THREE, pool: "main".to_owned() });
+    let schedule =
+        Schedule { name: "nightly".to_owned(), destination: Destination::Dataset(name.clone()), ..geo(1) };
+    [Wish::AddDataset(Dataset { name, place, retention, is_checked }), Wish::AddSchedule(schedule)]
+}
+
+const fn last(count: u16) -> Retention {
+    Retention { last: count, daily: 0, weekly: 0, monthly: 0 }
+}
+
+fn sent(rate: Rate) -> Output {
+    Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate })
+}
+
+fn trouble(code: ProblemCode) -> Result<Output, Problem> {
+    Err(Problem::new(code, "it broke"))
+}

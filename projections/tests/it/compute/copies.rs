@@ -1,0 +1,284 @@
+//! Schedules, their runs, the points that stay, and the mails about them.
+
+use projections::letters::{Enclosures, Writer};
+
+use super::*;
+
+const HOUR: u64 = 3_600;
+
+impl Cluster {
+    fn last_run(&self, name: &str) -> &Run {
+        self.state().plan(name).unwrap().runs.back().unwrap()
+    }
+
+    fn points(&self, host: HostId) -> Vec<PointId> {
+        self.state().points().filter(|point| point.place.host == host).map(|point| point.id).collect()
+    }
+
+    /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
+    fn mailing() -> Self {
+        let mut cluster = Self::new();
+        let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
+        let encryption = Encryption::Tls;
+        let server =
+            MailServer { host, port: 465, encryption, user, password: None, from, may_be_inside: false };
+        cluster.order(CommandBody::mail(MailServerSet { after: Some(server), before: None }));
+        let after =
+            Notifications { recipients: vec!["noc@example.net".to_owned()], ..Notifications::default() };
+        cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
+        let changes = vec![SettingChange::Webhook(Text::new(b"https://hooks.example.net/a"))];
+        let expected_version = cluster.world.model.settings().version;
+        cluster.order(CommandBody::ChangeSettings { expected_version, changes });
+        cluster.grant(Wish::AddSchedule(geo(1)));
+        cluster
+    }
+
+    /// Runs `geo` with this result of its transfer. Returns the letters that the outbox got.
+    fn letters_after(&mut self, result: Result<Output, Problem>) -> Vec<String> {
+        self.grant(Wish::Run("geo".to_owned()));
+        self.due();
+        self.work_until(Some(Step::Send));
+        self.answer(result);
+        let ((index, entry), views) = (self.world.log.last().unwrap(), &self.world.views);
+        assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);
+        let enclosures = Enclosures { entry: Some(entry.clone()), ..Enclosures::default() };
+        let new = views.mail.outbox.queue(Channel::Mail).waiting().filter(|message| message.index == *index);
+        new.map(|message| {
+            assert_eq!(message.to.as_deref(), Some("noc@example.net"));
+            Writer::new(views, "https://console").letter(message, &enclosures).unwrap().text()
+        })
+        .collect()
+    }
+}
+
+#[track_caller]
+fn expect(letters: &[String], words: &[&str]) {
+    let has_all = letters.iter().zip(words).all(|(letter, words)| letter.contains(words));
+    assert!(has_all && letters.len() == words.len(), "{letters:?}");
+}
+
+#[test]
+fn backup_job_add_causes_a_traceback() {
+    let mut cluster = Cluster::new();
+    for (wanted, code, words) in [
+        (Schedule { cycle_minutes: 180, ..geo(2) }, "invalid_value", "every: '3h' is no cycle"),
+        (Schedule { cycle_minutes: 0, ..geo(2) }, "invalid_value", "is no cycle"),
+        (Schedule { start_minute: 1_440, ..geo(2) }, "invalid_value", "at: '1440'"),
+        (Schedule { time_zone: "Mars".to_owned(), ..geo(2) }, "invalid_value", "Europe/Sarajevo"),
+        (Schedule { limit_mbps: Some(0), ..geo(2) }, "invalid_value", "limit_mbps"),
+        (geo(0), "invalid_value", "use 1 to 64"),
+        (geo(65), "invalid_value", "use 1 to 64"),
+        (
+            Schedule { destination: Destination::Dataset("no".to_owned()), ..geo(2) },
+            "invalid_value",
+            "dataset list",
+        ),
+        (Schedule { destination: Destination::Host(HostId::new(9), 1), ..geo(2) }, "not_found", "host"),
+        (Schedule { selection: Selection::Listed(vec![VpsId::default()]), ..geo(2) }, "not_found", "server"),
+    ] {
+        cluster.refuse(Wish::AddSchedule(wanted), code, words);
+    }
+    cluster.grant(Wish::AddSchedule(geo(2)));
+    cluster.refuse(Wish::AddSchedule(geo(2)), "already_exists", "'geo'");
+    let elsewhere = Schedule { destination: Destination::Host(THREE, 2), ..geo(2) };
+    cluster.refuse(Wish::ChangeSchedule(elsewhere), "target_fixed", "add another job");
+}
+
+#[test]
+fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
+    // The job is added at midnight; its slots are at 03:15, 07:15 and so on.
+    for (minutes, expected) in [
+        (194, None),
+        (195, Some(("03:15", 0, None))),
+        (195 + 179, Some(("03:15", 0, None))),
+        (195 + 180, Some(("03:15", 0, Some(Skip::TooLate)))),
+        (195 + 3 * 240 + 5, Some(("15:15", 3, None))),
+        (195 + 3 * 240 - 5, Some(("11:15", 2, Some(Skip::TooLate)))),
+    ] {
+        let mut cluster = Cluster::new();
+        cluster.grant(Wish::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
+        cluster.world.pass(minutes * 60);
+        assert_eq!(cluster.state().may_be_due(cluster.world.now), expected.is_some());
+        cluster.finish_runs();
+        let runs = cluster.state().plan("geo").unwrap().runs.iter();
+        let found: Vec<_> = runs
+            .map(|run| (run.slot.unwrap().to_string()[11..16].to_owned(), run.missed, run.skip))
+            .collect();
+        assert_eq!(
+            found,
+            Vec::from_iter(expected.map(|(slot, missed, skip)| (slot.to_owned(), missed, skip)))
+        );
+        assert_eq!(cluster.points(TWO).len(), usize::from(matches!(expected, Some((_, _, None)))));
+        assert!(!cluster.state().may_be_due(cluster.world.now));
+    }
+}
+
+#[test]
+fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
+    cluster.grant(Wish::Run("geo".to_owned()));
+    cluster.due();
+    cluster.refuse(Wish::Run("geo".to_owned()), "run_at_work", "wait for its end");
+    cluster.world.pass(4 * HOUR);
+    cluster.due();
+    assert_eq!(cluster.last_run("geo").skip, Some(Skip::StillRunning));
+    cluster.work_until(None);
+    assert_eq!(cluster.due(), [], "a skipped slot is not queued");
+    cluster.grant(Wish::ChangeSchedule(geo(2)));
+    cluster.world.pass(24 * HOUR);
+    assert_eq!(cluster.due(), [], "it is paused");
+    cluster.run("geo");
+    assert_eq!((cluster.last_run("geo").slot, cluster.last_run("geo").state()), (None, RunState::Completed));
+}
+
+#[test]
+fn a_run_copies_one_server_at_a_time_and_the_oldest_point_first() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    let other = cluster.create(new("other"));
+    cluster.create(NewVps { host: Some(TWO), ..new("there") });
+    cluster.grant(Wish::Run("geo".to_owned()));
+    assert_eq!(cluster.last_run("geo").waiting, [other, cluster.pbx]);
+    cluster.due();
+    assert_eq!(cluster.due(), []);
+    cluster.answer(trouble(ProblemCode::NoSpace));
+    cluster.finish_runs();
+    assert_eq!(cluster.last_run("geo").state(), RunState::CompletedWithErrors);
+}
+
+#[test]
+fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.grant(cluster.takeover(false));
+    cluster.grant(Wish::Run("geo".to_owned()));
+    assert_eq!(cluster.due(), []);
+    cluster.work_until(None);
+    cluster.finish_runs();
+    assert_eq!(cluster.last_run("geo").state(), RunState::Completed);
+}
+
+#[test]
+fn a_point_goes_only_when_a_newer_one_is_whole_and_no_job_holds_it() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::AddSchedule(geo(3)));
+    let mut made = Vec::new();
+    for _ in 0..4 {
+        cluster.run("geo");
+        made.push(cluster.job().point());
+    }
+    assert_eq!((cluster.points(TWO), cluster.points(ONE)), (made[1..].to_vec(), made[2..].to_vec()));
+    cluster.grant(Wish::ChangeSchedule(geo(1)));
+    cluster.grant(Wish::Run("geo".to_owned()));
+    cluster.due();
+    cluster.work_until(Some(Step::Send));
+    cluster.answer(trouble(ProblemCode::NoSpace));
+    assert_eq!(cluster.points(TWO), made[1..]);
+    cluster.grant(Wish::Check(made[2]));
+    cluster.refuse(Wish::RemovePoint(made[2]), "still_in_use", "tasks at work");
+    cluster.run("geo");
+    assert_eq!((cluster.points(TWO).len(), cluster.points(TWO)[0]), (2, made[2]));
+}
+
+#[test]
+fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
+    let mut cluster = Cluster::new();
+    backups(Retention { daily: 2, ..last(2) }, false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    for _ in 0..15 {
+        cluster.run("nightly");
+        cluster.world.pass(8 * HOUR);
+    }
+    cluster.complete(Wish::Delete(cluster.pbx));
+    let times: Vec<_> =
+        cluster.state().points().map(|point| point.taken_at.to_string()[8..13].to_owned()).collect();
+    assert_eq!(times, ["04T16", "05T16", "06T08", "06T16"]);
+    let remove = |with_backups| Wish::RemoveDataset("vault".to_owned(), with_backups);
+    cluster.refuse(remove(true), "still_in_use", "backup jobs");
+    cluster.grant(Wish::RemoveSchedule("nightly".to_owned()));
+    cluster.refuse(remove(false), "still_in_use", "--with-backups");
+    cluster.grant(remove(true));
+    assert_eq!(cluster.points(THREE), []);
+}
+
+#[test]
+fn a_checked_dataset_tries_each_new_backup() {
+    let mut cluster = Cluster::new();
+    backups(last(1), true).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    cluster.run("nightly");
+    assert_eq!(
+        (cluster.job().work, cluster.job().host()),
+        (Work::Drill { point: cluster.points(THREE)[0] }, THREE)
+    );
+    cluster.work_until(None);
+    assert!(cluster.vps("pbx").drilled_at.is_some());
+}
+
+#[test]
+fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
+    use BackupExclusion::{Always, Never, Next};
+    for (exclusion, expected) in [(Never, [1, 2]), (Next, [0, 1]), (Always, [0, 0])] {
+        let mut cluster = Cluster::new();
+        backups(last(5), false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+        cluster.grant(Wish::Change(
+            cluster.pbx,
+            VpsChange { exclusion: Some(exclusion), ..VpsChange::default() },
+        ));
+        cluster.replicate();
+        assert_eq!(cluster.points(TWO).len(), 1);
+        for count in expected {
+            cluster.run("nightly");
+            assert_eq!(cluster.points(THREE).len(), count, "{exclusion:?}");
+        }
+    }
+}
+
+#[test]
+fn a_clone_joins_the_replication_job_that_it_names() {
+    let mut cluster = Cluster::new();
+    let (original, exclusion) = (cluster.pbx, BackupExclusion::Always);
+    cluster.grant(Wish::AddSchedule(Schedule { selection: Selection::Listed(vec![original]), ..geo(2) }));
+    let clone = |job: &str| {
+        let (name, replicate) = ("copy".to_owned(), Some(job.to_owned()));
+        Wish::Clone { original, name, card: CardWish::default(), replicate, exclusion }
+    };
+    cluster.refuse(clone("no"), "invalid_value", "palisade replication list");
+    cluster.complete(clone("geo"));
+    cluster.run("geo");
+    assert_eq!((cluster.points(TWO).len(), cluster.vps("copy").profile.exclusion), (2, exclusion));
+}
+
+#[test]
+fn a_failing_copy_is_mailed_once_and_so_is_its_recovery() {
+    let mut cluster = Cluster::mailing();
+    expect(&cluster.letters_after(Ok(sent(FAST))), &[]);
+    expect(&cluster.letters_after(trouble(ProblemCode::NoSpace)), &["pbx to host2 has failed"]);
+    expect(&cluster.letters_after(trouble(ProblemCode::NoSpace)), &[]);
+    expect(&cluster.letters_after(Ok(sent(FAST))), &["works again"]);
+    expect(&cluster.letters_after(Ok(sent(FAST))), &[]);
+}
+
+#[test]
+fn a_low_rate_is_mailed_once_a_day_and_only_if_the_link_is_to_blame() {
+    let mut cluster = Cluster::mailing();
+    let at = |mbps: u64, limiter| {
+        Ok(sent(Rate { bytes: mbps * 1_000_000, millis: 8_000, busy_millis: 8_000, limiter }))
+    };
+    for limiter in [Limiter::Source, Limiter::Target, Limiter::Limit, Limiter::TooLittleData] {
+        expect(&cluster.letters_after(at(19, limiter)), &[]);
+    }
+    for (hours, mbps, words) in [
+        (0, 25, None),
+        (0, 19, Some("19.0 Mbps")),
+        (0, 19, None),
+        (0, 27, None),
+        (0, 28, Some("fast enough again")),
+        (23, 19, None),
+        (2, 19, Some("The link to host2 carries less than 25 Mbps")),
+    ] {
+        cluster.world.pass(hours * HOUR);
+        expect(&cluster.letters_after(at(mbps, Limiter::Link)), words.as_slice());
+    }
+    cluster.letters_after(trouble(ProblemCode::NoSpace));
+    expect(&cluster.letters_after(at(90, Limiter::Link)), &["works again", "fast enough again"]);
+}

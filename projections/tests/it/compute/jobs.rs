@@ -1,0 +1,178 @@
+//! Steps, epochs, leases, and what becomes of a job whose host is gone.
+
+use std::time::Duration;
+
+use projections::plan::duties::{lease, may_start};
+use projections::plan::orders::Order;
+
+use super::*;
+
+impl Cluster {
+    /// Why the newest job failed.
+    fn failure(&self) -> Option<ProblemCode> {
+        if let (_, Ending::Failed(problem)) = self.job().end? { Some(problem.code) } else { None }
+    }
+
+    fn leases(&self, host: HostId) -> (usize, usize) {
+        let Order::Lease { renewed, released, .. } = lease(self.state(), host, Duration::ZERO) else {
+            panic!()
+        };
+        (renewed.len(), released.len())
+    }
+}
+
+#[test]
+fn saga_unpredictable_outcomes_a_late_repeated_or_foreign_report_changes_nothing() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
+    let (job, steps) = (cluster.job().id, cluster.job().steps());
+    for due in steps {
+        let host = cluster.job().host();
+        for (step, result) in
+            steps.iter().flat_map(|step| [(*step, Ok(Output::Done)), (*step, trouble(ProblemCode::NoSpace))])
+        {
+            let report = |failures| Report::Step { job, step, failures, result: result.clone() };
+            assert_eq!([cluster.report(THREE, report(0)), cluster.report(host, report(1))], [[], []]);
+            assert!(step == *due || cluster.report(host, report(0)).is_empty());
+        }
+        let lapsed = Report::Step { job, step: *due, failures: 0, result: Ok(Output::Lapsed) };
+        assert_eq!(cluster.report(TWO, lapsed), []);
+        assert_eq!(cluster.vps("pbx").place.host, ONE);
+        cluster.answer(Ok(Output::Done));
+    }
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    cluster.refuse(Wish::Cancel(job), "cannot_cancel", "has completed already");
+    let (model, views) = crate::world::replay(&cluster.world.log);
+    assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
+}
+
+#[test]
+fn trouble_that_may_pass_gets_three_more_attempts() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::Create(new("other")));
+    for seconds in [0, 2, 5, 10] {
+        assert_eq!(cluster.duties(ONE, &[])[0].after, Duration::from_secs(seconds));
+        cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+    }
+    assert_eq!(
+        (cluster.failure(), cluster.state().named("other")),
+        (Some(ProblemCode::EnginesUnreachable), None)
+    );
+}
+
+#[test]
+fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.work_until(Some(Step::Send));
+    let [Action::Ship(sent), Action::Order(Order::Start(start, _), _)] = &cluster.actions(ONE)[..] else {
+        panic!()
+    };
+    assert_eq!(sent.fence, *start, "the transfer does not keep the server from starting");
+    cluster.work_until(Some(Step::Stop));
+    let [Action::Order(Order::Stop(stop, 60), _)] = cluster.actions(ONE)[..] else { panic!() };
+    assert!(start.epoch < stop.epoch);
+    cluster.grant(Wish::Cancel(cluster.job().id));
+    assert!(stop.epoch < cluster.vps("pbx").epoch);
+}
+
+#[test]
+fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.leases(ONE), (0, 1));
+    cluster.refuse(cluster.takeover(false), "no_recovery_point", "palisade vps points pbx");
+    cluster.replicate();
+    let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else { panic!() };
+    assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
+    cluster.grant(Wish::Change(cluster.pbx, VpsChange { grace_seconds: Some(5), ..VpsChange::default() }));
+    cluster.grant(cluster.takeover(true));
+    assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
+    let waits = |cluster: &Cluster| cluster.duties(TWO, &[])[0].after.as_secs();
+    assert_eq!(waits(&cluster), 20 + 60 + 10, "a host that answers is not forced");
+    cluster.refuse(cluster.takeover(false), "vps_busy", "(takeover)");
+    cluster.lose(ONE);
+    assert_eq!(cluster.due(), []);
+    cluster.grant(cluster.takeover(true));
+    let wipe = cluster.duties(TWO, &[]).remove(0);
+    cluster.report(TWO, wipe.report(Ok(projections::plan::orders::Answer::Done)).unwrap());
+    assert_eq!(waits(&cluster), 0);
+}
+
+#[test]
+fn a_takeover_fails_if_its_source_has_trouble_with_the_stop_and_then_falls_silent() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.grant(cluster.takeover(false));
+    cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+    assert_eq!(cluster.actions(TWO), []);
+    cluster.lose(ONE);
+    cluster.due();
+    assert_eq!(cluster.failure(), Some(ProblemCode::HostInactive));
+}
+
+#[test]
+fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::Create(new("other")));
+    for (lost, next) in [(ONE, TWO), (TWO, THREE)] {
+        cluster.lose(lost);
+        cluster.due();
+        assert_eq!(cluster.job().host(), next);
+        cluster.order(CommandBody::MarkHostActive { host: lost });
+    }
+    cluster.lose(THREE);
+    cluster.due();
+    assert_eq!(
+        (cluster.failure(), cluster.state().leftovers().count()),
+        (Some(ProblemCode::HostInactive), 3)
+    );
+}
+
+#[test]
+fn a_removed_host_gets_no_server() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.work_until(Some(Step::MakeVolume));
+    assert!(cluster.world.submit(CommandBody::RemoveHost { host: ONE }).is_err());
+    cluster.order(CommandBody::RemoveHost { host: TWO });
+    assert_eq!(cluster.answer(Ok(Output::Done)), []);
+    cluster.due();
+    assert_eq!((cluster.failure(), cluster.vps("pbx").place.host), (Some(ProblemCode::HostInactive), ONE));
+}
+
+#[test]
+fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service() {
+    let mut cluster = Cluster::new();
+    cluster.complete(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(Wish::Move(cluster.pbx, None));
+    assert_eq!(cluster.state().awaited_by(&cluster.job()), Some(ONE));
+    cluster.world.pass(31);
+    assert_eq!(cluster.due(), []);
+    cluster.report(ONE, Report::Survey(None, 20));
+    cluster.due();
+    assert_eq!(cluster.failure(), Some(ProblemCode::EnginesUnreachable));
+}
+
+#[test]
+fn a_drill_goes_on_when_its_server_is_deleted() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.grant(Wish::Drill(cluster.pbx, TWO));
+    cluster.work_until(Some(Step::Try));
+    cluster.grant(Wish::Delete(cluster.pbx));
+    cluster.answer(Ok(Output::Done));
+    cluster.answer(Ok(Output::Done));
+    let Action::Order(Order::Try(_, definition), _) = &cluster.actions(TWO)[0] else { panic!() };
+    assert_eq!(definition.card.as_ref().unwrap().bridge, None);
+}
+
+#[test]
+fn a_start_that_fails_again_is_written_down_once() {
+    let mut cluster = Cluster::new();
+    let failed = |text| Condition::Failed(Problem::new(ProblemCode::EngineFailed, text));
+    assert_eq!(cluster.observe("pbx", failed("process 7 ended")).len(), 1);
+    assert_eq!(cluster.observe("pbx", failed("process 8 ended")), []);
+    assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Failed);
+    cluster.grant(Wish::Start(cluster.pbx));
+    assert_eq!(cluster.observe("pbx", failed("process 9 ended")).len(), 1);
+}

@@ -1,0 +1,394 @@
+//! Names, addresses, placement, rights and the licence.
+
+use projections::audit::{Outcome, Record, Values};
+use projections::license::LicenseFile;
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
+
+use super::*;
+
+fn with_card(card: CardWish) -> Wish {
+    Wish::Create(NewVps { card, ..new("other") })
+}
+
+fn at(address: &str) -> CardWish {
+    CardWish { address: Some(address.parse().unwrap()), ..CardWish::default() }
+}
+
+fn rename(vps: VpsId, name: &str) -> Wish {
+    Wish::Change(vps, VpsChange { name: Some(name.to_owned()), ..VpsChange::default() })
+}
+
+#[test]
+fn a_name_is_a_host_name_that_no_other_server_has() {
+    let mut cluster = Cluster::new();
+    for name in ["", "PBX", "-a", "a b", "a.b", "../a", "é", &"a".repeat(32)] {
+        for wish in [Wish::Create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)] {
+            cluster.refuse(wish, "invalid_value", "as in pbx-1");
+        }
+    }
+    let other = cluster.create(new(&"a".repeat(31)));
+    for wish in [Wish::Create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
+        cluster.refuse(wish, "already_exists", "'pbx'");
+    }
+    assert_eq!(cluster.grant(rename(cluster.pbx, "pbx")), []);
+}
+
+#[test]
+fn an_address_carries_the_name_of_its_server_while_that_exists() {
+    let mut cluster = Cluster::new();
+    let name = |cluster: &Cluster, last| {
+        Some(cluster.world.views.endpoints.of([10, 1, 0, last].into())?.name.visible())
+    };
+    cluster.grant(rename(cluster.pbx, "renamed"));
+    assert_eq!(name(&cluster, 2).as_deref(), Some("renamed"));
+    cluster.grant(Wish::Create(new("half")));
+    cluster.grant(rename(cluster.vps("half").id, "undone"));
+    cluster.grant(Wish::Cancel(cluster.job().id));
+    cluster.complete(Wish::Delete(cluster.pbx));
+    assert_eq!((name(&cluster, 2), name(&cluster, 3)), (None, None));
+}
+
+#[test]
+fn an_address_is_a_free_one_of_a_network() {
+    let mut cluster = Cluster::new();
+    for (address, code, words) in [
+        ("10.1.0.2", "address_in_use", "in use by the virtual server pbx"),
+        ("10.1.0.0", "invalid_value", "no address of a host in 10.1.0.0/24"),
+        ("10.1.0.255", "invalid_value", "no address of a host"),
+        ("10.1.0.1", "invalid_value", "gateway"),
+        ("10.1.0.102", "invalid_value", "host of the cluster"),
+        ("10.2.0.9", "invalid_value", "palisade network list"),
+    ] {
+        cluster.refuse(with_card(at(address)), code, words);
+    }
+    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.create(new("next"));
+    assert_eq!(cluster.nic("next").address.to_string(), "10.1.0.3", "phones still call the deleted one");
+    cluster.grant(Wish::AddNetwork(network("tiny", "10.2.0.0/30", SYSTEM)));
+    cluster.refuse(Wish::Create(new("other")), "invalid_value", "such as lan or tiny");
+    let card = CardWish { network: Some("TINY".to_owned()), ..CardWish::default() };
+    cluster.create(NewVps { card: card.clone(), ..new("small") });
+    cluster.refuse(with_card(card), "network_full", "tiny");
+}
+
+#[test]
+fn a_network_has_a_range_and_a_name_of_its_own() {
+    let mut cluster = Cluster::new();
+    let dmz = |range| network("dmz", range, SYSTEM);
+    for (wanted, code, words) in [
+        (dmz("10.2.0.7/24"), "invalid_value", "write 10.2.0.0/24"),
+        (dmz("10.2.0.0/31"), "invalid_value", "no range for servers"),
+        (dmz("127.0.0.0/24"), "invalid_value", "no range for servers"),
+        (dmz("10.1.0.128/25"), "range_in_use", "network lan"),
+        (dmz("10.0.0.0/8"), "range_in_use", "network lan"),
+        (network("LAN", "10.2.0.0/24", SYSTEM), "already_exists", "LAN"),
+        (network("dmz", "10.2.0.0/24", "acme"), "invalid_value", "palisade partition list"),
+        (VpsNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
+        (VpsNetwork { gateway: [10, 3, 0, 1].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
+    ] {
+        cluster.refuse(Wish::AddNetwork(wanted), code, words);
+    }
+    cluster.refuse(Wish::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
+    cluster.grant(Wish::AddNetwork(dmz("2001:db8::/64")));
+    cluster.create(NewVps {
+        card: CardWish { network: Some("dmz".to_owned()), ..CardWish::default() },
+        ..new("six")
+    });
+    assert_eq!(cluster.nic("six").address.to_string(), "2001:db8::2");
+}
+
+#[test]
+fn decoys_are_the_addresses_that_nothing_has_or_had() {
+    let mut cluster = Cluster::new();
+    let gone = cluster.create(new("gone"));
+    cluster.complete(Wish::Delete(gone));
+    let hosts = [[10, 1, 0, 101].into()];
+    assert_eq!(cluster.state().decoys(&hosts), []);
+    cluster.grant(Wish::SetDecoys("lan".to_owned(), true));
+    let decoys = cluster.state().decoys(&hosts);
+    let is_real =
+        |last: &u8| !decoys.iter().any(|range| range.contains(&std::net::IpAddr::from([10, 1, 0, *last])));
+    assert_eq!((0..=255).filter(is_real).collect::<Vec<_>>(), [0, 1, 2, 3, 101, 255]);
+}
+
+#[test]
+fn a_mac_address_is_a_card_s_and_a_conflict_names_the_other_server() {
+    let mut cluster = Cluster::new();
+    let (other, taken) = (cluster.create(new("two")), cluster.nic("pbx").mac);
+    assert_eq!(taken.0[0], 2, "locally administered, and no multicast");
+    for (wanted, code, words) in [
+        (Mac([0; 6]), "invalid_value", "all zeros"),
+        (Mac([0xff; 6]), "invalid_value", "broadcast"),
+        (Mac([1, 0, 0x5e, 0, 0, 1]), "invalid_value", "multicast"),
+        (Mac([0x33, 0x33, 0, 0, 0, 1]), "invalid_value", "multicast"),
+        (Mac([0, 0, 0x5e, 0, 1, 7]), "invalid_value", "VRRP"),
+        (taken, "mac_in_use", "the virtual server pbx"),
+    ] {
+        cluster.refuse(set_mac(other, wanted), code, words);
+        cluster.refuse(with_card(CardWish { mac: Some(wanted), ..CardWish::default() }), code, words);
+    }
+    cluster.observe("pbx", Condition::Running(Some(taken)));
+    cluster.grant(set_mac(cluster.pbx, mac(1)));
+    cluster.refuse(set_mac(other, taken), "mac_in_use", "pbx");
+    cluster.observe("pbx", Condition::Stopped(None));
+    cluster.grant(set_mac(other, taken));
+}
+
+#[test]
+fn a_server_that_runs_with_the_mac_address_of_another_one_does_not_get_it() {
+    let mut cluster = Cluster::new();
+    let other = cluster.create(new("two"));
+    for (name, id, holder) in [("pbx", cluster.pbx, "two"), ("two", other, "pbx")] {
+        let taken = cluster.nic(holder).mac;
+        cluster.observe(name, Condition::Running(Some(taken)));
+        cluster.refuse(set_mac(id, taken), "mac_in_use", holder);
+    }
+}
+
+#[test]
+fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
+    for is_in_use in [false, true] {
+        let mut cluster = Cluster::new();
+        let then = cluster.nic("pbx").mac;
+        cluster.replicate();
+        cluster.grant(set_mac(cluster.pbx, mac(1)));
+        if is_in_use {
+            cluster.complete(with_card(CardWish { mac: Some(then), ..CardWish::default() }));
+        }
+        cluster.grant(cluster.takeover(false));
+        cluster.work_until(Some(Step::MakeVolume));
+        let (subject, to) = (cluster.vps("pbx").subject(), Place { host: TWO, pool: "main".to_owned() });
+        let moved = VpsMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };
+        assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
+        assert_eq!(cluster.nic("pbx").mac == then, !is_in_use);
+    }
+}
+
+#[test]
+fn a_host_that_is_not_ready_names_the_command_that_helps() {
+    let lack =
+        || Some(Lack { what: "LXC is not installed".to_owned(), remedy: "apt install lxc".to_owned() });
+    let on_two = NewVps { host: Some(TWO), ..new("other") };
+    for (found, wanted, words) in [
+        (None, on_two.clone(), "does not answer; run `sudo palisade storage init` there"),
+        (
+            Some(Survey { pools: Vec::new(), ..survey() }),
+            on_two.clone(),
+            "`sudo palisade storage init --loop 8G`",
+        ),
+        (
+            Some(Survey { engines: vec![(EngineKind::Lxc, lack())], ..survey() }),
+            on_two.clone(),
+            "`apt install lxc`",
+        ),
+        (Some(Survey { templates: Vec::new(), ..survey() }), on_two.clone(), "`palisade template list`"),
+        (
+            Some(survey()),
+            NewVps { pool: Some("ssd".to_owned()), ..on_two.clone() },
+            "`palisade storage list`",
+        ),
+    ] {
+        let mut cluster = Cluster::new();
+        cluster.report(TWO, Report::Survey(found, 20));
+        cluster.refuse(Wish::Create(wanted), "host_not_ready", words);
+    }
+    let mut cluster = Cluster::new();
+    let machine =
+        NewVps { engine: Some(EngineKind::Qemu), source: Source::Image("/a".to_owned()), ..on_two.clone() };
+    cluster.refuse(Wish::Create(machine.clone()), "no_virtualization", "host2: software_kvm(kvm_pvm)");
+    cluster.refuse(Wish::Create(NewVps { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
+    cluster.lose(TWO);
+    cluster.refuse(Wish::Create(on_two), "host_inactive", "palisade cluster status");
+    cluster.report(ONE, Report::Survey(None, 20));
+    cluster.create(new("anywhere"));
+    assert_eq!(cluster.vps("anywhere").place.host, THREE);
+}
+
+#[test]
+fn oci_creation_fails_to_reset_the_default_password() {
+    let mut cluster = Cluster::new();
+    let image = NewVps::named("oci", Source::Image("/srv/image".to_owned()));
+    cluster.refuse(Wish::Create(image.clone()), "invalid_value", "--root-password-stdin");
+    let key = SecretId::new([1; 16]);
+    cluster.grant(Wish::Create(NewVps { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
+    assert!(matches!(&cluster.actions(ONE)[0], Action::Order(_, Some(sealed)) if sealed.key == key));
+    assert_eq!(cluster.state().secret_keys(), [key].into());
+    cluster.work_until(None);
+    assert!(cluster.state().secret_keys().is_empty());
+}
+
+impl Cluster {
+    fn add_partition(&mut self, name: &str) {
+        self.order(CommandBody::account(PartitionCreated { partition: name.to_owned() }));
+    }
+
+    /// From now on a new user with this role asks, by a token.
+    fn act_as(&mut self, role: &str, partitions: &[&str]) {
+        let number = u8::try_from(self.world.log.len()).unwrap();
+        let (user, token) =
+            (UserId::new([number; 16]), ApiTokenId::parse(&format!("Token{number:03}")).unwrap());
+        let partitions = partitions.iter().map(ToString::to_string).collect();
+        let (email, role) = (format!("u{number}@example.net"), role.to_owned());
+        let profile = Profile { email, role, partitions, ..Profile::default() };
+        let person = profile.person(user);
+        self.order(CommandBody::account(UserCreated { user, profile, password: None, link: None }));
+        let (name, narrowing) = ("test".to_owned(), Narrowing::default());
+        self.order(CommandBody::account(ApiTokenCreated {
+            user: person,
+            token,
+            name,
+            hash: [number; 32],
+            narrowing,
+        }));
+        let address = [192, 0, 2, 1].into();
+        self.credential =
+            Some(Credential { kind: CredentialKind::ApiToken, id: token.credential(), address });
+    }
+
+    /// The audit record of the last entry.
+    fn record(&self) -> Option<Record> {
+        let (index, envelope) = self.world.log.last().unwrap();
+        Record::of(*index, envelope, &Values::default(), &self.world.views.hosts)
+    }
+}
+
+#[test]
+fn each_wish_needs_its_privilege() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    let (pbx, point) = (cluster.pbx, cluster.job().point());
+    cluster.act_as("viewer", &[]);
+    let pool =
+        Wish::MakePool { host: ONE, name: "b".to_owned(), kind: StoreKind::Btrfs, site: PoolSite::Default };
+    let edits =
+        [Wish::Create(new("a")), clone_of(pbx, "a"), rename(pbx, "a"), Wish::Delete(pbx), Wish::Check(point)];
+    let copies =
+        [Wish::Run("geo".to_owned()), Wish::RemoveSchedule("geo".to_owned()), Wish::RemovePoint(point)];
+    for (privilege, wishes) in [
+        ("vps.operate", vec![Wish::Start(pbx), Wish::Stop(pbx, None)]),
+        ("vps.edit", edits.into()),
+        ("vps.edit", vec![Wish::Restore { point, name: None, card: None }]),
+        ("vps.takeover", vec![Wish::Move(pbx, Some(TWO)), cluster.takeover(false), Wish::Drill(pbx, TWO)]),
+        (
+            "storage.edit",
+            vec![pool, Wish::RemoveNetwork("lan".to_owned()), Wish::SetDecoys("lan".to_owned(), true)],
+        ),
+        ("replication.edit", copies.into_iter().chain(backups(last(1), false)).collect()),
+        ("only a host", vec![Wish::Report(Report::Due)]),
+    ] {
+        wishes.into_iter().for_each(|wish| cluster.refuse(wish, "forbidden", privilege));
+    }
+    cluster.act_as("operator", &[]);
+    cluster.grant(Wish::Stop(pbx, None));
+}
+
+#[test]
+fn a_partition_sees_and_names_only_its_own() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
+    cluster.add_partition("acme");
+    cluster.grant(Wish::AddNetwork(network("acme", "10.2.0.0/24", "acme")));
+    cluster.act_as("partition-admin", &["acme"]);
+    let own = cluster.create(new("own"));
+    assert_eq!(
+        (cluster.vps("own").profile.partition.as_str(), cluster.nic("own").network.as_str()),
+        ("acme", "acme")
+    );
+    let restore = Wish::Restore { point: foreign.point(), name: Some("a".to_owned()), card: None };
+    for wish in
+        [Wish::Stop(pbx, None), clone_of(pbx, "a"), Wish::Delete(pbx), restore, Wish::Cancel(foreign.id)]
+    {
+        cluster.refuse(wish, "not_found", "in your partitions");
+    }
+    let image = NewVps::named("a", Source::Image("/etc".to_owned()));
+    for wish in [Wish::Move(own, Some(TWO)), Wish::Create(image), Wish::Run("geo".to_owned())] {
+        cluster.refuse(wish, "not_found", "partition system");
+    }
+    cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another partition");
+    cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
+    let elsewhere = NewVps { partition: Some(SYSTEM.to_owned()), ..new("a") };
+    cluster.refuse(Wish::Create(elsewhere), "invalid_value", "not one of your partitions");
+}
+
+#[test]
+fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() {
+    let mut cluster = Cluster::new();
+    let nic = cluster.nic("pbx");
+    backups(last(1), false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    cluster.run("nightly");
+    let restore = Wish::Restore { point: cluster.job().point(), name: None, card: Some(CardWish::default()) };
+    cluster.refuse(restore.clone(), "already_exists", "'pbx'");
+    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.complete(restore.clone());
+    assert_eq!((cluster.nic("pbx"), cluster.vps("pbx").place.host), (nic, THREE));
+    cluster.complete(Wish::Delete(cluster.vps("pbx").id));
+    cluster.add_partition("acme");
+    cluster.grant(Wish::RemoveNetwork("lan".to_owned()));
+    cluster.grant(Wish::AddNetwork(network("lan", "10.1.0.0/24", "acme")));
+    cluster.complete(restore);
+    assert_eq!(cluster.vps("pbx").profile.nic, None);
+}
+
+#[test]
+fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
+    let mut cluster = Cluster::new();
+    let (signer, now) = (Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap(), cluster.world.now);
+    let terms = LicenseTerms {
+        key: "D14D7D0E".to_owned(),
+        authority: signer.public_key().as_ref().try_into().unwrap(),
+        customer: "Example".to_owned(),
+        host_limit: 3,
+        issued_at: now,
+        not_before: None,
+        expires_at: now.after(std::time::Duration::from_secs(86_400)),
+    };
+    let file = LicenseFile::sign(&terms, &signer).to_string();
+    let applied = LicenseApplied { terms, file, forced: false, by: Actor::System };
+    cluster.order(CommandBody::License(Box::new(applied.into())));
+    cluster.world.pass(14 * 86_400);
+    cluster.grant(Wish::AddSchedule(geo(2)));
+    cluster.world.pass(86_400);
+    let schedule = Wish::AddSchedule(Schedule { name: "more".to_owned(), ..geo(1) });
+    for wish in [Wish::Create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
+        cluster.refuse(wish, "license_expired", "palisade update-license");
+    }
+    cluster.run("geo");
+    cluster.complete(cluster.takeover(false));
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+}
+
+#[test]
+fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    let pbx = cluster.pbx;
+    cluster.act_as("administrator", &[]);
+    for (wish, asked, ended) in [
+        (Wish::Stop(pbx, None), "vps.stop", None),
+        (Wish::Start(pbx), "vps.start", None),
+        (set_mac(pbx, mac(1)), "vps.change", None),
+        (Wish::Drill(pbx, TWO), "vps.drill", Some("task.end")),
+        (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
+        (Wish::Move(pbx, Some(THREE)), "vps.move", Some("vps.switch-host")),
+        (Wish::Delete(pbx), "vps.delete", Some("vps.remove")),
+        (Wish::Create(new("pbx")), "vps.add", Some("task.end")),
+    ] {
+        cluster.grant(wish);
+        let record = cluster.record().unwrap();
+        assert_eq!((record.action, record.partitions), (asked, vec![SYSTEM.to_owned()]));
+        assert!(record.actor.email.is_some() && record.targets.iter().any(|target| target.name == "pbx"));
+        if ended.is_some() {
+            cluster.work_until(None);
+            assert_eq!(cluster.record().map(|record| record.action), ended);
+        }
+    }
+    cluster.grant(clone_of(cluster.vps("pbx").id, "copy"));
+    cluster.answer(Ok(Output::Done));
+    assert_eq!(cluster.record(), None);
+    cluster.answer(trouble(ProblemCode::NoSpace));
+    assert!(cluster.record().unwrap().sentence.contains("it broke"));
+    cluster.grant(Wish::Delete(cluster.vps("pbx").id));
+    cluster.answer(trouble(ProblemCode::EngineFailed));
+    assert_eq!(cluster.record().unwrap().result, Outcome::Error);
+}
