@@ -14,6 +14,7 @@ use std::path::PathBuf;
 
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
+use hyper::client::conn::http1::SendRequest;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
@@ -220,14 +221,49 @@ impl Client {
     }
 }
 
+/// Reads one page after the other over one connection, which spares each a TLS handshake.
+pub(super) struct Pages {
+    client: Client,
+    open: Option<SendRequest<Full<Bytes>>>,
+}
+
+impl Pages {
+    pub(super) const fn new(client: Client) -> Self {
+        Self { client, open: None }
+    }
+
+    /// All calls must be made in one runtime, which holds the connection.
+    pub(super) async fn get(&mut self, path: &str) -> Result<Answer, ClientError> {
+        // The host closes a connection that was idle while a reader looked at the last page.
+        if let Some(sender) = &mut self.open
+            && sender.ready().await.is_ok()
+            && let Ok(answer) = exchange(sender, self.client.request("GET", path, None)?).await
+        {
+            return Ok(answer);
+        }
+        let stream = TokioIo::new(self.client.open(None).await?);
+        let (sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
+        tokio::spawn(connection);
+        exchange(self.open.insert(sender), self.client.request("GET", path, None)?).await
+    }
+}
+
 async fn converse(stream: Box<dyn Stream>, request: Request<Full<Bytes>>) -> Result<Answer, ClientError> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let driver = tokio::spawn(connection);
+    let answer = exchange(&mut sender, request).await;
+    driver.abort();
+    answer
+}
+
+async fn exchange(
+    sender: &mut SendRequest<Full<Bytes>>,
+    request: Request<Full<Bytes>>,
+) -> Result<Answer, ClientError> {
     let response = sender.send_request(request).await?;
     let status = response.status();
     let behind = response.headers().get("x-behind").and_then(|value| value.to_str().ok()).map(str::to_owned);
     let body = Limited::new(response.into_body(), MAX_ANSWER).collect().await.map_err(ClientError::Body)?;
-    driver.abort();
     let body = serde_json::from_slice(&body.to_bytes()).unwrap_or(Value::Null);
     Ok(Answer { status: StatusCode::as_u16(&status), body, behind })
 }

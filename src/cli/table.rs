@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
+use super::client::Pages;
 use super::print::plain;
-use super::{Failure, Format, Host, ask};
+use super::{Answer, Failure, Format, Host, ask, checked};
 
 /// The longest page of the API.
 const PER_PAGE: usize = 200;
@@ -39,8 +40,12 @@ pub(super) fn each_item(
     let mut left = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     // Later pages show the list as of the first one, so that no row is shown twice.
     let (per, mut page, mut as_of) = (left.min(PER_PAGE), 1_usize, String::new());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let (runtime, mut pages) = (runtime.map_err(anyhow::Error::from)?, Pages::new(host.client()?));
     loop {
-        let list = ask(host, "GET", &format!("{path}page={page}&per={per}{as_of}"), None)?;
+        let answer = runtime.block_on(pages.get(&format!("{path}page={page}&per={per}{as_of}")))?;
+        // One warning that the host is behind is enough.
+        let list = checked(Answer { behind: answer.behind.filter(|_| page == 1), ..answer })?;
         let number = |name: &str| list.get(name).and_then(Value::as_u64).unwrap_or_default();
         items(&list).iter().take(left).for_each(&mut take);
         left = left.saturating_sub(per);
