@@ -122,7 +122,7 @@ enum Command {
     /// Unblock addresses on every host
     Unblock(address::Unblock),
     /// Add networks to the allowlist, or manage the list
-    #[command(mut_arg("confirm", hide), mut_subcommand("import", |import| import.mut_arg("confirm", hide)))]
+    #[command(mut_arg("confirm", |confirm| confirm.hide(true)), mut_subcommand("import", import_to_allow))]
     Allow(lists::Arguments),
     /// Add networks to the denylist, or manage the list
     Deny(lists::Arguments),
@@ -183,9 +183,9 @@ enum Command {
     Manual(manual::Manual),
 }
 
-/// For an option that `allow` shares with `deny` and does not need: allowing locks out no caller.
-fn hide(argument: clap::Arg) -> clap::Arg {
-    argument.hide(true)
+/// `allow` shares its options with `deny`, but allowing locks out no caller.
+fn import_to_allow(import: clap::Command) -> clap::Command {
+    import.mut_arg("confirm", |confirm| confirm.help("Also take the lines that need a confirmation"))
 }
 
 /// Output format of lists.
