@@ -19,7 +19,7 @@ help:
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
-	@echo 'make fuzz     10 minutes of fuzzing for each of 10 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
+	@echo 'make fuzz     10 minutes of fuzzing for each of 11 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
 	scripts/setup.sh build
@@ -145,12 +145,13 @@ linearity:
 # `rustup toolchain install nightly`, `cargo install cargo-fuzz --locked`. What is found goes to sensors/fuzz/artifacts; what is new to
 # a corpus goes to target/fuzz/corpus, from where a small input may be taken into sensors/fuzz/corpus.
 FUZZ_SECONDS ?= 600
-FUZZ_TARGETS ?= authorization datagram dns hep mmdb packet reassembly stream tftp websocket
+FUZZ_TARGETS ?= authorization datagram dns hep list mmdb packet reassembly stream tftp websocket
 fuzz:
 	for name in $(FUZZ_TARGETS); do \
 	    mkdir -p target/fuzz/corpus/$$name; \
 	    CARGO_TARGET_DIR=$(CURDIR)/target/fuzz cargo +nightly fuzz run --fuzz-dir sensors/fuzz $$name \
-	        target/fuzz/corpus/$$name sensors/fuzz/corpus/$$name -- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 -timeout=10 -print_final_stats=1; \
+	        target/fuzz/corpus/$$name $$([ $$name = list ] && echo projections/golden/lists || echo sensors/fuzz/corpus/$$name) \
+	        -- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 -timeout=10 -print_final_stats=1; \
 	done
 
 # With fail2ban, python3-pyinotify, crowdsec and crowdsec-firewall-bouncer installed, beside those, too.

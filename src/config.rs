@@ -60,6 +60,8 @@ pub struct Config {
     pub outside: Outside,
     /// What messages to the webhook are signed with.
     pub webhook_key: Option<SharedKey>,
+    /// What stands for `{key}` in the URL of a feed, by the name of its server.
+    pub feed_keys: BTreeMap<String, SharedKey>,
     /// When the log's chapters are cut, and what stays.
     pub log: ChapterSettings,
     /// What this host protects, and whether it tests that by itself.

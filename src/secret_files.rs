@@ -39,8 +39,9 @@ impl SecretFiles {
             secret.push(key.clone());
         }
         secret.extend(IN_DATA.map(|name| config.data.join(name)));
-        let has_keys =
-            config.webhook_key.is_some() || config.hep.as_ref().is_some_and(|hep| hep.key.is_some());
+        let has_keys = config.webhook_key.is_some()
+            || !config.feed_keys.is_empty()
+            || config.hep.as_ref().is_some_and(|hep| hep.key.is_some());
         let trusted =
             [(config.file.clone(), if has_keys { ANY } else { WRITE }), (config.cluster.ca.clone(), WRITE)];
         Self(secret.into_iter().map(|path| (path, ANY)).chain(trusted).collect())

@@ -2,7 +2,7 @@
 
 /// Spreadsheets treat a cell that begins like this as a formula, unless an apostrophe stands in
 /// front. A text that begins with an apostrophe gets another one, so that it can be read back.
-pub(crate) const GUARDED: [char; 5] = ['=', '+', '-', '@', '\''];
+const GUARDED: [char; 5] = ['=', '+', '-', '@', '\''];
 
 /// Adds an untrusted text as a cell.
 pub(crate) fn push_text(text: &str, out: &mut String) {

@@ -6,7 +6,7 @@
 //!
 //! Entry types: [`decide::Model`] with [`decide::decide`], which only the leader calls;
 //! [`read::ReadModels`], from which every host answers queries; [`plan::firewall::FirewallPlan`],
-//! the wanted state of the kernel; [`feeds`], blocklists of other publishers;
+//! the wanted state of the kernel; [`feeds`], blocklists of other publishers; [`lists`], their files;
 //! [`backtest::Backtest`], the effect of other settings; [`projection::Checkpoint`], a saved state,
 //! so that a start folds only the latest entries.
 //!
@@ -32,6 +32,7 @@ pub mod host_status;
 pub mod incidents;
 pub mod letters;
 pub mod license;
+pub mod lists;
 mod networks;
 pub mod plan;
 pub mod projection;

@@ -48,6 +48,11 @@ const MAX_REDIRECTS: u32 = 3;
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// Files are packed once, and some servers pack what they send once more.
 const MAX_PACKED: u32 = 2;
+/// Answers whose headers and body say more than their status.
+const DECLINED: [StatusCode; 3] =
+    [StatusCode::BAD_REQUEST, StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE];
+/// Bytes of such a body that are kept.
+const MAX_DECLINED: usize = 4_096;
 /// How a file that gzip has packed begins.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
@@ -77,8 +82,17 @@ pub struct Wanted<'a> {
     pub max_bytes: usize,
     /// How long all of it may take.
     pub within: Duration,
-    /// The tag of what is here already.
-    pub etag: Option<&'a str>,
+    /// The version that is here already.
+    pub known: Option<&'a Version>,
+}
+
+/// How a server recognises a file that it has sent.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Version {
+    /// Its `ETag`.
+    pub etag: Option<String>,
+    /// Its `Last-Modified`.
+    pub modified: Option<String>,
 }
 
 /// What came.
@@ -88,8 +102,8 @@ pub enum Fetched {
     File {
         /// What it holds.
         bytes: Vec<u8>,
-        /// Its tag, for the next time.
-        etag: Option<String>,
+        /// Its version, for the next time.
+        version: Version,
     },
     /// It is what is here already.
     Unchanged,
@@ -147,6 +161,16 @@ pub enum Reason {
     /// It does not have it.
     #[error("the server says {0}; open the URL in a browser")]
     Status(StatusCode),
+    /// It declines for now, or refuses the request: 400, 429 or 503.
+    #[error("the server says {status}; try again later")]
+    Declined {
+        /// Which of them.
+        status: StatusCode,
+        /// Its `Retry-After`.
+        retry_after: Option<String>,
+        /// Its answer, if that is short.
+        body: Vec<u8>,
+    },
     /// It leads too far.
     #[error(
         "the server leads to {0}, which is another host or goes on for ever; give the URL where the file is"
@@ -221,18 +245,26 @@ impl Fetcher {
         let mut target = Target::parse(wanted.url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
         for _ in 0..=MAX_REDIRECTS {
-            let response = self.ask(&target, &addresses, wanted.etag).await?;
+            let response = self.ask(&target, &addresses, wanted.known).await?;
             let status = response.status();
             let location = response.headers().get(header::LOCATION).filter(|_| status.is_redirection());
-            if status == StatusCode::NOT_MODIFIED && wanted.etag.is_some() {
+            if status == StatusCode::NOT_MODIFIED
+                && wanted.known.is_some_and(|known| *known != Version::default())
+            {
                 return Ok(Fetched::Unchanged);
             } else if let Some(location) = location {
                 let location = String::from_utf8_lossy(location.as_bytes());
                 target = target.led_to(&location).ok_or_else(|| Reason::Redirect(shown(&location)))?;
             } else if status == StatusCode::OK {
-                let etag = text(response.headers(), &header::ETAG);
+                let [etag, modified] =
+                    [header::ETAG, header::LAST_MODIFIED].map(|name| text(response.headers(), &name));
                 let packed = read(response, wanted.max_bytes).await?;
-                return Ok(Fetched::File { bytes: unpack_aside(packed, wanted.max_bytes).await?, etag });
+                let bytes = unpack_aside(packed, wanted.max_bytes).await?;
+                return Ok(Fetched::File { bytes, version: Version { etag, modified } });
+            } else if DECLINED.contains(&status) {
+                let retry_after = text(response.headers(), &header::RETRY_AFTER);
+                let body = read(response, MAX_DECLINED).await.and_then(|body| unpack(body, MAX_DECLINED));
+                return Err(Reason::Declined { status, retry_after, body: body.unwrap_or_default() });
             } else {
                 return Err(Reason::Status(status));
             }
@@ -275,11 +307,14 @@ impl Fetcher {
         &self,
         target: &Target,
         addresses: &[IpAddr],
-        etag: Option<&str>,
+        known: Option<&Version>,
     ) -> Result<Response<Incoming>, Reason> {
         let mut request = Request::builder().header(header::ACCEPT_ENCODING, "gzip");
-        if let Some(etag) = etag {
+        if let Some(etag) = known.and_then(|known| known.etag.as_ref()) {
             request = request.header(header::IF_NONE_MATCH, etag);
+        }
+        if let Some(modified) = known.and_then(|known| known.modified.as_ref()) {
+            request = request.header(header::IF_MODIFIED_SINCE, modified);
         }
         let request = request.body(Full::default()).map_err(|_| Reason::NoUrl)?;
         self.send(target, addresses, request).await

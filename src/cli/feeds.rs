@@ -17,7 +17,8 @@ pub(super) enum Command {
     List(List),
     /// Subscribe to a feed, or change a subscription
     ///
-    /// The file has an address, a range or a network per line, alone or in a column.
+    /// The file may have any form that `deny import` reads. A public server is asked at most once an
+    /// hour, and less often after failures.
     Add(Add),
     /// Unsubscribe from a feed, and unblock the addresses that only it lists
     Remove(Named),
@@ -38,7 +39,8 @@ pub(super) struct List {
 pub(super) struct Add {
     /// Name for the feed: lower-case letters, digits and hyphens
     name: String,
-    /// URL, beginning with https://. It is written to the log, so it must not contain a secret
+    /// URL, beginning with https://. It is written to the log: write {key} for a key, and put the
+    /// key into outside.feed_keys of every host
     url: String,
     /// How long a file stays in use if no newer one can be fetched: 1h, 7d
     #[arg(long = "lasts", value_name = "TIME", default_value = "1d", value_parser = seconds)]
@@ -66,6 +68,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let body = json!({ "name": name, "url": url, "lasts_seconds": lasts, "mode": mode });
             let answer = ask(host, "POST", "/feeds", Some(&body))?;
             println!("subscribed to {name}, fetching it now (log index {})", answer["log_index"]);
+            println!("`palisade feeds list` shows the result");
             Ok(())
         }
         Command::Remove(Named { name, host }) => {
@@ -121,7 +124,9 @@ fn rows(feed: &Value) -> Vec<String> {
     let failure = &feed["failure"];
     let failure =
         failure["reason"].as_str().map(|reason| format!("  since {}: {reason}", text(&failure["since"])));
-    std::iter::once(row).chain(failure).collect()
+    let next =
+        feed["next_fetch"].as_str().filter(|_| failure.is_some()).map(|at| format!("  next attempt at {at}"));
+    std::iter::once(row).chain(failure).chain(next).collect()
 }
 
 #[cfg(test)]
@@ -133,13 +138,14 @@ mod tests {
         let feed = json!({
             "name": "neighbours", "mode": "enforce", "url": "https://a.example/list",
             "file": { "entries": 7, "left_out": 1, "at": "A", "until": "B", "holds": false },
-            "failure": { "since": "C", "reason": "the server says 404" },
+            "failure": { "since": "C", "reason": "the server says 404" }, "next_fetch": "D",
         });
         assert_eq!(
             rows(&feed),
             [
                 "neighbours       enforce  7 entries (1 left out) of A, expired at B  https://a.example/list",
-                "  since C: the server says 404"
+                "  since C: the server says 404",
+                "  next attempt at D"
             ]
         );
         let fresh = json!({ "name": "new", "mode": "observe", "url": "https://b.example", "file": null, "failure": null });

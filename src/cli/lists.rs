@@ -9,11 +9,11 @@
 use std::fs::File;
 use std::io::Read;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
 use ipnet::IpNet;
-use log_format::event::AddressList;
+use log_format::event::{AddressList, Text};
 use projections::decide::MAX_BATCH;
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ struct Add {
     /// How long: 90s, 15m, 1h, 7d; up to a year [default: until you remove it]
     #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
     duration: Option<u64>,
-    /// Reason, shown on the list
+    /// Reason, shown on the list; up to 256 characters
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
     /// Deny a network even if it contains your own address
@@ -86,15 +86,19 @@ struct List {
 
 #[derive(Args)]
 struct Import {
-    /// One network per line, with a note after #; or CSV with the columns network, expires, note
+    /// Text, CSV, JSON, or the output of fail2ban, ipset, nft, iptables, ufw, CrowdSec or RouterOS;
+    /// - for standard input
     file: PathBuf,
     /// Show what would change, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Deny networks even if they contain your own address
+    /// Also take host addresses with a prefix, and deny private networks and your own address
     #[arg(long)]
     confirm: bool,
-    /// File format [default: csv if the name ends in .csv, else text]
+    /// Take only this set, jail or address list of the file
+    #[arg(long, value_name = "NAME")]
+    set: Option<String>,
+    /// Accepted for older scripts; the form is recognised from the content
     #[arg(long, value_enum)]
     format: Option<FileFormat>,
     #[command(flatten)]
@@ -122,7 +126,17 @@ enum FileFormat {
 /// Rows shown as text; `export` prints longer lists.
 const MOST_SHOWN: u64 = 1_000;
 /// Maximum size of an imported file, as in the API.
-const LARGEST_FILE: u64 = 32 << 20;
+const LARGEST_FILE: usize = 32 << 20;
+/// The counts of lines that an import leaves out, and what each is called.
+const LEFT_OUT: [(&str, &str); 7] = [
+    ("invalid", "unreadable or expired"),
+    ("skipped", "not for this list"),
+    ("doubtful", "doubtful"),
+    ("repeated", "repeated"),
+    ("too_wide", "too wide"),
+    ("never_block", "never blocked"),
+    ("allowlisted", "on the allowlist"),
+];
 
 pub(super) fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
@@ -145,6 +159,9 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
     let items: Vec<Value> = networks.iter().map(item).collect();
     let body = json!({ "items": items, "confirm": confirm });
     let answer = ask(host, "POST", &format!("/lists/{}", list.name()), Some(&body))?;
+    if Text::MAX_NOTE < note.chars().count() {
+        eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
+    }
     let becomes = match list {
         AddressList::Allow => "is never dropped",
         AddressList::Deny => "is dropped on every host",
@@ -199,47 +216,79 @@ fn show(list: AddressList, arguments: &List) -> Result<(), Failure> {
 }
 
 fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
-    let Import { file, dry_run, confirm, format, host } = arguments;
-    let unreadable = |error| Failure::Usage(format!("read {}: {error}", file.display()));
-    let mut text = Vec::new();
-    File::open(file)
-        .and_then(|file| file.take(LARGEST_FILE + 1).read_to_end(&mut text))
-        .map_err(unreadable)?;
-    if LARGEST_FILE < text.len() as u64 {
-        return Err(Failure::Usage(format!("{} is larger than 32 MiB; split it", file.display())));
+    let Import { file, dry_run, confirm, set, format: _, host } = arguments;
+    let escaped = |set: &String| set.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>();
+    let set = set.as_ref().map(|set| format!("&set={}", escaped(set))).unwrap_or_default();
+    let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}", list.name());
+    let (bytes, client) = (read(file)?, host.client()?);
+    let answer = checked(block_on(client.send_file(&path, "text/plain", bytes))?)?;
+    // A host of an earlier version names no form at all.
+    if answer.get("form").is_some_and(Value::is_null) {
+        let reason = answer["left_out"][0]["reason"].as_str().unwrap_or_default();
+        return Err(anyhow::anyhow!("nothing was imported: {reason}").into());
     }
-    let is_csv = file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
-    let kind = match format {
-        Some(FileFormat::Csv) => "text/csv",
-        None if is_csv => "text/csv",
-        Some(FileFormat::Text) | None => "text/plain",
-    };
-    let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}", list.name());
-    let client = host.client()?;
-    let answer = checked(block_on(client.send_file(&path, kind, text))?)?;
     for line in report(&answer) {
         println!("{line}");
     }
+    if ["new", "changed", "unchanged"].iter().all(|count| answer[count] == 0) {
+        return Err(anyhow::anyhow!(
+            "nothing was imported: the file has no entry for the {}list",
+            list.name()
+        )
+        .into());
+    }
     Ok(())
+}
+
+/// The bytes of a file or of standard input, unpacked if gzip has packed them.
+fn read(file: &Path) -> Result<Vec<u8>, Failure> {
+    let unreadable =
+        |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
+    let mut bytes = Vec::new();
+    let mut take = |source: &mut dyn Read| source.take(LARGEST_FILE as u64 + 1).read_to_end(&mut bytes);
+    let read = if file == Path::new("-") {
+        take(&mut std::io::stdin())
+    } else {
+        File::open(file).and_then(|mut file| take(&mut file))
+    };
+    read.map_err(|error| unreadable(&error))?;
+    if LARGEST_FILE < bytes.len() {
+        return Err(Failure::Usage(format!("{} is larger than 32 MiB; split it", file.display())));
+    }
+    actuators::fetch::unpack(bytes, LARGEST_FILE).map_err(|error| unreadable(&error))
 }
 
 /// The result of an import or of its dry run.
 fn report(answer: &Value) -> Vec<String> {
     let would = if answer["dry_run"] == true { "would be " } else { "" };
-    let left_out = answer["left_out"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let items = |name: &str| answer[name].as_array().map(Vec::as_slice).unwrap_or_default();
     let count = |name: &str| answer[name].as_u64().unwrap_or_default();
-    let kinds = ["invalid", "repeated", "too_wide", "never_block", "allowlisted"];
-    let all: u64 = kinds.into_iter().map(count).sum();
+    let all: u64 = LEFT_OUT.iter().map(|(kind, _)| count(kind)).sum();
+    let kinds = LEFT_OUT.iter().filter(|(kind, _)| 0 < count(kind));
+    let why = kinds.map(|(kind, why)| format!("{} {why}", count(kind))).collect::<Vec<_>>().join(", ");
+    let why = if why.is_empty() { why } else { format!(" ({why})") };
+    let form = answer["form"].as_str().map(|form| format!("; read as {form}")).unwrap_or_default();
     let (new, changed, unchanged) = (count("new"), count("changed"), count("unchanged"));
-    let mut lines =
-        vec![format!("{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {all} left out")];
-    lines.extend(
-        left_out
-            .iter()
-            .map(|left| format!("  line {}: {}", left["line"], left["reason"].as_str().unwrap_or_default())),
-    );
+    let mut lines = vec![format!(
+        "{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {all} left out{why}{form}"
+    )];
+    let left_out = items("left_out");
+    for same in left_out.chunk_by(|one, next| one["reason"] == next["reason"]) {
+        let more = if 1 < same.len() { format!(" and {} more", same.len() - 1) } else { String::new() };
+        lines.push(format!(
+            "  line {}{more}: {}",
+            same[0]["line"],
+            same[0]["reason"].as_str().unwrap_or_default()
+        ));
+    }
     let more = all.saturating_sub(left_out.len() as u64);
     lines.extend((0 < more).then(|| format!("  and {more} more")));
+    lines.extend(items("remarks").iter().filter_map(Value::as_str).map(|remark| format!("note: {remark}")));
+    let has_sets = lines.iter().any(|line| line.contains("several sets") || line.contains("choose this set"));
+    lines.extend(has_sets.then(|| "add --set NAME to take one set".to_owned()));
+    lines.extend(
+        (0 < count("doubtful")).then(|| "add --confirm to take the doubtful lines as well".to_owned()),
+    );
     let warning = "this would block your own address; add --confirm to do it anyway";
     lines.extend((!would.is_empty() && answer["would_lock_out"] == true).then(|| warning.to_owned()));
     lines
@@ -309,10 +358,14 @@ mod tests {
     fn an_import_lists_what_it_left_out() {
         let answer = json!({
             "dry_run": true, "new": 2, "changed": 0, "unchanged": 1, "invalid": 101, "would_lock_out": true,
+            "form": "CSV",
             "left_out": [{ "line": 7, "kind": "invalid", "reason": "it names no network" }],
         });
         let lines = report(&answer);
-        assert_eq!(lines[0], "2 would be added, 0 would be changed, 1 unchanged, 101 left out");
+        assert_eq!(
+            lines[0],
+            "2 would be added, 0 would be changed, 1 unchanged, 101 left out (101 unreadable or expired); read as CSV"
+        );
         assert_eq!(lines[1..3], ["  line 7: it names no network", "  and 100 more"]);
         assert!(lines[3].contains("--confirm"));
     }

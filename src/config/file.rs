@@ -1,5 +1,6 @@
 //! The configuration file as it is written: its sections and keys, before they are checked.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -147,6 +148,7 @@ pub(super) struct OutsideSection {
     pub(super) allow: Vec<Spanned<String>>,
     pub(super) ca: Option<PathBuf>,
     pub(super) webhook_key: Option<Spanned<String>>,
+    pub(super) feed_keys: BTreeMap<String, Spanned<toml::Value>>,
 }
 
 /// The leader's are in force: the same on every host is best.

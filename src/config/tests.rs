@@ -113,6 +113,10 @@ fn errors_name_the_key_the_line_and_what_to_do() {
             ("[firewall]", "[outside]\nwebhook_key = \"short\"\n[firewall]"),
             "line 22: outside.webhook_key: is not 12 to 64 letters, digits and signs",
         ),
+        (
+            ("[firewall]", "[outside]\nfeed_keys = { apiban = \"0a1b2c3d\" }\n[firewall]"),
+            "line 22: outside.feed_keys: needs a server's name in quotes and a key of letters, digits and -._~, such as { \"apiban.org\" = \"0a1b2c3d\" }",
+        ),
         (("id = 1, name", "id = 2, name"), "line 12: cluster.hosts.id: 2 is given twice"),
     ];
     for ((good, bad), expected) in cases {

@@ -87,6 +87,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
             .as_ref()
             .map(|key| context.shared_key("outside.webhook_key", key))
             .transpose()?,
+        feed_keys: context.feed_keys(&file.outside.feed_keys)?,
         log: context.log(&file.log)?,
         selftest: context.selftest(&file.sensor)?,
         syslog: file.syslog.as_ref().map(|section| context.syslog(section)).transpose()?,
@@ -325,6 +326,25 @@ impl Context<'_> {
         let (shortest, longest) = (KEY_LENGTHS.start(), KEY_LENGTHS.end());
         let reason = format!("is not {shortest} to {longest} letters, digits and signs");
         Err(self.refuse(name, key.span(), reason))
+    }
+
+    /// The errors name only the line, since the key may stand on either side.
+    fn feed_keys(
+        &self,
+        keys: &BTreeMap<String, Spanned<toml::Value>>,
+    ) -> Result<BTreeMap<String, SharedKey>, ConfigError> {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+        let read = |(server, key): (&String, &Spanned<toml::Value>)| {
+            let name = projections::feeds::provider::server(&format!("https://{server}/"))
+                .filter(|name| name.eq_ignore_ascii_case(server.trim_matches(['[', ']'])))
+                .filter(|name| name.contains(['.', ':']) || name == "localhost");
+            let text = key.get_ref().as_str().filter(|text| !text.is_empty() && text.bytes().all(is_plain));
+            let form = "needs a server's name in quotes and a key of letters, digits and -._~, such as \
+                { \"apiban.org\" = \"0a1b2c3d\" }";
+            let refuse = || self.refuse("outside.feed_keys", key.span(), form.to_owned());
+            name.zip(text.map(|text| SharedKey(text.to_owned()))).ok_or_else(refuse)
+        };
+        keys.iter().map(read).collect()
     }
 
     fn surroundings(&self, section: &SensorSection) -> Result<Surroundings, ConfigError> {

@@ -25,9 +25,9 @@ impl LicenseServer {
     /// The server's file for a key that was checked. Its contents are not checked.
     pub(crate) async fn fetch(&self, host: &HostHandle, key: String) -> Result<Vec<u8>, LicenseFetchError> {
         let url = file_url(self.url.as_deref().ok_or(LicenseFetchError::NoServer)?, &key);
-        let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, etag: None };
+        let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, known: None };
         match self.fetcher.with_hosts(host.hosts_addresses()).fetch(wanted).await {
-            Ok(Fetched::File { bytes, etag: _ }) => Ok(bytes),
+            Ok(Fetched::File { bytes, version: _ }) => Ok(bytes),
             Ok(Fetched::Unchanged) => Ok(Vec::new()), // Only a request with an ETag gets this answer.
             Err(error) => Err(LicenseFetchError::Failed(explained(&error, &key))),
         }

@@ -2,7 +2,7 @@
 //! peers, the API, and last the sensors, since an attack can only be stopped once the firewall
 //! runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, TcpListener};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
@@ -64,7 +64,8 @@ use super::storage::spool;
 use super::system::{StopSignals, kernel_release, random};
 use super::tasks::alerts::AlertTask;
 use super::tasks::country_blocks::CountryBlocks;
-use super::tasks::feeds::{FeedDownloadTask, FeedTask};
+use super::tasks::feed_downloads::FeedDownloadTask;
+use super::tasks::feeds::FeedTask;
 use super::tasks::geoip::{Examiner, GeoIpTask};
 use super::tasks::host_status::StatusReporter;
 use super::tasks::members::MemberList;
@@ -299,13 +300,7 @@ impl Startup<'_> {
             firewall: orders.clone(),
             applied: None,
         });
-        self.start_task(FeedDownloadTask {
-            host: host(),
-            files: Arc::clone(&services.files),
-            outside: self.config.outside.clone(),
-            tried: BTreeMap::new(),
-            term: None,
-        });
+        self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), self.config));
         self.start_task(MailTask::new(Arc::clone(&services.post)));
         self.start_task(WebhookTask::new(Arc::clone(&services.post)));
         if let Some(syslog) = &self.config.syslog {

@@ -2,6 +2,7 @@
 
 pub(crate) mod alerts;
 pub(crate) mod country_blocks;
+pub(crate) mod feed_downloads;
 pub(crate) mod feeds;
 pub(crate) mod geoip;
 pub(crate) mod host_status;

@@ -42,7 +42,7 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
     assert_eq!(holds("2001:db8:bad::/48"), [true; 3]);
 }
 
-/// Maximum memory growth during imports: 262,144 parsed lines and the usual overhead of a process.
+/// Maximum memory growth during imports: a file of 32 MiB, 262,144 entries and the usual overhead of a process.
 const MOST_GROWTH: u64 = 96 << 20;
 
 #[test]
@@ -58,7 +58,7 @@ fn importing_an_invalid_list_is_refused_with_bounded_memory() {
     };
     let before = cluster.peak_memory(0);
     let (code, said) = import(&vec![b'1'; 31 << 20]);
-    assert!(code == 0 && said.contains("1 left out") && said.contains("longer than 128 bytes"), "{said}");
+    assert!(code == 1 && said.contains("the file has no IP address"), "{said}");
     let (code, said) = import("0.0.0.0/0\n::/0\n".repeat(500_001).as_bytes());
     assert!(code != 0 && said.contains("more than 1000000 lines"), "{said}");
     let million = (0..1_000_000_u32).map(|number| Ipv4Addr::from_bits(0x1400_0000 + number));
@@ -66,7 +66,7 @@ fn importing_an_invalid_list_is_refused_with_bounded_memory() {
     let (code, said) = import(million.as_bytes());
     assert!(code != 0 && said.contains("more than 262144 networks"), "{said}");
     let (code, said) = import(b"0.0.0.0/0\n10.0.0.0/7\n::/0\n");
-    assert!(code == 0 && said.contains("0 added") && said.contains("3 left out"), "{said}");
+    assert!(code == 1 && said.contains("0 added") && said.contains("3 left out"), "{said}");
     let growth = cluster.peak_memory(0).saturating_sub(before);
     assert!(growth < MOST_GROWTH, "{growth} bytes more");
     let listed = String::from_utf8(cluster.palisade(0, &["deny", "list"]).stdout).unwrap();

@@ -12,6 +12,7 @@ mod console;
 mod demo;
 mod detection;
 mod end_to_end;
+mod feed_providers;
 mod feeds;
 mod firewall;
 mod geo;

@@ -286,7 +286,7 @@ impl Block {
             }
             Why::Manual { by, note } => {
                 self.by = Some(actor_name(by));
-                self.note = Some(shown(note));
+                self.note = Some(note.as_note());
             }
         }
     }

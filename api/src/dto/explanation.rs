@@ -144,7 +144,7 @@ impl Explained {
             opened: explanation.here.opened.as_ref().map(|PanicOpened { since, by, note }| OpenedHere {
                 since: since.map(|since| since.to_string()),
                 by: shown(by),
-                note: shown(note),
+                note: note.as_note(),
             }),
             country: explanation.here.country.map(|country| country.to_string()),
             blocks: explanation.blocks.iter().map(|row| Block::new(Facts::of_row(row), around)).collect(),
@@ -248,7 +248,7 @@ fn allowance(network: ipnet::IpNet, row: &AllowedRow) -> Allowance {
         since: since.to_string(),
         until: until.map(|until| until.to_string()),
         by: actor_name(by),
-        note: shown(note),
+        note: note.as_note(),
         log_index: log_index.get(),
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Feed {
     file: Option<File>,
     /// Why the last download failed.
     failure: Option<Failure>,
+    /// When it is fetched next; `None` while it is off.
+    next_fetch: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -57,7 +59,7 @@ impl Feed {
             entries: file.entries,
             left_out: file.left_out,
             at: file.at.to_string(),
-            until: file.at.after(feed.lasts).to_string(),
+            until: feed.until(file).to_string(),
             holds: feed.live(now).is_some(),
         };
         let failure =
@@ -70,6 +72,7 @@ impl Feed {
             by: actor_name(&feed.by),
             file: feed.file.as_ref().map(file),
             failure: feed.failure.as_ref().map(failure),
+            next_fetch: feed.due(None, now).map(|due| due.to_string()),
         }
     }
 }

@@ -3,14 +3,13 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use log_format::event::Text;
 use log_format::time::Timestamp;
 use projections::decide::{Expiry, ListItem};
 use projections::read::{ListRow, Shadow};
 use serde::{Deserialize, Serialize};
 
 use super::block::{actor_name, address_text};
-use super::settings::text;
-use super::shown;
 use crate::error::ApiError;
 
 /// A network on a list.
@@ -41,7 +40,7 @@ impl Listed {
         Self {
             network: address_text(*network),
             addresses: 1 << (network.max_prefix_len() - network.prefix_len()),
-            note: note.map(shown).unwrap_or_default(),
+            note: note.map(Text::as_note).unwrap_or_default(),
             by: actor_name(by),
             since: since.to_string(),
             expires: until.map(|until| until.to_string()),
@@ -82,7 +81,7 @@ impl PostItem {
         Ok(ListItem {
             network: parse_network(&format!("{place}network"), network)?,
             expiry: seconds.map_or(Expiry::Never, Expiry::After),
-            note: text(&format!("{place}note"), note)?,
+            note: Text::note(note),
         })
     }
 }
@@ -125,7 +124,7 @@ impl PutListed {
             Timestamp::parse(text).ok_or_else(|| ApiError::invalid_field("expires", advice))
         });
         let expiry = until.transpose()?.map_or(Expiry::Never, Expiry::At);
-        Ok(ListItem { network, expiry, note: text("note", note)? })
+        Ok(ListItem { network, expiry, note: Text::note(note) })
     }
 }
 
@@ -133,6 +132,10 @@ impl PutListed {
 #[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct Imported {
     pub(crate) dry_run: bool,
+    /// The form of the file; `None` if it is no list.
+    pub(crate) form: Option<String>,
+    /// Assumptions that a person should check.
+    pub(crate) remarks: Vec<String>,
     pub(crate) lines: usize,
     pub(crate) new: usize,
     pub(crate) changed: usize,
@@ -142,6 +145,8 @@ pub(crate) struct Imported {
     too_wide: usize,
     never_block: usize,
     allowlisted: usize,
+    skipped: usize,
+    pub(crate) doubtful: usize,
     /// The first lines that are left out.
     left_out: Vec<LeftOut>,
     pub(crate) would_lock_out: bool,
@@ -165,6 +170,10 @@ pub(crate) enum ProblemKind {
     TooWide,
     NeverBlock,
     Allowlisted,
+    /// It is understood, and not meant for this list.
+    Skipped,
+    /// It needs a confirmation.
+    Doubtful,
 }
 
 impl Imported {
@@ -179,6 +188,8 @@ impl Imported {
             ProblemKind::TooWide => &mut self.too_wide,
             ProblemKind::NeverBlock => &mut self.never_block,
             ProblemKind::Allowlisted => &mut self.allowlisted,
+            ProblemKind::Skipped => &mut self.skipped,
+            ProblemKind::Doubtful => &mut self.doubtful,
         };
         *count += 1;
         if self.left_out.len() < Self::MOST_NAMED {

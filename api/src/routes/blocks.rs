@@ -19,7 +19,6 @@ use super::{past, respond};
 use crate::app::App;
 use crate::dto::block::{BatchBlocked, Blocked, PostBatch, PostBlock, PostUnblocked, Unblocked};
 use crate::dto::list_entry::parse_network;
-use crate::dto::settings::text;
 use crate::error::{ApiError, Code};
 use crate::ports::{At, EntryQuery, Reads, Tail};
 
@@ -66,7 +65,11 @@ fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
 fn block_item(place: &str, posted: PostBlock, own: Option<IpAddr>) -> Result<BlockItem, ApiError> {
     let PostBlock { address, seconds, note, confirm } = posted;
     let source = parse_address(&format!("{place}address"), &address)?;
-    let note = text(&format!("{place}note"), &note)?;
+    if note.contains(['\u{202d}', '\u{202e}']) {
+        let reason = "it has a character that reverses text; type it again without that";
+        return Err(ApiError::invalid_field(&format!("{place}note"), reason));
+    }
+    let note = log_format::event::Text::note(&note);
     if Some(source) == own && !confirm {
         let advice = format!("you are connected from {source}; repeat with confirm to block it anyway");
         return Err(ApiError::new(Code::WouldLockOut, advice).with("address", source.to_string()));

@@ -61,6 +61,11 @@ async fn refresh(call: Call) -> Result<Response, ApiError> {
         let advice = format!("this cluster follows no feed '{}'; GET /feeds lists them", feed.visible());
         ApiError::new(Code::NotFound, advice)
     })?;
+    if let Some(until) = held.waits_until().filter(|until| call.app.ports.reads.now() < *until) {
+        let advice =
+            format!("the server of '{}' asks to wait until {until}; it is asked then", feed.visible());
+        return Err(ApiError::new(Code::Refused, advice));
+    }
     let (url, lasts_seconds, mode) = (held.url, held.lasts.as_secs(), held.mode);
     let subscribed = FeedSubscribed { feed, url, lasts_seconds, mode, by };
     let index = call.submit(CommandBody::Feed(FeedEvent::Subscribed(subscribed))).await?;

@@ -1,26 +1,25 @@
 //! Lists imported from a file and exported as one.
 //!
-//! An import reads the whole file before it writes anything, and keeps only its entries. They go
+//! An import reads the whole file before it writes anything; a host reads one at a time. Entries go
 //! into the log in batches, each a command with its own id. An import that is repeated with the
 //! same `Idempotency-Key` takes effect once; with another key it leaves existing entries as they
 //! are.
 
-use std::collections::BTreeSet;
+mod file;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::StatusCode;
-use ipnet::IpNet;
-use log_format::event::{AddressList, Privilege};
+use log_format::event::{AddressList, Privilege, Text};
 use log_format::time::Timestamp;
-use projections::decide::{
-    CommandBody, Expiry, ListItem, MAX_ALLOWED, MAX_BLOCK_SECONDS, MAX_DENIED, MAX_LISTED, too_wide,
-};
+use projections::decide::{CommandBody, Expiry, ListItem, MAX_BLOCK_SECONDS, MAX_LISTED};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use warp::reply::Response;
 
+use self::file::{File, FileEntry, Options, capacity};
 use super::call::Call;
 use super::lists::parse_list;
 use super::read_context::ReadContext;
@@ -29,11 +28,9 @@ use super::route::Route;
 use crate::app::App;
 use crate::dto::list_entry::{Imported, ProblemKind, is_same_end};
 use crate::error::{ApiError, Code};
-use crate::list_file::{self, FileEntry, Format, LineError, Lines};
+use crate::list_file::{self, Format};
 use crate::request::Request;
 
-/// Lines of a file at most: the longest list with three comments for each network.
-const MOST_LINES: usize = 1_000_000;
 /// Rows that are written at once, so that the read models are never locked for long.
 const ROWS_AT_ONCE: usize = 1_024;
 
@@ -48,25 +45,34 @@ struct ImportQuery {
     dry_run: bool,
     #[serde(default)]
     confirm: bool,
+    /// Whether to take the lines that need a confirmation; as `confirm` if it is left out.
+    doubtful: Option<bool>,
+    set: Option<String>,
+    #[serde(default)]
+    plain: bool,
 }
 
 async fn import(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
-    let ImportQuery { dry_run, confirm } = call.query()?;
+    let ImportQuery { dry_run, confirm, doubtful, set, plain } = call.query()?;
     let (app, remote) = (Arc::clone(&call.app), call.request.address());
     let Ok(_alone) = app.importing.try_acquire() else {
         let advice = "this host is importing another file; try again when that is done";
         return Err(ApiError::new(Code::Busy, advice).retry_soon());
     };
-    let (file, hash) = read(&app, &mut call.request, list).await?;
+    let takes_doubtful = doubtful.unwrap_or(confirm);
+    let options = Options { list, set, is_plain: plain, takes_doubtful, now: app.ports.reads.now() };
+    let (file, hash) = read(&app, &mut call.request, options).await?;
     let mut answer = compare(&app, &file, remote).await?;
     if dry_run {
         answer.dry_run = true;
         return respond::json(StatusCode::OK, &answer);
     }
     if answer.would_lock_out && !confirm {
+        let is_more = doubtful.is_none() && 0 < answer.doubtful;
+        let more = if is_more { ", with the doubtful lines that a dry run shows" } else { "" };
         let advice = format!(
-            "the file denies {remote}, from which you are connected; repeat with confirm to import it anyway"
+            "the file denies {remote}, from which you are connected; repeat with confirm to import it anyway{more}"
         );
         return Err(ApiError::new(Code::WouldLockOut, advice).with("address", remote.to_string()));
     }
@@ -82,84 +88,20 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &answer)
 }
 
-/// The entries of a file: each network once, with its line.
-struct File {
-    list: AddressList,
-    entries: Vec<(usize, FileEntry)>,
-    seen: BTreeSet<IpNet>,
-    answer: Imported,
-}
-
 /// Reads a file, and hashes it for the identity of the write.
-async fn read(app: &App, request: &mut Request, list: AddressList) -> Result<(File, [u8; 32]), ApiError> {
+async fn read(app: &App, request: &mut Request, options: Options) -> Result<(File, [u8; 32]), ApiError> {
     let Request { headers, body, .. } = request;
     body.expect_file(&app.limits);
-    let format = match body.declared(headers, &["text/plain", "text/csv"])? {
-        "text/csv" => Format::Csv,
-        _ => Format::Text,
-    };
-    let (mut lines, mut hash) = (Lines::new(format), Sha256::new());
-    let mut file = File { list, entries: Vec::new(), seen: BTreeSet::new(), answer: Imported::default() };
-    let mut size = Ok(());
+    body.declared(headers, &["text/plain", "text/csv", "application/json"])?;
+    let mut bytes = Vec::new();
     body.each_part(|part| {
-        // A refused file is still read to its end: clients look at the answer only when they have
-        // sent it.
-        if size.is_ok() {
-            hash.update(part);
-            lines.take(part, |line, entry| file.add(line, entry));
-            size = file.check_size(lines.count());
-        }
+        bytes.extend_from_slice(part);
         Ok(())
     })
     .await?;
-    size?;
-    lines.finish(|line, entry| file.add(line, entry));
-    file.check_size(lines.count())?;
-    file.answer.lines = lines.count();
-    Ok((file, hash.finalize().into()))
-}
-
-impl File {
-    fn add(&mut self, line: usize, entry: Result<FileEntry, LineError>) {
-        let entry = match entry {
-            Err(reason) => return self.answer.leave_out(line, ProblemKind::Invalid, reason),
-            Ok(entry) => entry,
-        };
-        let network = entry.network;
-        if let Some(shortest) = too_wide(&network) {
-            let reason = format!("{network} is wider than /{shortest}; use smaller networks");
-            return self.answer.leave_out(line, ProblemKind::TooWide, reason);
-        }
-        if !self.seen.insert(network) {
-            let reason = format!("an earlier line has {network} already");
-            return self.answer.leave_out(line, ProblemKind::Repeated, reason);
-        }
-        // Many lines have the same note: it is kept once.
-        let before = self.entries.last().and_then(|(_, before)| before.note.clone());
-        let note = if before == entry.note { before } else { entry.note };
-        self.entries.push((line, FileEntry { note, ..entry }));
-    }
-
-    /// Refuses a file that cannot fit as soon as that is clear.
-    fn check_size(&self, lines: usize) -> Result<(), ApiError> {
-        let most = capacity(self.list);
-        let excess = if MOST_LINES < lines {
-            format!("the file has more than {MOST_LINES} lines")
-        } else if most < self.entries.len() {
-            format!("the file has more than {most} networks, the most that the list can hold")
-        } else {
-            return Ok(());
-        };
-        Err(ApiError::new(Code::BodyTooLarge, format!("{excess}; nothing was imported")))
-    }
-}
-
-/// How many networks a list can hold.
-const fn capacity(list: AddressList) -> usize {
-    match list {
-        AddressList::Allow => MAX_ALLOWED,
-        AddressList::Deny => MAX_DENIED,
-    }
+    let reading = move || Ok((File::read(&bytes, &options)?, Sha256::digest(&bytes).into()));
+    let stopped = |_| ApiError::new(Code::Busy, "this host is stopping; ask another one");
+    tokio::task::spawn_blocking(reading).await.map_err(stopped)?
 }
 
 /// What an import does with an entry.
@@ -236,8 +178,8 @@ fn effect(entry: &FileEntry, (views, list): (&ReadModels, AddressList), now: Tim
     let until = entry.until.unwrap_or(held_until);
     let held_note = held.and_then(|held| held.note);
     let is_same_note = entry.note.as_ref().is_none_or(|note| {
-        let held = held_note.map(|note| note.visible()).unwrap_or_default();
-        list_file::is_same_note(&held, &note.visible())
+        let held = held_note.map(Text::as_note).unwrap_or_default();
+        list_file::is_same_note(&held, &note.as_note())
     });
     if held.is_some() && is_same_note && is_same_end(held_until, until) {
         return Effect::Unchanged;

@@ -78,6 +78,35 @@ async fn an_export_can_be_imported_by_another_cluster() {
 }
 
 #[tokio::test]
+async fn private_networks_and_hosts_with_a_prefix_need_a_confirmation() {
+    let host = Host::start();
+    let (client, file) = (host.local(), "10.0.0.0/8\n203.0.113.7/24\n192.0.2.4 - 192.0.2.9\n");
+    let asked = import(&client, "deny/import?dry_run=false", "text/plain", file).await;
+    assert_eq!((&asked.json()["doubtful"], &asked.json()["form"]), (&json!(2), &json!("plain text")));
+    assert_eq!(export(&client, "deny/export").await, "192.0.2.4/30\n192.0.2.8/31\n");
+    for (query, new) in [("confirm=true", 2), ("confirm=true&doubtful=false", 0), ("doubtful=true", 2)] {
+        let answer = import(&client, &format!("deny/import?dry_run=true&{query}"), "text/plain", file).await;
+        assert_eq!(answer.json()["new"], new, "{query}");
+    }
+    let typed = import(&client, "allow/import?dry_run=true&plain=true", "text/plain", file).await;
+    assert_eq!(counts(&typed), json!({ "lines": 3, "new": 1, "doubtful": 1, "invalid": 1 }));
+}
+
+#[tokio::test]
+async fn no_note_keeps_an_address_from_the_list() {
+    let host = Host::start();
+    let (client, long) = (host.local(), "ж".repeat(256));
+    let file = format!("note;ip\n{long};192.0.2.1\n{long}ж;192.0.2.2\n\"👩\u{200d}🔧\ta\nb\";192.0.2.3\n");
+    let done = import(&client, "deny/import?dry_run=false", "text/csv", &file).await;
+    assert_eq!(done.json()["remarks"], json!(["notes are cut to 256 characters; 1 had more"]));
+    let exported = export(&client, "deny/export").await;
+    let cut = "ж".repeat(255);
+    assert_eq!(exported, format!("192.0.2.1 # {long}\n192.0.2.2 # {cut}…\n192.0.2.3 # 👩\u{200d}🔧 a b\n"));
+    let again = import(&client, "deny/import?dry_run=true", "text/plain", &exported).await;
+    assert_eq!(counts(&again), json!({ "lines": 3, "unchanged": 3 }));
+}
+
+#[tokio::test]
 async fn a_repeated_import_takes_effect_once() {
     let host = Host::start();
     let client = host.local().with("idempotency-key", "key-1");

@@ -15,10 +15,33 @@ pub struct Text(Arc<[u8]>);
 impl Text {
     /// Maximum bytes of one field: enough for every honest User-Agent seen.
     pub const MAX_LENGTH: usize = 256;
+    /// Maximum characters of a note, in any script.
+    pub const MAX_NOTE: usize = 256;
 
     /// Keeps the first [`Text::MAX_LENGTH`] bytes.
     pub fn new(bytes: &[u8]) -> Self {
         Self(bytes.iter().copied().take(Self::MAX_LENGTH).collect())
+    }
+
+    /// A person's note as one line of at most [`Text::MAX_NOTE`] characters; an ellipsis shows that
+    /// it was cut. Invisible characters are dropped, except those that scripts and emoji need.
+    pub fn note(written: &str) -> Self {
+        let spaced = |character: char| {
+            if character.is_whitespace() && is_deceptive(character) { ' ' } else { character }
+        };
+        let mut kept =
+            written.trim().chars().map(spaced).filter(|kept| is_joiner(*kept) || !is_deceptive(*kept));
+        let mut note: String = kept.by_ref().take(Self::MAX_NOTE).collect();
+        if kept.next().is_some() {
+            note.pop();
+            note.push('…');
+        }
+        Self(note.trim().as_bytes().into())
+    }
+
+    /// The same as [`Text::visible`], with the joiners of a note left as they are.
+    pub fn as_note(&self) -> String {
+        self.escaped(|character| is_deceptive(character) && !is_joiner(character))
     }
 
     /// The bytes as received.
@@ -35,9 +58,13 @@ impl Text {
     /// and those that change the direction or width of text become visible escapes such as
     /// `\u202e`.
     pub fn visible(&self) -> String {
+        self.escaped(is_deceptive)
+    }
+
+    fn escaped(&self, is_escaped: impl Fn(char) -> bool) -> String {
         let mut shown = String::with_capacity(self.0.len());
         for character in String::from_utf8_lossy(&self.0).chars() {
-            if is_deceptive(character) {
+            if is_escaped(character) {
                 push_escaped(&mut shown, character);
             } else {
                 shown.push(character);
@@ -80,6 +107,11 @@ fn is_deceptive(character: char) -> bool {
         || matches!(u32::from(character),
             0xad | 0x061c | 0x115f | 0x1160 | 0x180e | 0x200b..=0x200f | 0x2028..=0x202f | 0x205f..=0x206f
             | 0x3164 | 0xfe00..=0xfe0f | 0xfeff | 0xffa0 | 0xfff9..=0xfffb | 0xe0000..=0xe0fff)
+}
+
+/// Characters that shape Persian and Indic words, and emoji.
+const fn is_joiner(character: char) -> bool {
+    matches!(character, '\u{200c}' | '\u{200d}' | '\u{fe0e}' | '\u{fe0f}')
 }
 
 /// A length, then the bytes in one piece.
@@ -129,6 +161,13 @@ mod tests {
         assert_eq!(text.visible(), "a\\u202eb\\u000d\\u000a\\u001b[31m\\u0000");
         assert_eq!(Text::new(b"\xff").visible(), "\u{fffd}");
         assert_eq!(Text::new("používateľ".as_bytes()).visible(), "používateľ");
+    }
+
+    #[test]
+    fn a_note_is_one_line_of_256_characters_in_any_script() {
+        assert_eq!(Text::note(" a\tb\nc\u{202e} 👩\u{200d}🔧 ").as_note(), "a b c 👩\u{200d}🔧");
+        assert_eq!(Text::note(&"ж".repeat(256)).as_note(), "ж".repeat(256));
+        assert_eq!(Text::note(&"ж".repeat(257)).as_note(), "ж".repeat(255) + "…");
     }
 
     #[test]

@@ -7,10 +7,11 @@
 //! Feeds alone do not decide about an address: allowances and all rules of this cluster come first
 //! (`decide::precedence`).
 
-mod lines;
 mod named;
+pub mod provider;
 mod union;
 
-pub use lines::{AddressRange, NoRange, Ranges, ranges};
-pub use named::{FeedFileError, MAX_ADDRESSES, MAX_NETWORKS, Named, Read, SHORTEST_V4, SHORTEST_V6, read};
+pub use named::{
+    FeedFileError, MAX_ADDRESSES, MAX_NETWORKS, Named, Pages, Read, SHORTEST_V4, SHORTEST_V6, read,
+};
 pub use union::{Dropped, Span, union};

@@ -4,10 +4,12 @@ use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use log_format::event::AddressList;
+use log_format::time::Timestamp;
 use thiserror::Error;
 
-use super::lines::{AddressRange, ranges};
 use crate::address::canonical_network;
+use crate::lists::{self, AddressRange, End, Entry, Skip, Summary, Unreadable, Wanted};
 
 /// Maximum single addresses of a family: the longest blocklists have some hundred thousand, and the
 /// kernel's set has room for this many.
@@ -63,8 +65,11 @@ pub struct Read {
 }
 
 /// Why a file is not accepted as a feed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum FeedFileError {
+    /// It is a list in a form that cannot be read.
+    #[error(transparent)]
+    Unreadable(Unreadable),
     /// An error page, a login page, or something else.
     #[error("most of its lines contain no address; check the contents of the URL")]
     NoList,
@@ -79,45 +84,89 @@ pub enum FeedFileError {
     TooWide,
 }
 
-/// Reads a feed's file in any format that [`ranges`] knows. Entries that must not be blocked are
-/// left out; `spared` lists networks of this cluster.
+/// Reads a feed's file in any form that [`lists`] knows. Entries that must not be blocked are left
+/// out; `spared` lists networks of this cluster.
 pub fn read(file: &[u8], spared: &[IpNet]) -> Result<Read, FeedFileError> {
-    let mut named = Named::default();
-    let (mut taken, mut unread, mut refused, mut behind_words) = (0_usize, 0_usize, 0_usize, 0_usize);
-    for mut line in file.split(|byte| *byte == b'\n').filter_map(ranges) {
-        let before = taken + refused;
-        for range in line.by_ref() {
-            match range.ok().filter(|range| is_believed(*range, spared)) {
-                Some(range) => {
-                    range.networks().for_each(|network| named.push(network));
-                    taken += 1;
+    let mut pages = Pages::default();
+    pages.add(file, spared, Timestamp::ZERO)?;
+    pages.finish()
+}
+
+/// The pages of a feed that have arrived. Most feeds have one.
+#[derive(Debug, Default)]
+pub struct Pages {
+    named: Named,
+    taken: usize,
+    /// Lines that were not understood.
+    unread: usize,
+    /// Entries that must not be blocked.
+    refused: usize,
+    /// The first line that was left out, and why.
+    first_left_out: Option<String>,
+}
+
+impl Pages {
+    /// Reads a page. Entries that ended before `now` are left out.
+    pub fn add(&mut self, file: &[u8], spared: &[IpNet], now: Timestamp) -> Result<Summary, FeedFileError> {
+        let wanted = Wanted { list: AddressList::Deny, set: None, is_plain: false };
+        let mut is_too_long = false;
+        let summary = lists::read(file, wanted, &mut |line, found| {
+            let Named { v4, v6, networks } = &self.named;
+            is_too_long |= MOST_UNSETTLED < networks.len() || MOST_UNSETTLED * 4 < v4.len() + v6.len();
+            match found {
+                _ if is_too_long => {}
+                Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),
+                Ok(entry) if is_believed(entry.range, spared) => {
+                    entry.range.networks().for_each(|network| self.named.push(network));
+                    self.taken += 1;
                 }
-                None => refused += 1,
+                Ok(_) => self.leave_out(line, None, "it is too wide, private or never blocked"),
+                // A provider's text may repeat the key, so none of it is kept.
+                Err(skip @ Skip::NoAddress(_)) => self.leave_out(line, Some(&skip), "it has no address"),
+                Err(skip) => self.leave_out(line, Some(&skip), &skip),
             }
-            if MOST_UNSETTLED < named.networks.len() {
-                return Err(FeedFileError::TooLong);
+        });
+        match summary {
+            _ if is_too_long => Err(FeedFileError::TooLong),
+            Err(Unreadable::Markup | Unreadable::Message | Unreadable::NoAddress(..)) => {
+                Err(FeedFileError::NoList)
             }
+            other => other.map_err(FeedFileError::Unreadable),
         }
-        unread += usize::from(taken + refused == before);
-        behind_words += usize::from(line.is_behind_words());
     }
-    // A web page, or a single sentence such as "Too many requests from 203.0.113.9".
-    let is_message =
-        file.trim_ascii_start().starts_with(b"<") || (taken + refused + unread, behind_words) == (1, 1);
-    if taken + refused < unread || is_message {
-        return Err(FeedFileError::NoList);
+
+    /// The first line that was left out, and why.
+    pub fn first_left_out(&self) -> Option<&str> {
+        self.first_left_out.as_deref()
     }
-    named.settle();
-    if named.is_empty() {
-        return Err(FeedFileError::Empty);
+
+    /// The entries of all pages, if they are a plausible list.
+    pub fn finish(self) -> Result<Read, FeedFileError> {
+        let Self { mut named, taken, unread, refused, first_left_out: _ } = self;
+        if taken + refused < unread {
+            return Err(FeedFileError::NoList);
+        }
+        named.settle();
+        if named.is_empty() {
+            return Err(FeedFileError::Empty);
+        }
+        if MAX_ADDRESSES < named.v4.len().max(named.v6.len()) || MAX_NETWORKS < named.networks.len() {
+            return Err(FeedFileError::TooLong);
+        }
+        if named.holds_too_much() {
+            return Err(FeedFileError::TooWide);
+        }
+        Ok(Read { named, left_out: unread + refused })
     }
-    if MAX_ADDRESSES < named.v4.len().max(named.v6.len()) || MAX_NETWORKS < named.networks.len() {
-        return Err(FeedFileError::TooLong);
+
+    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) {
+        *if skip.is_some_and(Skip::is_unread) { &mut self.unread } else { &mut self.refused } += 1;
+        self.first_left_out.get_or_insert_with(|| format!("line {line}: {reason}"));
     }
-    if named.holds_too_much() {
-        return Err(FeedFileError::TooWide);
-    }
-    Ok(Read { named, left_out: unread + refused })
+}
+
+fn has_ended(entry: &Entry<'_>, now: Timestamp) -> bool {
+    !entry.is_end_assumed && matches!(entry.end, End::At(end) | End::Local(end) if end < now)
 }
 
 /// Whether a feed may block a range: all of it, or nothing.
@@ -298,7 +347,19 @@ mod tests {
             assert_eq!(text(message), Err(FeedFileError::NoList), "{message}");
         }
         assert_eq!(text("{\"ipaddress\": [\"198.51.100.7\"]}"), Ok(("198.51.100.7\n".to_owned(), 0)));
-        assert_eq!(text("create a hash:ip\nadd a 198.51.100.7"), Ok(("198.51.100.7\n".to_owned(), 1)));
+        assert_eq!(text("create a hash:ip\nadd a 198.51.100.7"), Ok(("198.51.100.7\n".to_owned(), 0)));
+    }
+
+    #[test]
+    fn an_entry_ends_only_by_a_named_column() {
+        let left = |file: &str| {
+            let mut pages = Pages::default();
+            pages.add(file.as_bytes(), &[], Timestamp::parse("2027-01-01T00:00:00Z").unwrap()).unwrap();
+            pages.finish().unwrap().named.write()
+        };
+        let rows = "192.0.2.1,2026-01-01\n192.0.2.2,2028-01-01\n";
+        assert_eq!(left(&format!("ip,expires\n{rows}")), "192.0.2.2\n");
+        assert_eq!(left(rows), "192.0.2.1\n192.0.2.2\n");
     }
 
     #[test]

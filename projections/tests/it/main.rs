@@ -12,6 +12,7 @@ mod acceptance;
 mod attacks;
 mod explain;
 mod golden;
+mod lists;
 mod once;
 mod properties;
 mod removal;

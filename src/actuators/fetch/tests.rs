@@ -75,7 +75,8 @@ impl Server {
 
     async fn get_with(&self, fetcher: &Fetcher, url: &str, etag: Option<&str>) -> Result<Fetched, String> {
         let within = Duration::from_secs(20);
-        let wanted = Wanted { url, max_bytes: MOST, within, etag };
+        let known = Version { etag: etag.map(str::to_owned), modified: None };
+        let wanted = Wanted { url, max_bytes: MOST, within, known: Some(&known) };
         fetcher.fetch(wanted).await.map_err(|error| error.to_string())
     }
 
@@ -114,7 +115,10 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn file(etag: Option<&str>) -> Result<Fetched, String> {
-    Ok(Fetched::File { bytes: LIST.into(), etag: etag.map(str::to_owned) })
+    Ok(Fetched::File {
+        bytes: LIST.into(),
+        version: Version { etag: etag.map(str::to_owned), modified: None },
+    })
 }
 
 #[tokio::test]

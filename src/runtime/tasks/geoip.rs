@@ -183,7 +183,7 @@ impl Examiner {
     async fn fetch(&self, now: Timestamp) -> Result<Vec<u8>, FetchError> {
         let get = |url: String| async move {
             let wanted =
-                Wanted { url: &url, max_bytes: MAX_COUNTRIES_BYTES, within: FETCH_WITHIN, etag: None };
+                Wanted { url: &url, max_bytes: MAX_COUNTRIES_BYTES, within: FETCH_WITHIN, known: None };
             self.fetcher.with_hosts(self.host.hosts_addresses()).fetch(wanted).await
         };
         let fetched = match get(dated(&self.url, now, 0)).await {
@@ -195,7 +195,7 @@ impl Examiner {
             fetched => fetched?,
         };
         match fetched {
-            Fetched::File { bytes, etag: _ } => Ok(bytes),
+            Fetched::File { bytes, version: _ } => Ok(bytes),
             Fetched::Unchanged => Ok(Vec::new()), // Only a request with an ETag gets this answer.
         }
     }

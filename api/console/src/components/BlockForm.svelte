@@ -15,7 +15,7 @@
 
   const { onclose, onblocked, onunblock }: Props = $props();
 
-  const MAX_NOTE = 200;
+  const MAX_NOTE = 256;
   const DEFAULT_SECONDS = 3600;
   const text = words.blockForm;
 

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::settings::check_range;
 use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
+use crate::feeds::provider;
 use crate::url::{UrlError, WebUrl};
 
 /// Maximum feeds: each may take some megabytes on every host, and administrators cannot watch more.
@@ -28,9 +29,13 @@ pub const USUAL_FEED_SECONDS: u64 = 86_400;
 
 /// Fetches during the validity of one file, so that a few failures do no harm.
 const FETCHES_A_FILE: u32 = 24;
-/// Minimum time between fetches, as publishers of lists ask for it; shorter only for files that are
+/// Minimum time between fetches from the operator's own server; shorter only for files that are
 /// valid for less than twice this time.
 const LEAST_BETWEEN: Duration = Duration::from_secs(300);
+/// The pause after a first failure, for feeds that are fetched more rarely than this.
+const FIRST_RETRY: Duration = Duration::from_secs(3_600);
+/// The pause after failures doubles up to this.
+const LAST_RETRY: Duration = Duration::from_secs(86_400);
 /// Maximum factor by which a feed may grow or shrink between two files. A larger change is probably
 /// a mistake or a takeover.
 const MOST_CHANGE: u32 = 5;
@@ -72,21 +77,38 @@ pub struct FeedFile {
 impl Feed {
     /// The valid file, if there is one.
     pub fn live(&self, now: Timestamp) -> Option<&FeedFile> {
-        self.file
-            .as_ref()
-            .filter(|_| self.mode != RuleMode::Off)
-            .filter(|file| now < file.at.after(self.lasts))
+        self.file.as_ref().filter(|_| self.mode != RuleMode::Off).filter(|file| now < self.until(file))
     }
 
-    /// When to fetch it next; `None`: never.
-    pub fn due(&self) -> Option<Timestamp> {
-        let between = (self.lasts / FETCHES_A_FILE).max(LEAST_BETWEEN.min(self.lasts / 2));
-        let next = self.file.filter(|file| self.asked_at <= file.at).map(|file| {
+    /// When a file expires. It outlasts two pauses, also if the subscription says less.
+    pub fn until(&self, file: &FeedFile) -> Timestamp {
+        file.at.after(self.lasts.max(self.least_pause() * 2))
+    }
+
+    /// When to fetch it next; `None`: never. `tried` is the leader's last attempt since the feed
+    /// was requested, and `leads_since` when it took over from one that may have tried as well.
+    pub fn due(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
+        let between = (self.lasts / FETCHES_A_FILE).max(self.least_pause());
+        let retry = between.min(FIRST_RETRY).max(self.least_pause());
+        let usual = self.file.filter(|file| self.asked_at <= file.at).map(|file| {
             // Up to a tenth later, so that clusters do not all ask a server at the same moment.
             let tenth = u64::try_from(between.as_nanos() / 10).unwrap_or(u64::MAX).max(1);
             file.at.after(between + Duration::from_nanos(file.at.nanos() % tenth))
         });
-        (self.mode != RuleMode::Off).then(|| next.unwrap_or(self.asked_at))
+        let after_failure = self.failure.as_ref().map(|(since, _)| {
+            next_retry(*since, retry, tried.map_or(leads_since, |tried| tried.max(leads_since)))
+        });
+        let waits = [usual, after_failure, self.waits_until(), tried.map(|tried| tried.after(retry))];
+        (self.mode != RuleMode::Off).then(|| waits.into_iter().flatten().fold(self.asked_at, Ord::max))
+    }
+
+    /// Until when its provider has asked not to be asked.
+    pub fn waits_until(&self) -> Option<Timestamp> {
+        provider::wait_in(&self.failure.as_ref()?.1.visible())
+    }
+
+    fn least_pause(&self) -> Duration {
+        provider::least_pause(&self.url.visible()).unwrap_or(LEAST_BETWEEN.min(self.lasts / 2))
     }
 
     /// Why a file with this many entries is suspicious, if it is. After an explicit request any
@@ -99,6 +121,18 @@ impl Feed {
             format!("it had {before} entries and now has {entries}; check the list, and refresh the feed if that is right")
         })
     }
+}
+
+/// The first retry after `last`. Retries are 1, 3, 7, 15 pauses after the first failure, and then
+/// daily. The log has that failure, so every leader finds the same times.
+fn next_retry(failed: Timestamp, mut pause: Duration, last: Timestamp) -> Timestamp {
+    let mut next = failed.after(pause);
+    while next <= last && !pause.is_zero() && pause < LAST_RETRY {
+        pause = (pause * 2).min(LAST_RETRY);
+        next = next.after(pause);
+    }
+    let missed = if next <= last { last.since(next).as_secs() / LAST_RETRY.as_secs() + 1 } else { 0 };
+    next.after(Duration::from_secs(missed * LAST_RETRY.as_secs()))
 }
 
 /// The feeds that the cluster follows, by name.
@@ -269,7 +303,7 @@ mod tests {
     #[test]
     fn a_feed_file_stays_valid_while_fetches_fail() {
         let mut feeds = Feeds::default();
-        submit(&mut feeds, subscribed("https://a.example/list", 3_600), 10);
+        submit(&mut feeds, subscribed("http://10.0.5.1/list", 3_600), 10);
         assert_eq!(entries(&feeds, 10), None);
         submit(&mut feeds, refreshed(7), 20);
         let failed =
@@ -304,17 +338,43 @@ mod tests {
 
     #[test]
     fn a_feed_is_due_at_once_and_then_from_time_to_time() {
-        let due = |feeds: &Feeds| feeds.get(&Text::new(NAME)).unwrap().due();
-        for (lasts, between) in [(86_400, 3_600), (3_600, 300), (60, 30)] {
+        let due = |feeds: &Feeds| feeds.get(&Text::new(NAME)).unwrap().due(None, Timestamp::ZERO);
+        let (public, own) = ("https://a.example/list", "http://10.0.5.1/list");
+        for (url, lasts, between) in [
+            (public, 604_800, 25_200),
+            (public, 86_400, 3_600),
+            (public, 60, 3_600),
+            ("https://api.abuseipdb.com/api/v2/blacklist?key={key}", 86_400, 21_600),
+            (own, 3_600, 300),
+            (own, 60, 30),
+        ] {
             let mut feeds = Feeds::default();
-            submit(&mut feeds, subscribed("https://a.example/list", lasts), 10);
+            submit(&mut feeds, subscribed(url, lasts), 10);
             assert_eq!(due(&feeds), Some(Timestamp::from_seconds(10)));
             submit(&mut feeds, refreshed(1), 20);
             let wait = due(&feeds).unwrap().since(Timestamp::from_seconds(20)).as_secs_f64();
             assert!((1.0..1.1).contains(&(wait / f64::from(between))), "{wait}");
-            submit(&mut feeds, subscribed("https://a.example/list", lasts), 30);
+            assert_eq!(entries(&feeds, 20 + wait as u64), Some(1), "the file outlasts the pause");
+            submit(&mut feeds, subscribed(url, lasts), 30);
             assert_eq!(due(&feeds), Some(Timestamp::from_seconds(30)));
         }
+    }
+
+    #[test]
+    fn the_pause_doubles_with_each_failure_and_a_new_leader_keeps_it() {
+        let hour = |hours: u64| Timestamp::from_seconds(hours * 3_600);
+        let failed = |reason: &str| {
+            FeedEvent::Failed(FeedFailed { feed: Text::new(NAME), reason: Text::new(reason.as_bytes()) })
+        };
+        let mut feeds = Feeds::default();
+        submit(&mut feeds, subscribed("https://a.example/list", 86_400), 0);
+        submit(&mut feeds, failed("the server says 500"), 0);
+        let feed = feeds.get(&Text::new(NAME)).unwrap().clone();
+        let tries = std::iter::successors(Some(hour(0)), |tried| feed.due(Some(*tried), hour(0)));
+        assert_eq!(tries.take(9).collect::<Vec<_>>(), [0, 1, 3, 7, 15, 31, 55, 79, 103].map(hour));
+        assert_eq!(feed.due(None, hour(8)), Some(hour(15)));
+        submit(&mut feeds, failed(&provider::with_wait("the server says 429", hour(20))), 3_600);
+        assert_eq!(feeds.get(&Text::new(NAME)).unwrap().due(None, hour(2)), Some(hour(20)));
     }
 
     #[test]

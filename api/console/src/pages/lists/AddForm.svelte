@@ -5,7 +5,7 @@
     import { enlist, type Entry, type ListName } from '../../state/lists';
   import DialogForm from '../../components/DialogForm.svelte';
   import Effect from './Effect.svelte';
-  import { compareFile, type Imported } from './file';
+  import { compareTyped, type Imported } from './file';
   import { formatSize, readLines, sizeOf } from './lines';
   import Until from './Until.svelte';
 
@@ -13,7 +13,7 @@
 
   /** Waits until the user stops typing, to send one request. */
   const TYPING_MS = 250;
-  const MAX_NOTE = 200;
+  const MAX_NOTE = 256;
   const id = $props.id();
   const text = words.lists.form;
 
@@ -49,7 +49,7 @@
       return;
     }
     try {
-      const answer = await compareFile(list, new Blob([networks]));
+      const answer = await compareTyped(list, networks);
       if (isCurrent()) found = answer;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;

@@ -9,7 +9,7 @@
 
   const { list, entry, onclose }: { list: ListName; entry: Listed; onclose: () => void } = $props();
 
-  const MAX_NOTE = 200;
+  const MAX_NOTE = 256;
   const id = $props.id();
   const text = words.lists.edition;
   let note = $state(untrack(() => entry.note));

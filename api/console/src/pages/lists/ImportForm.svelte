@@ -2,7 +2,8 @@
 <script lang="ts">
   import { words } from '../../words';
   import { Problem } from '../../lib/problem';
-    import { attempt } from '../../state/attempt';
+  import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
   import type { ListName } from '../../state/lists';
   import { toasts } from '../../state/toasts.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
@@ -17,20 +18,31 @@
   let found = $state.raw<Imported | null>(null);
   let problem = $state('');
   let busy = $state(false);
+  let set = $state('');
+  let doubtful = $state(false);
+  /** Counts comparisons, so that a late answer is dropped. */
+  let asked = 0;
 
   const effective = $derived((found?.new ?? 0) + (found?.changed ?? 0));
 
-  async function choose(chosen: File | null): Promise<void> {
-    file = chosen;
+  function choose(chosen: File | null): void {
+    [file, set, doubtful] = [chosen, '', false];
+    void compare();
+  }
+
+  async function compare(): Promise<void> {
+    const own = ++asked;
     found = null;
     problem = '';
-    if (chosen === null) return;
+    if (file === null) return;
     try {
-      const answer = await compareFile(list, chosen);
-      if (file === chosen) found = answer;
+      const answer = await compareFile(list, file, { set, doubtful });
+      if (own !== asked) return;
+      if (answer.form === null) problem = visible(answer.left_out[0]?.reason ?? '');
+      else found = answer;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
-      if (file === chosen) problem = cause.message;
+      if (own === asked) problem = cause.message;
     }
   }
 
@@ -38,7 +50,7 @@
     const chosen = file;
     if (chosen === null) return;
     busy = true;
-    const done = await attempt(list, (confirm) => importFile(list, chosen, confirm));
+    const done = await attempt(list, (confirm) => importFile(list, chosen, { set, doubtful }, confirm));
     busy = false;
     if (done === null) return;
     toasts.say(list, text.done(done.new + done.changed));
@@ -50,8 +62,23 @@
 <DialogForm title={text.title[list]} submit={busy ? text.busy : text.submit(effective)} refused={effective === 0 ? text.submit(0) : null} {busy} {problem} onsubmit={submit} {onclose}>
   <div>
     <label for="{id}-file">{text.choose}</label>
-    <input id="{id}-file" class="field" type="file" accept=".txt,.csv,text/plain,text/csv" aria-describedby="{id}-hint" onchange={({ currentTarget }) => choose(currentTarget.files?.[0] ?? null)} />
+    <input id="{id}-file" class="field" type="file" aria-describedby="{id}-hint" onchange={({ currentTarget }) => choose(currentTarget.files?.[0] ?? null)} />
     <p id="{id}-hint" class="dim small">{text.hint}</p>
   </div>
-  {#if found !== null}<Effect {found} />{:else if file !== null && problem === ''}<p class="dim" role="status">{text.comparing}</p>{/if}
+  {#if file !== null}
+    <div>
+      <label for="{id}-set">{text.set}</label>
+      <input id="{id}-set" class="field" autocomplete="off" aria-describedby="{id}-set-hint" bind:value={set} onchange={compare} />
+      <p id="{id}-set-hint" class="dim small">{text.setHint}</p>
+    </div>
+  {/if}
+  {#if found !== null}
+    <Effect {found} note={text.form(found.form ?? '')} />
+    {#each found.remarks as remark (remark)}<p class="dim small">{visible(remark)}</p>{/each}
+  {:else if file !== null && problem === ''}
+    <p class="dim" role="status">{text.comparing}</p>
+  {/if}
+  {#if doubtful || (found?.doubtful ?? 0) > 0}
+    <label class="check"><input type="checkbox" bind:checked={doubtful} onchange={compare} /> {text.doubtful}</label>
+  {/if}
 </DialogForm>

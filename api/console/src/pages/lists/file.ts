@@ -6,23 +6,36 @@ import type { ListName } from '../../state/lists';
 
 export type Imported = components['schemas']['Imported'];
 
+/** What is taken of a file: one set or all, and whether private networks and host addresses with a prefix. */
+export interface Choice {
+  set: string;
+  doubtful: boolean;
+}
+
 /** What importing the file would do. */
-export function compareFile(list: ListName, file: Blob): Promise<Imported> {
-  return send(list, file, { dry_run: 'true' });
+export function compareFile(list: ListName, file: Blob, choice: Choice): Promise<Imported> {
+  return send(list, file, { dry_run: 'true', ...chosen(choice) });
 }
 
-export function importFile(list: ListName, file: Blob, confirm: boolean): Promise<Imported> {
-  return send(list, file, { dry_run: 'false', confirm: confirm ? 'true' : null });
+/** What adding these networks, one a line, would do. */
+export function compareTyped(list: ListName, networks: string): Promise<Imported> {
+  return send(list, new Blob([networks]), { dry_run: 'true', plain: 'true', doubtful: 'true' });
 }
 
+export function importFile(list: ListName, file: Blob, choice: Choice, confirm: boolean): Promise<Imported> {
+  return send(list, file, { dry_run: 'false', confirm: confirm ? 'true' : null, ...chosen(choice) });
+}
+
+function chosen({ set, doubtful }: Choice): Record<string, string | null> {
+  return { set: set.trim() === '' ? null : set.trim(), doubtful: String(doubtful) };
+}
+
+/** The host recognises the form from the content. */
 function send(list: ListName, file: Blob, params: Record<string, string | null>): Promise<Imported> {
-  // Some systems call a CSV file a spreadsheet.
-  const isCsv = file instanceof File && file.name.toLowerCase().endsWith('.csv');
-  const path = `/lists/${list}/import${api.query(params)}`;
-  return api.write('POST', path, file, { 'content-type': isCsv ? 'text/csv' : 'text/plain' });
+  return api.write('POST', `/lists/${list}/import${api.query(params)}`, file, { 'content-type': 'text/plain' });
 }
 
 /** How many lines have no effect because something is wrong with them. */
 export function leftOut(found: Imported): number {
-  return found.invalid + found.repeated + found.too_wide + found.never_block + found.allowlisted;
+  return found.invalid + found.repeated + found.too_wide + found.never_block + found.allowlisted + found.skipped + found.doubtful;
 }

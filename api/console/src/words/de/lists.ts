@@ -81,7 +81,11 @@ export const lists: Words['lists'] = {
   file: {
     title: { deny: 'Netze zum Sperren importieren', allow: 'Netze zum Erlauben importieren' },
     choose: 'Datei',
-    hint: 'Text mit einem Netz je Zeile und einer Notiz hinter #, oder eine CSV-Datei mit den Spalten network, expires und note. Von der Liste wird nichts entfernt.',
+    hint: 'Text, CSV, JSON oder die Ausgabe von fail2ban, ipset, nft, iptables, ufw, CrowdSec oder RouterOS. Von der Liste wird nichts entfernt.',
+    set: 'Nur dieses Set',
+    setHint: 'Wenn die Datei mehrere Sets, Jails oder Adresslisten hat. Leer: alle.',
+    form: (form) => `Erkannte Form: ${form}`,
+    doubtful: 'Auch private Netze und Hostadressen mit Präfix importieren',
     comparing: 'Die Datei wird mit der Liste verglichen…',
     submit: (n) => (n === 0 ? 'Nichts zu importieren' : `${many(n, 'Eintrag', 'Einträge')} importieren`),
     busy: 'Wird importiert…',

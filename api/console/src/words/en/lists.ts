@@ -81,7 +81,11 @@ export const lists = {
   file: {
     title: { deny: 'Import networks to deny', allow: 'Import networks to allow' },
     choose: 'File',
-    hint: 'Text with a network a line and a note behind #, or a CSV file with the columns network, expires and note. Nothing is removed from the list.',
+    hint: 'Text, CSV, JSON, or the output of fail2ban, ipset, nft, iptables, ufw, CrowdSec or RouterOS. Nothing is removed from the list.',
+    set: 'Only this set',
+    setHint: 'If the file has several sets, jails or address lists. Empty: all of them.',
+    form: (form: string) => `Read as ${form}`,
+    doubtful: 'Also import private networks and host addresses with a prefix',
     comparing: 'Comparing the file with the list…',
     submit: (n: number) => (n === 0 ? 'Nothing to import' : `Import ${many(n, 'entry', 'entries')}`),
     busy: 'Importing…',

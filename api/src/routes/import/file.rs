@@ -1,0 +1,163 @@
+//! The entries of an imported file, before they are compared with the list.
+
+use std::collections::BTreeSet;
+
+use ipnet::IpNet;
+use log_format::event::{AddressList, Text};
+use log_format::time::Timestamp;
+use projections::decide::{MAX_ALLOWED, MAX_DENIED, too_wide};
+use projections::lists::{self, AddressRange, End, Entry, Found, Wanted};
+
+use crate::dto::block::address_text;
+use crate::dto::list_entry::{Imported, ProblemKind};
+use crate::error::{ApiError, Code};
+
+/// Maximum lines of a file: the longest list with three comments for each network. Also the maximum
+/// of networks with repeated ones, since a range may become hundreds.
+const MOST_LINES: usize = 1_000_000;
+/// Networks that a host uses for itself and its customers: private, shared and unique local.
+const PRIVATE: [&str; 5] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
+
+/// What a line says about a network. Whatever it leaves out stays as the list has it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct FileEntry {
+    pub(super) network: IpNet,
+    /// When it expires; `Some(None)`: never.
+    pub(super) until: Option<Option<Timestamp>>,
+    pub(super) note: Option<Text>,
+}
+
+/// How a file is read.
+pub(super) struct Options {
+    pub(super) list: AddressList,
+    pub(super) set: Option<String>,
+    pub(super) is_plain: bool,
+    /// Whether private networks and host addresses with a prefix are taken.
+    pub(super) takes_doubtful: bool,
+    pub(super) now: Timestamp,
+}
+
+/// The entries of a file: each network once, with its line.
+pub(super) struct File {
+    pub(super) list: AddressList,
+    pub(super) entries: Vec<(usize, FileEntry)>,
+    pub(super) answer: Imported,
+    seen: BTreeSet<IpNet>,
+    private: Vec<IpNet>,
+    networks: usize,
+    cut_notes: usize,
+}
+
+/// How many networks a list can hold.
+pub(super) const fn capacity(list: AddressList) -> usize {
+    match list {
+        AddressList::Allow => MAX_ALLOWED,
+        AddressList::Deny => MAX_DENIED,
+    }
+}
+
+impl File {
+    /// Reads a file. One that is no list has a single line left out, with the reason.
+    pub(super) fn read(bytes: &[u8], options: &Options) -> Result<Self, ApiError> {
+        let Options { list, set, is_plain, .. } = options;
+        let too_large =
+            |excess: String| ApiError::new(Code::BodyTooLarge, format!("{excess}; nothing was imported"));
+        let lines = bytes.split_inclusive(|byte| *byte == b'\n').count();
+        if MOST_LINES < lines {
+            return Err(too_large(format!("the file has more than {MOST_LINES} lines")));
+        }
+        let mut file = Self::new(*list);
+        let wanted = Wanted { list: *list, set: set.as_deref(), is_plain: *is_plain };
+        let summary = lists::read(bytes, wanted, &mut |line, found| file.add(line, found, options));
+        if file.is_too_long() {
+            let most = capacity(*list);
+            return Err(too_large(format!(
+                "the file has more than {most} networks, the most that the list can hold"
+            )));
+        }
+        match summary {
+            Ok(summary) => {
+                let Self { answer, cut_notes, .. } = &mut file;
+                (answer.form, answer.lines, answer.remarks) =
+                    (Some(summary.form), summary.lines, summary.remarks);
+                let cut = format!("notes are cut to {} characters; {cut_notes} had more", Text::MAX_NOTE);
+                answer.remarks.extend((0 < *cut_notes).then_some(cut));
+            }
+            Err(unreadable) => {
+                file = Self::new(*list);
+                file.answer.lines = lines;
+                file.answer.leave_out(1, ProblemKind::Invalid, unreadable.to_string());
+            }
+        }
+        Ok(file)
+    }
+
+    fn new(list: AddressList) -> Self {
+        let private = PRIVATE.iter().filter_map(|network| network.parse().ok());
+        Self {
+            list,
+            entries: Vec::new(),
+            answer: Imported::default(),
+            seen: BTreeSet::new(),
+            private: private.filter(|_| list == AddressList::Deny).collect(),
+            networks: 0,
+            cut_notes: 0,
+        }
+    }
+
+    fn is_too_long(&self) -> bool {
+        capacity(self.list) < self.entries.len() || MOST_LINES < self.networks
+    }
+
+    fn add(&mut self, line: usize, found: Found<'_>, options: &Options) {
+        let Entry { range, end, note, is_end_assumed: _ } = match found {
+            _ if self.is_too_long() => return,
+            Ok(entry) => entry,
+            Err(skip) => {
+                let kind = if skip.is_unread() { ProblemKind::Invalid } else { ProblemKind::Skipped };
+                return self.answer.leave_out(line, kind, skip.to_string());
+            }
+        };
+        self.networks += range.networks().count();
+        let until = match end {
+            End::Unsaid => None,
+            End::Never => Some(None),
+            End::At(until) | End::Local(until) => Some(Some(until)),
+            End::After(left) => Some(Some(options.now.after(left))),
+            End::Unreadable(reason) => return self.answer.leave_out(line, ProblemKind::Invalid, reason),
+        };
+        if let Some((network, shortest)) = range.networks().find_map(|one| Some((one, too_wide(&one)?))) {
+            let reason = format!("{network} is wider than /{shortest}; use smaller networks");
+            return self.answer.leave_out(line, ProblemKind::TooWide, reason);
+        }
+        let is_new = range.networks().any(|network| !self.seen.contains(&network));
+        if let Some(reason) = self.doubt(range).filter(|_| is_new && !options.takes_doubtful) {
+            return self.answer.leave_out(line, ProblemKind::Doubtful, reason);
+        }
+        self.cut_notes +=
+            usize::from(note.as_ref().is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
+        let note = note.map(|note| Text::note(&note));
+        // Many lines have the same note: it is kept once.
+        let before = self.entries.last().and_then(|(_, before)| before.note.clone());
+        let note = if before == note { before } else { note };
+        for network in range.networks() {
+            if self.seen.insert(network) {
+                self.entries.push((line, FileEntry { network, until, note: note.clone() }));
+            } else {
+                let reason = format!("an earlier line has {network} already");
+                self.answer.leave_out(line, ProblemKind::Repeated, reason);
+            }
+        }
+    }
+
+    /// Why a person must confirm a range.
+    fn doubt(&self, range: AddressRange) -> Option<String> {
+        let meets =
+            |network: &IpNet| self.private.iter().any(|own| own.contains(network) || network.contains(own));
+        if let Some(network) = range.networks().find(meets) {
+            return Some(format!("{} is private, and your own systems may be in it", address_text(network)));
+        }
+        let (host, network) = (range.host()?, range.networks().next()?);
+        Some(format!("{host}/{} may mean one address or all of {network}", network.prefix_len()))
+    }
+}

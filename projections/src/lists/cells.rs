@@ -1,0 +1,97 @@
+//! Cuts the rows of a table into cells.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use super::columns::MOST_COLUMNS;
+use super::words::{head, offset};
+
+/// Maximum bytes of a quoted cell. A quote that is not closed by then is part of the text.
+const LONGEST_QUOTED: usize = 32 << 10;
+
+/// The trimmed cells of a row.
+pub(super) type Row<'a> = Vec<Cow<'a, str>>;
+
+/// How a table's rows are cut.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Cut {
+    /// At this character, with quotes as in RFC 4180.
+    At(char),
+    /// At spaces.
+    Spaces,
+    /// Below the names of the columns, which cover these characters of their line.
+    Aligned(Vec<Range<usize>>),
+}
+
+impl Cut {
+    /// The columns that a line of names or of dashes marks; `gap` separates them.
+    pub(super) fn below(line: &str, gap: &str) -> Self {
+        let names = line.split(gap).map(str::trim).filter(|name| !name.is_empty()).take(MOST_COLUMNS);
+        Self::Aligned(names.map(|name| span(line, name)).collect())
+    }
+
+    /// The rows of a text, each with its own text.
+    pub(super) fn rows<'a>(&self, text: &'a str) -> impl Iterator<Item = (&'a str, Row<'a>)> {
+        let mut rest = text;
+        std::iter::from_fn(move || {
+            let whole = Some(rest).filter(|rest| !rest.is_empty())?;
+            let (line, behind) = whole.split_once('\n').unwrap_or((whole, ""));
+            let (row, behind) = match self {
+                Self::At(separator) => separated(whole, *separator),
+                Self::Spaces => (line.split_whitespace().take(MOST_COLUMNS).map(Cow::from).collect(), behind),
+                Self::Aligned(columns) => (aligned(head(line, 1_024), columns), behind),
+            };
+            rest = behind;
+            Some((whole.get(..whole.len() - behind.len())?, row))
+        })
+    }
+}
+
+/// The cells of the first row, and the text behind that row.
+fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
+    let (mut row, mut rest) = (Vec::new(), text);
+    loop {
+        let (cell, behind) = in_quotes(rest, separator).unwrap_or_else(|| {
+            let (cell, behind) = rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
+            (cell.trim().into(), behind)
+        });
+        row.extend((row.len() < MOST_COLUMNS).then_some(cell));
+        match behind.strip_prefix(separator) {
+            Some(next) => rest = next,
+            None => return (row, behind.strip_prefix('\n').unwrap_or(behind)),
+        }
+    }
+}
+
+fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
+    let inner = text.trim_start_matches(' ').strip_prefix('"')?;
+    let mut quotes = head(inner, LONGEST_QUOTED).match_indices('"').map(|(place, _)| place).peekable();
+    let end = loop {
+        let place = quotes.next()?;
+        if quotes.next_if_eq(&(place + 1)).is_none() {
+            break place;
+        }
+    };
+    let (cell, behind) = (inner.get(..end)?.trim(), inner.get(end + 1..)?.trim_start_matches(' '));
+    let cell = if cell.contains('"') { cell.replace("\"\"", "\"").into() } else { cell.into() };
+    (behind.is_empty() || behind.starts_with([separator, '\n'])).then_some((cell, behind))
+}
+
+/// A word belongs to the last column that begins before its end, so numbers may be set right.
+fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
+    let mut cells: Vec<Option<Range<usize>>> = vec![None; columns.len()];
+    for word in line.split_whitespace() {
+        let (place, start) = (span(line, word), offset(line, word));
+        let below = columns.iter().position(|column| column.start < place.end && place.start < column.end);
+        let column = below.or_else(|| columns.iter().rposition(|column| column.start < place.end));
+        if let Some(cell) = cells.get_mut(column.unwrap_or_default()) {
+            *cell = Some(cell.as_ref().map_or(start, |cell| cell.start)..start + word.len());
+        }
+    }
+    cells.into_iter().map(|cell| cell.and_then(|cell| line.get(cell)).unwrap_or_default().into()).collect()
+}
+
+fn span(line: &str, word: &str) -> Range<usize> {
+    let start = super::words::before(line, word).chars().count();
+    start..start + word.chars().count()
+}

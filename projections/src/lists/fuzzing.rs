@@ -1,0 +1,27 @@
+//! What must hold for any bytes. The fuzzer and the tests call it.
+
+use log_format::event::AddressList;
+
+use super::{Wanted, read};
+use crate::feeds;
+
+/// Reads bytes for both lists and as a feed.
+///
+/// # Panics
+///
+/// If an entry has no line of the file, or a feed's stored form is read as something else.
+pub fn list(bytes: &[u8]) {
+    for list in [AddressList::Allow, AddressList::Deny] {
+        let mut last = 0;
+        let summary = read(bytes, Wanted { list, set: None, is_plain: false }, &mut |line, found| {
+            assert!(0 < line);
+            assert!(found.ok().is_none_or(|entry| entry.range.networks().next().is_some()));
+            last = last.max(line);
+        });
+        assert!(summary.ok().is_none_or(|summary| last <= summary.lines));
+    }
+    if let Ok(read) = feeds::read(bytes, &[]) {
+        let again = feeds::read(read.named.write().as_bytes(), &[]);
+        assert_eq!(again.map(|again| (again.named, again.left_out)), Ok((read.named, 0)));
+    }
+}

@@ -1,0 +1,95 @@
+//! `iptables-save`, `iptables -S`, `iptables -L -n`, and scripts of such rules.
+
+use super::range::AddressRange;
+use super::sink::{Facts, PORTS, Sink, Skip};
+use super::verdict::Verdict;
+use super::words::{MOST_WORDS, content, split, unquoted, value};
+
+const CHAIN: [&str; 4] = ["-A", "-I", "--append", "--insert"];
+const SOURCE: [&str; 4] = ["-s", "--source", "--src", "--src-range"];
+const DESTINATION: [&str; 4] = ["-d", "--destination", "--dst", "--dst-range"];
+const ANYWHERE: [&str; 3] = ["anywhere", "0.0.0.0/0", "::/0"];
+
+pub(super) fn is_line(line: &str) -> bool {
+    let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+    let is_rule = value(&words, &CHAIN).is_some() && value(&words, &["-j", "--jump"]).is_some();
+    is_rule || line == "*filter" || (line.starts_with("Chain ") && line.ends_with(')'))
+}
+
+pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
+    // The chain of a listing, and the column of its targets.
+    let (mut chain, mut target) = ("", None);
+    for line in content(text) {
+        let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+        if let ["Chain", name, ..] = words.as_slice() {
+            chain = name;
+        } else if words.ends_with(&["source", "destination"]) {
+            target = words.iter().position(|word| *word == "target");
+        } else if let Some(listed) = target.and_then(|target| words.get(target..)) {
+            listed_rule(line, (chain, listed), sink);
+        } else if value(&words, &SOURCE).or(value(&words, &DESTINATION)).is_some() {
+            rule(line, &words, sink);
+        } else if words.first().is_some_and(|word| AddressRange::parse(word).is_some()) {
+            sink.skip(line, Skip::Neither);
+        }
+    }
+}
+
+fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
+    let Some(sources) = value(words, &SOURCE) else { return sink.skip(line, Skip::Destination) };
+    let is_negated =
+        sources == "!" || words.windows(2).any(|pair| matches!(pair, ["!", flag] if SOURCE.contains(flag)));
+    if is_negated {
+        return sink.skip(line, Skip::Excepted);
+    }
+    let verdict = match (value(words, &CHAIN), value(words, &["-j", "--jump"])) {
+        (None, _) => Verdict::Disabled,
+        (Some(chain), target) => verdict(chain, target.unwrap_or_default()),
+    };
+    if value(words, &["-p", "--dport", "--dports", "-d"]).is_some() {
+        sink.remark(PORTS);
+    }
+    let facts = Facts {
+        verdict: Some(verdict),
+        note: value(words, &["--comment"]).map(unquoted),
+        ..Facts::default()
+    };
+    sources.split(',').for_each(|source| sink.word(line, source, facts.clone()));
+}
+
+/// A row of a listing, from its target on.
+fn listed_rule(line: &str, (chain, words): (&str, &[&str]), sink: &mut Sink<'_>) {
+    // Without `-n` a source may be a name, and the address behind it is still the destination.
+    let is_place =
+        |word: &&str| *word == "anywhere" || word.contains("::") || 1 < word.split(['.', ':']).count();
+    let mut places = words.iter().skip(2).copied().filter(is_place);
+    let (Some(source), Some(destination)) = (places.next(), places.next()) else { return };
+    let note =
+        line.split_once("/* ").and_then(|(_, rest)| rest.split_once(" */")).map(|(note, _)| note.into());
+    let verdict = Some(verdict(chain, words.first().unwrap_or(&"")));
+    match (ANYWHERE.contains(&source), ANYWHERE.contains(&destination)) {
+        (true, true) => {}
+        (true, false) => sink.skip(line, Skip::Destination),
+        (false, _) if source.starts_with('!') => sink.skip(line, Skip::Excepted),
+        (false, is_anywhere) => {
+            if !is_anywhere || line.contains("dpt") {
+                sink.remark(PORTS);
+            }
+            sink.word(line, source, Facts { verdict, note, ..Facts::default() });
+        }
+    }
+}
+
+/// A target may be a chain such as `LOG_DROP`. In outgoing chains the source is the host itself.
+fn verdict(chain: &str, target: &str) -> Verdict {
+    let has = |name: &str, parts: &[&str]| parts.iter().any(|part| name.to_ascii_uppercase().contains(part));
+    if has(chain, &["OUTPUT", "POSTROUTING"]) {
+        Verdict::Destination
+    } else if has(target, &["DROP", "REJECT", "TARPIT"]) {
+        Verdict::Deny
+    } else if target == "ACCEPT" {
+        Verdict::Allow
+    } else {
+        Verdict::Neither
+    }
+}

@@ -1,0 +1,155 @@
+//! JSON and JSON lines: arrays of addresses, and objects that are read like the rows of a table.
+
+use std::borrow::Cow;
+
+use super::columns::{Columns, MOST_COLUMNS, Role};
+use super::json_value::{Value, values};
+use super::range::AddressRange;
+use super::sink::{Facts, Sink};
+use super::verdict::{Verdict, is_among};
+use super::words::{content, head};
+use super::{Unreadable, nft};
+
+/// Keys by which a provider's JSON is recognised.
+const PROVIDERS: [(&str, &str); 5] = [
+    ("\"sblid\"", "Spamhaus' JSON"),
+    ("\"abuseConfidenceScore\"", "AbuseIPDB's JSON"),
+    ("\"scenario\"", "CrowdSec's JSON"),
+    ("\"ipaddress\"", "APIBan's JSON"),
+    ("[{'", FAIL2BAN),
+];
+const FAIL2BAN: &str = "fail2ban's bans";
+/// Members that describe a list, and are not part of it.
+const ABOUT: &str = "meta metadata links";
+
+/// `[2001:db8::7]:5060`, `[ 1] …` and `[blocked]` are no JSON.
+pub(super) fn is_start(head: &str) -> bool {
+    let mut start = content(head).flat_map(str::chars).filter(|character| !character.is_whitespace());
+    matches!(
+        (start.next(), start.next()),
+        (Some('{'), Some('"' | '\'' | '}')) | (Some('['), Some('"' | '\'' | '{' | '[' | ']'))
+    )
+}
+
+pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable> {
+    let provider = PROVIDERS.iter().find(|(key, _)| head(text, 4_096).contains(key));
+    let mut form = provider.map_or("JSON", |(_, form)| form);
+    let verdict = (form == FAIL2BAN).then_some(Verdict::Deny);
+    let mut reader = Reader { sink, known: None };
+    for value in values(text) {
+        let value = value.map_err(|rest| Unreadable::Json(reader.sink.line(rest)))?;
+        let is_set = |found: Value<'_>| !matches!(found.raw(), "null" | "false" | "[]" | "\"\"" | "0");
+        if value.get("error").or_else(|| value.get("errors")).is_some_and(is_set) {
+            return Err(Unreadable::Message);
+        } else if let Some(objects) = value.get("nftables") {
+            nft::read_json(objects, reader.sink);
+            form = "nftables' JSON";
+        } else if let (Some(addresses), Some(id)) = (value.get("ipaddress"), value.get("ID")) {
+            reader.page(addresses, &id.text().unwrap_or_default())?;
+        } else {
+            reader.value(value, &Facts { verdict, ..Facts::default() })?;
+        }
+    }
+    Ok(form)
+}
+
+/// The keys of an object, each with whether it has an address.
+type Keys = Vec<(String, bool)>;
+
+struct Reader<'s, 'a> {
+    sink: &'s mut Sink<'a>,
+    /// The keys of the last object, and their meaning.
+    known: Option<(Keys, Option<Columns>)>,
+}
+
+impl Reader<'_, '_> {
+    /// A page of APIBan. Behind the last one the ID is `none`; errors are a text, not an array.
+    fn page(&mut self, addresses: Value<'_>, id: &str) -> Result<(), Unreadable> {
+        if addresses.text().is_some() || id == "unauthorized" {
+            return Err(Unreadable::Message);
+        }
+        if id != "none" {
+            let is_number = (1..=20).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_digit());
+            self.sink.next_page = is_number.then(|| id.to_owned());
+            self.value(addresses, &Facts::default())?;
+        }
+        Ok(())
+    }
+
+    fn value(&mut self, value: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
+        if value.is_object() {
+            return self.object(value, facts);
+        }
+        // An array of other words, such as tags, is not part of the list.
+        let is_list = value.items().filter_map(Value::text).any(|text| AddressRange::parse(&text).is_some());
+        for item in value.items() {
+            match item.text() {
+                Some(text) if is_list => self.sink.word(item.raw(), &text, facts.clone()),
+                Some(_) => {}
+                None => self.value(item, facts)?,
+            }
+        }
+        value.text().into_iter().for_each(|text| self.sink.word(value.raw(), &text, facts.clone()));
+        Ok(())
+    }
+
+    fn object(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
+        // An alert of CrowdSec also names the attacker's provider and the attacked system.
+        if let Some(decisions) = object.get("decisions") {
+            return decisions.items().try_for_each(|decision| self.value(decision, facts));
+        }
+        let is_list = |value: Value<'_>| {
+            let is_entry =
+                |item: Value<'_>| item.text().is_some_and(|text| AddressRange::parse(&text).is_some());
+            let is_record = |item: Value<'_>| item.members().any(|(_, member)| is_entry(member));
+            value.items().next().is_some_and(|item| is_entry(item) || is_record(item))
+        };
+        if !object.members().any(|(_, value)| is_list(value)) && self.record(object, facts)? {
+            return Ok(());
+        }
+        for (name, value) in object.members().filter(|(name, _)| !is_among(name, ABOUT)) {
+            if let Some(range) = AddressRange::parse(&name) {
+                let verdict = value.text().and_then(|text| Verdict::of_action(&text)).or(facts.verdict);
+                self.sink.range(value.raw(), range, Facts { verdict, note: value.text(), ..facts.clone() });
+            } else if value.text().is_none() {
+                self.value(value, &within(&name, facts))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads an object as a row, and returns whether it is one.
+    fn record(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<bool, Unreadable> {
+        let plain = object.members().filter_map(|(name, value)| Some((name, value.text()?)));
+        let (names, row): (Vec<_>, Vec<_>) = plain.take(MOST_COLUMNS).unzip();
+        let key = |(name, cell): (&Cow<'_, str>, &Cow<'_, str>)| {
+            (name.to_string(), AddressRange::parse(cell).is_some())
+        };
+        let keys: Vec<_> = names.iter().zip(&row).map(key).collect();
+        if self.known.as_ref().is_none_or(|(known, _)| *known != keys) {
+            let columns = Columns::named(&names, std::slice::from_ref(&row))?;
+            columns.iter().flat_map(|columns| &columns.doubts).for_each(|doubt| self.sink.remark(doubt));
+            self.known = Some((keys, columns));
+        }
+        if let Some((_, Some(columns))) = &self.known {
+            columns.row(object.raw(), &row, facts, self.sink);
+            return Ok(true);
+        }
+        let is_meant = |name: &str| name == "value" || matches!(Role::of(name, true), Role::Address(0..=2));
+        let wrong = names.iter().zip(&row).find(|(name, _)| is_meant(name));
+        wrong.into_iter().for_each(|(_, cell)| self.sink.unread(object.raw(), cell));
+        Ok(wrong.is_some())
+    }
+}
+
+/// The facts below a key: `allow` and a jail are sets, `data` is none.
+fn within<'a>(name: &'a str, facts: &Facts<'a>) -> Facts<'a> {
+    let role = Role::of(name, true);
+    let is_generic =
+        is_among(name, "data items results entries list new") || matches!(role, Role::Address(0..=3));
+    let verdict =
+        if facts.verdict.is_none() && role == Role::Destination { Some(Verdict::Destination) } else { None };
+    let verdict = facts.verdict.or(verdict).or(Verdict::of_action(name));
+    let is_set = !is_generic || Verdict::of_name(name).is_some();
+    Facts { verdict, set: if is_set { Some(name) } else { facts.set }, ..Facts::default() }
+}

@@ -1,0 +1,257 @@
+//! Text with an entry on each line, whatever stands around it.
+//!
+//! | a line | what it names |
+//! |---|---|
+//! | `198.51.100.0/24 # note`, `198.51.100.0/24 ; note` | the network, with its note |
+//! | `198.51.100.0 255.255.255.0`, `198.51.100.0 - 198.51.100.255`, `Name:198.51.100.0-198.51.100.255` | the range |
+//! | `198.51.100.0,198.51.100.255,24,EXAMPLE-NET` | the range, if the file's pairs look like ranges |
+//! | `7,ssh,198.51.100.7`, `deny from 198.51.100.7` | the first address, unless a word speaks against it |
+//! | three addresses side by side | each address |
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+
+use super::columns::Role;
+use super::range::{AddressRange, DASHES, address, masked, with_length};
+use super::sink::{Facts, Sink, Skip};
+use super::table::is_rule;
+use super::time::is_time;
+use super::verdict::{Verdict, is_among};
+use super::words::{MOST_WORDS, before, behind, content};
+
+const SEPARATORS: &str = ",;|\"'`[]{}()<>=";
+/// More words than this in front of an address make a sentence, such as a line of a log.
+const MOST_IN_FRONT: usize = 4;
+
+/// What the first lines say about a second column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Second {
+    /// An address there ends a range.
+    Last,
+    /// An address there is another entry.
+    Entry,
+    /// A number there is a prefix length.
+    Length,
+    Unknown,
+}
+
+/// Reads lines that are exactly an address or a network.
+pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
+    for line in content(text) {
+        match line.parse().or_else(|_| line.parse::<IpAddr>().map(IpNet::from)) {
+            Ok(network) => sink.range(line, AddressRange::of(network), Facts::default()),
+            Err(_) => sink.unread(line, line),
+        }
+    }
+    "plain text"
+}
+
+pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
+    let (second, mut around) = (second_column(head), Facts::default());
+    for (place, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
+        let (entry, note) =
+            line.split_once('#').map_or((line, None), |(entry, note)| (entry, Some(note.trim())));
+        let facts = Facts { note: note.map(Into::into), ..around.clone() };
+        if let Some(range) = AddressRange::parse(entry) {
+            sink.range(line, range, facts);
+        } else if let Some((word, range)) = first_range(entry) {
+            Line { text: entry, word, second }.read(range, facts, sink);
+        } else if let Some(verdict) = heading(entry, place) {
+            around.verdict = verdict;
+        } else {
+            sink.unread(line, line);
+        }
+    }
+    if second == Second::Last { "text with ranges" } else { "plain text" }
+}
+
+/// A line such as `[whitelist]` or `IP address`, and what it says about the lines below.
+fn heading(line: &str, place: usize) -> Option<Option<Verdict>> {
+    if 3 < words(line).count() || line.contains(['.', '/']) {
+        return None;
+    }
+    let role = Role::of(line, true);
+    let verdict = words(line).find_map(Verdict::of_action);
+    let verdict = verdict.or((place == 0 && role == Role::Destination).then_some(Verdict::Destination));
+    (verdict.is_some() || (place == 0 && role.is_known())).then_some(verdict)
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> + Clone {
+    text.split(|character: char| character.is_whitespace() || SEPARATORS.contains(character))
+        .filter(|word| !word.is_empty())
+}
+
+/// The first word with a range. A mistyped address ends the search: a later one is not meant.
+fn first_range(text: &str) -> Option<(&str, AddressRange)> {
+    let is_mistyped =
+        |word: &str| word.starts_with(|first: char| first.is_ascii_digit()) && 3 < word.split('.').count();
+    let found = words(text).map(|word| {
+        let labelled = || word.split_once(':').map(|(_, rest)| rest).filter(|rest| !rest.contains(':'));
+        match AddressRange::parse(word) {
+            Some(range) => (word, Some(range)),
+            None => labelled().map_or((word, None), |rest| (rest, AddressRange::parse(rest))),
+        }
+    });
+    let (word, range) = { found }.find(|(word, range)| range.is_some() || is_mistyped(word))?;
+    Some((word, range?))
+}
+
+fn second_column(head: &str) -> Second {
+    let (mut pairs, mut lengths, mut lines, mut has_list) = (Vec::new(), 0, 0, false);
+    for line in content(head).filter_map(|line| line.split('#').next()) {
+        let Some((word, range)) = first_range(line) else { continue };
+        let mut rest = words(behind(line, word));
+        let (next, third) = (rest.next().unwrap_or_default(), rest.next().and_then(AddressRange::parse));
+        lines += 1;
+        match (range.single(), address(next)) {
+            (Some(first), Some(mask)) if masked(first, mask).is_some() => {}
+            (_, Some(_)) if third.is_some() => has_list = true,
+            (Some(first), Some(last)) => pairs.push(AddressRange::new(first, last)),
+            (Some(first), None) => {
+                lengths += usize::from(with_length(first, next).is_some_and(|range| range.host().is_none()));
+            }
+            (None, _) => {}
+        }
+    }
+    let is_aligned = pairs.iter().flatten().any(|range| range.is_aligned());
+    let are_near = 1 < pairs.len() && pairs.iter().all(|range| range.is_some_and(AddressRange::is_near));
+    if !has_list && (is_aligned || are_near) {
+        Second::Last
+    } else if has_list || (lines == 1 && pairs.len() == 1) {
+        Second::Entry
+    } else if 0 < lengths && lengths == lines {
+        Second::Length
+    } else {
+        Second::Unknown
+    }
+}
+
+/// A line without its comment, and its first word with a range.
+struct Line<'a> {
+    text: &'a str,
+    word: &'a str,
+    second: Second,
+}
+
+impl<'a> Line<'a> {
+    fn read(&self, range: AddressRange, facts: Facts<'a>, sink: &mut Sink<'_>) {
+        let (range, last) = match self.joined(range) {
+            Ok(joined) => joined,
+            Err(skip) => return sink.skip(self.word, skip),
+        };
+        let rest = behind(self.text, last);
+        let facts = match self.verdict(range, rest) {
+            Ok(verdict) => Facts { verdict: verdict.or(facts.verdict), ..facts },
+            Err(skip) => return sink.skip(self.word, skip),
+        };
+        let is_range = |word: &str| AddressRange::parse(word).is_some();
+        let is_list = last == self.word
+            && !rest.trim_start().starts_with("; ")
+            && words(rest).next().is_some_and(is_range)
+            && (words(rest).nth(1).is_some_and(is_range)
+                || words(rest).nth(1).is_none() && self.may_be_two(range, rest));
+        if is_list {
+            sink.range(self.word, range, facts.clone());
+            return words(rest).for_each(|word| sink.word(word, word, facts.clone()));
+        }
+        if words(rest).take(MOST_WORDS).any(is_range) {
+            sink.remark("some lines have further addresses; only the first of each is read");
+        }
+        let mut cells = self.text.split([',', ';', '\t']).take(MOST_WORDS);
+        if cells.any(|cell| is_time(cell.trim_matches(['"', ' ']))) || words(rest).take(4).any(is_time) {
+            sink.remark("the times in this file are not read; name the columns, with 'expires' for the ends");
+        }
+        let note = rest.trim_matches(|sign: char| sign.is_whitespace() || ",;|\"-".contains(sign));
+        let is_note =
+            note.contains(char::is_alphanumeric) && words(before(self.text, self.word)).next().is_none();
+        let note = match facts.note {
+            Some(comment) if is_note => Some(format!("{note} # {comment}").into()),
+            comment => comment.or(is_note.then(|| note.into())),
+        };
+        sink.range(self.word, range, Facts { note, ..facts });
+    }
+
+    /// Whether two ranges that end a line are two entries, and not a source and its destination.
+    fn may_be_two(&self, range: AddressRange, rest: &str) -> bool {
+        let is_rule = words(before(self.text, self.word)).next().is_some();
+        let are_networks = range.single().is_none() && rest.contains('/');
+        !is_rule && (self.second == Second::Entry || are_networks)
+    }
+
+    /// An address with the mask or the end that follows it, and the last word of them.
+    fn joined(&self, range: AddressRange) -> Result<(AddressRange, &'a str), Skip> {
+        let mut rest = words(behind(self.text, self.word));
+        let (Some(first), Some(next)) = (range.single(), rest.next()) else { return Ok((range, self.word)) };
+        let third = rest.next().unwrap_or_default();
+        let is_rule = words(before(self.text, self.word)).next().is_some();
+        let is_dash = next.trim_matches(DASHES).is_empty() || (!is_rule && is_among(next, "to bis .."));
+        if let (true, Some(last)) = (is_dash, address(third)) {
+            let is_meant = |range: &AddressRange| next != "to" || range.is_near() || range.is_aligned();
+            return Ok((AddressRange::new(first, last).filter(is_meant).ok_or(Skip::NoRange)?, third));
+        }
+        if next == "/" || is_among(next, "netmask mask") {
+            return Ok((with_length(first, third).ok_or(Skip::NoRange)?, third));
+        }
+        if next.starts_with('/') && !next.starts_with("//") || self.second == Second::Length {
+            return Ok((with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?, next));
+        }
+        let Some(second) = address(next) else { return Ok((range, self.word)) };
+        if let Some(network) = masked(first, second) {
+            return Ok((network, next));
+        }
+        match (self.second, AddressRange::new(first, second)) {
+            (Second::Last, pair) => Ok((pair.ok_or(Skip::NoRange)?, next)),
+            (Second::Entry, _) if third.is_empty() || AddressRange::parse(third).is_some() => {
+                Ok((range, self.word))
+            }
+            (_, Some(pair)) if pair.is_aligned() => Ok((pair, next)),
+            (_, Some(pair)) if !pair.is_wider_than(16, 48) => Err(Skip::NoRange),
+            _ => Ok((range, self.word)),
+        }
+    }
+
+    /// What the words around a range say about it. Behind a leading range only a lone action counts,
+    /// so that no note decides.
+    fn verdict(&self, range: AddressRange, rest: &str) -> Result<Option<Verdict>, Skip> {
+        let front = before(self.text, self.word);
+        let in_front: Vec<&str> = words(front).take(MOST_WORDS).collect();
+        if !front.contains(char::is_alphabetic) {
+            let cell = rest
+                .split([',', '\t'])
+                .map(|cell| cell.trim_matches([' ', '"']))
+                .find(|cell| !cell.is_empty());
+            let verdict = cell
+                .and_then(|cell| if cell == "OK" { Some(Verdict::Allow) } else { Verdict::of_action(cell) });
+            return Ok(if front.ends_with('!') { Some(Verdict::Excepted) } else { verdict });
+        }
+        // The name in `Name:198.51.100.0-198.51.100.255` is free text.
+        if front.ends_with(':') && range.single().is_none() && self.word.contains('-') {
+            return Ok(None);
+        }
+        let has = |known: &str| in_front.iter().any(|word| is_among(word.trim_end_matches(':'), known));
+        if has("require") {
+            return Ok(Some(if has("not") { Verdict::Deny } else { Verdict::Allow }));
+        }
+        let is_destination = in_front.iter().any(|word| word.to_ascii_lowercase().starts_with("destination"));
+        if is_destination || has("to dst daddr out any") {
+            return Err(Skip::Destination);
+        }
+        if has("not except ! no") || front.ends_with('!') {
+            return Err(Skip::Excepted);
+        }
+        let actions =
+            in_front.iter().copied().chain(words(rest).take(MOST_WORDS)).filter_map(Verdict::of_action);
+        let verdict = { actions }
+            .find(|verdict| *verdict != Verdict::Neither)
+            .or(has("limit log").then_some(Verdict::Neither));
+        let is_prose = MOST_IN_FRONT < front.split_whitespace().count() || has("from by on at for is");
+        if verdict.is_none()
+            && is_prose
+            && !front.trim_end_matches([' ', '"']).ends_with([',', ';', '\t', '|'])
+        {
+            return Err(Skip::Sentence);
+        }
+        Ok(verdict)
+    }
+}

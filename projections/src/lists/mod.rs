@@ -1,0 +1,166 @@
+//! Reads lists of addresses as people and programs write them, for imports and feeds.
+//!
+//! ```text
+//!  bytes ──decode──> text ──recognise──> the reader of one form ──> Sink ──> entries, skipped lines
+//! ```
+//!
+//! A form's reader reports what the file says about an address. The sink alone decides whether that
+//! belongs on the wanted list, so a rule that allows never becomes a denial. Time and memory are
+//! linear in the size of the file. `projections/golden/lists` has a file of each form.
+
+mod cells;
+mod columns;
+mod decode;
+mod fail2ban;
+mod hosts_deny;
+mod ipset;
+mod iptables;
+mod json;
+mod json_value;
+mod lines;
+mod mikrotik;
+mod nft;
+mod range;
+mod sink;
+mod table;
+mod time;
+mod ufw;
+mod verdict;
+mod words;
+
+pub mod fuzzing;
+
+use std::borrow::Cow;
+
+use log_format::event::AddressList;
+use thiserror::Error;
+
+pub use self::range::AddressRange;
+use self::sink::Sink;
+pub use self::sink::Skip;
+pub use self::time::End;
+
+/// Bytes at the start of a file from which its form is recognised.
+const HEAD: usize = 64 << 10;
+
+/// What the caller wants from a file.
+#[derive(Debug, Clone, Copy)]
+pub struct Wanted<'a> {
+    /// The list that gets the entries.
+    pub list: AddressList,
+    /// Only this set, jail or address list.
+    pub set: Option<&'a str>,
+    /// Each line is one address or network, and no other form is recognised.
+    pub is_plain: bool,
+}
+
+/// Addresses that belong on the wanted list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entry<'a> {
+    /// The addresses.
+    pub range: AddressRange,
+    /// When the entry ends.
+    pub end: End,
+    /// Whether that is from a column without a name, which may also say when it began.
+    pub is_end_assumed: bool,
+    /// Its note, of any length; `None` if the file has no place for one.
+    pub note: Option<Cow<'a, str>>,
+}
+
+/// An entry, or the reason why a line has none.
+pub type Found<'a> = Result<Entry<'a>, Skip>;
+
+/// What is known about a file as a whole.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Summary {
+    /// Its form and unusual encoding, such as `CSV with semicolons in UTF-16`.
+    pub form: String,
+    /// Its lines.
+    pub lines: usize,
+    /// Assumptions that a person should check.
+    pub remarks: Vec<String>,
+    /// The `ID` with which APIBan gives the next page.
+    pub next_page: Option<String>,
+}
+
+/// Why a whole file cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum Unreadable {
+    /// It is not text.
+    #[error("the file is {0}")]
+    NotText(&'static str),
+    /// It is HTML or XML.
+    #[error("the file is a web page or XML; save the list itself as text, CSV or JSON")]
+    Markup,
+    /// It is a server's error message.
+    #[error("the file is an error message, not a list; download it again")]
+    Message,
+    /// No line has an address; this is the first of them.
+    #[error("the file has no IP address or network such as 192.0.2.0/24; line {0} has '{1}'")]
+    NoAddress(usize, String),
+    /// Its JSON is damaged in this line.
+    #[error("the JSON is damaged or cut off in line {0}; export it again")]
+    Json(usize),
+    /// It is a log.
+    #[error("the file is fail2ban's log, which also has ended bans; use `fail2ban-client banned`")]
+    Log,
+    /// The column with the addresses is unclear.
+    #[error("{0}; name the column that is meant 'network'")]
+    Columns(String),
+    /// The wanted set is not in the file.
+    #[error("the file has no set '{0}'; {1}")]
+    NoSuchSet(String, String),
+}
+
+/// Reads a file, and calls `take` for each entry and each skipped line, with its line from 1 on.
+/// After an error, the caller discards what it got.
+pub fn read(
+    file: &[u8],
+    wanted: Wanted<'_>,
+    take: &mut dyn FnMut(usize, Found<'_>),
+) -> Result<Summary, Unreadable> {
+    let (text, encoding) = decode::text(file)?;
+    let mut sink = Sink::new(&text, wanted, take);
+    let form =
+        if wanted.is_plain { lines::read_plain(&text, &mut sink) } else { any_form(&text, &mut sink)? };
+    sink.finish(encoding.map_or_else(|| form.to_owned(), |encoding| format!("{form} in {encoding}")))
+}
+
+/// Reads a text with the first reader that recognises it, and returns the name of its form.
+fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable> {
+    type Form = (fn(&str) -> bool, fn(&str, &mut Sink<'_>), &'static str);
+    const TOOLS: [Form; 7] = [
+        (fail2ban::is_line, fail2ban::read, "fail2ban's bans"),
+        (ipset::is_line, ipset::read, "ipset's sets"),
+        (nft::is_line, nft::read, "nftables' sets and rules"),
+        (iptables::is_line, iptables::read, "iptables' rules"),
+        (mikrotik::is_line, mikrotik::read, "MikroTik's address lists"),
+        (ufw::is_line, ufw::read, "ufw's rules"),
+        (hosts_deny::is_line, hosts_deny::read, "hosts.deny or hosts.allow"),
+    ];
+    let head = words::head(text, HEAD);
+    if words::content(head).next().is_some_and(is_markup) {
+        return Err(Unreadable::Markup);
+    }
+    if json::is_start(head) {
+        return json::read(text, sink);
+    }
+    if words::content(head).any(fail2ban::is_log_line) {
+        return Err(Unreadable::Log);
+    }
+    let tool = TOOLS.into_iter().find(|(is_line, ..)| words::content(head).any(is_line));
+    // A note in a spreadsheet may look like a line of a tool, and tools print aligned tables.
+    let table = table::recognise(head, tool.is_none())?;
+    Ok(match (table, tool) {
+        (Some(table), _) => table.read(text, sink),
+        (None, Some((_, read, name))) => {
+            read(text, sink);
+            name
+        }
+        (None, None) => lines::read(text, head, sink),
+    })
+}
+
+fn is_markup(line: &str) -> bool {
+    line.strip_prefix('<').is_some_and(|rest| !rest.starts_with(|next: char| next.is_ascii_digit()))
+}

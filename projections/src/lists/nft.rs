@@ -1,0 +1,241 @@
+//! `nft list set`, `nft list ruleset` and scripts for `nft -f`, as text and as JSON.
+//!
+//! A set means what the rules of the file do with it. Without such a rule its name decides.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use super::End;
+use super::json_value::Value;
+use super::sink::{Facts, PORTS, Sink};
+use super::verdict::Verdict;
+use super::words::{behind, head, offset, split, unquoted, value};
+
+/// Sets whose rules are remembered; real rule sets have some dozens.
+const MOST_SETS: usize = 4_096;
+/// Words of an element: an address with its timeout, counter and comment.
+const MOST_OPTIONS: usize = 32;
+/// Bytes of a comment that all addresses of a rule share.
+const LONGEST_COMMENT: usize = 2_048;
+const SIGNS: &str = "{},";
+const BLOCKS: [&str; 4] = ["table", "set", "map", "chain"];
+
+/// What the rules do with each set.
+#[derive(Default)]
+struct Uses(BTreeMap<String, Verdict>);
+
+impl Uses {
+    fn add(&mut self, operand: &str, verdict: Verdict) {
+        let Some(set) = operand.strip_prefix(['@', '$']).filter(|_| self.0.len() < MOST_SETS) else { return };
+        // "Drop all others" allows the set.
+        let verdict = if verdict == Verdict::Excepted { Verdict::Allow } else { verdict };
+        if verdict != Verdict::Neither {
+            let held = self.0.entry(set.to_owned()).or_insert(verdict);
+            *held = match (*held, verdict) {
+                (Verdict::Destination, other) | (other, Verdict::Destination) => other,
+                (one, other) if one == other => one,
+                _ => Verdict::Neither,
+            };
+        }
+    }
+
+    fn facts<'a>(&self, set: &'a str) -> Facts<'a> {
+        Facts { verdict: self.0.get(head(set, 256)).copied(), set: Some(set), ..Facts::default() }
+    }
+}
+
+/// What a rule with this action does with the addresses that it compares.
+fn verdict(field: &str, is_negated: bool, action: Option<Verdict>) -> Verdict {
+    match (field, is_negated, action) {
+        ("daddr", ..) => Verdict::Destination,
+        (_, true, Some(Verdict::Deny)) => Verdict::Excepted,
+        (_, false, Some(action)) => action,
+        _ => Verdict::Neither,
+    }
+}
+
+fn action(word: &str) -> Option<Verdict> {
+    matches!(word, "accept" | "drop" | "reject").then(|| Verdict::of_action(word)).flatten()
+}
+
+pub(super) fn is_line(line: &str) -> bool {
+    let words: Vec<&str> = split(line, SIGNS).skip_while(|word| *word == "nft").take(4).collect();
+    matches!(
+        words.as_slice(),
+        ["table", _, "{", ..]
+            | ["table", _, _, "{"]
+            | ["elements", "=", "{", ..]
+            | ["define", _, "=", _]
+            | ["add", "element" | "rule", ..]
+    )
+}
+
+pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
+    let mut uses = Uses::default();
+    for (operand, facts) in statements(text).filter_map(rule) {
+        uses.add(split(operand, SIGNS).next().unwrap_or_default(), facts.verdict.unwrap_or(Verdict::Neither));
+    }
+    let (mut set, mut has_addresses) = ("", true);
+    for statement in statements(text) {
+        let words: Vec<&str> = split(statement, SIGNS).skip_while(|word| *word == "nft").take(7).collect();
+        let list = statement.split_once('{').map_or("", |(_, list)| list);
+        match words.as_slice() {
+            ["set" | "map", name, ..] => (set, has_addresses) = (name, true),
+            ["type" | "typeof", ..] => {
+                has_addresses = statement.contains("addr") && !statement.contains("ether")
+            }
+            ["elements", ..] if has_addresses => elements(list, &uses.facts(set), sink),
+            ["define", name, "=", "{", ..] => elements(list, &uses.facts(name), sink),
+            ["add", "element", place @ ..] => {
+                let name = place.iter().take_while(|word| **word != "{").last().unwrap_or(&"");
+                elements(list, &uses.facts(name), sink);
+            }
+            _ => {
+                let Some((operand, facts)) = rule(statement) else { continue };
+                if statement.contains("dport") {
+                    sink.remark(PORTS);
+                }
+                match split(operand, SIGNS).next() {
+                    Some("{") => elements(operand.trim_start().trim_start_matches('{'), &facts, sink),
+                    Some(word) if !word.starts_with(['@', '$']) => sink.word(word, word, facts),
+                    _ => {}
+                }
+            }
+        }
+    }
+}
+
+/// The statements of a text; a list in braces may span lines.
+fn statements(text: &str) -> impl Iterator<Item = &str> {
+    const ENDS: [&str; 3] = ["\n", ";", "}"];
+    let mut words = split(text, "{};\n");
+    std::iter::from_fn(move || {
+        let first = words.find(|word| !ENDS.contains(word))?;
+        let mut depth = 0_usize;
+        let end = words.find(|word| {
+            let is_end = depth == 0 && (ENDS.contains(word) || (*word == "{" && BLOCKS.contains(&first)));
+            depth = (depth + usize::from(*word == "{")).saturating_sub(usize::from(*word == "}"));
+            is_end
+        });
+        text.get(offset(text, first)..end.map_or(text.len(), |end| offset(text, end)))
+    })
+}
+
+/// A rule from the addresses on that it compares, and what it does with them.
+fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
+    let words = split(statement, SIGNS);
+    let find = |name: &str| words.clone().find(|word| *word == name);
+    let field = find("saddr").or_else(|| find("daddr"))?;
+    let mut rest = split(behind(statement, field), SIGNS).peekable();
+    // The other fields of `ip saddr . udp dport`.
+    while rest.next_if_eq(&".").is_some() {
+        rest.nth(1);
+    }
+    let is_negated = rest.next_if_eq(&"!=").is_some();
+    let first = rest.find(|word| !matches!(*word, "==" | "vmap"))?;
+    let is_operand = first.starts_with(['@', '$', '{']) || first.contains(['.', ':']);
+    let note = words.clone().skip_while(|word| *word != "comment").nth(1);
+    let note = note.map(|note| unquoted(head(note, LONGEST_COMMENT)));
+    let verdict = Some(verdict(
+        field,
+        is_negated,
+        words.filter_map(action).last().filter(|_| !statement.contains("vmap")),
+    ));
+    let operand = statement.get(offset(statement, first)..).filter(|_| is_operand)?;
+    Some((operand, Facts { verdict, note, ..Facts::default() }))
+}
+
+/// The elements of a list, up to its closing brace.
+fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
+    let mut element = Vec::new();
+    for word in split(list, SIGNS).take_while(|word| *word != "}").chain([","]) {
+        if word != "," {
+            element.extend((element.len() < MOST_OPTIONS).then_some(word));
+            continue;
+        }
+        if let Some(address) = element.first() {
+            let end = value(&element, &["expires"]).or(value(&element, &["timeout"]));
+            let mapped = value(&element, &[":"]).map(|word| action(word).unwrap_or(Verdict::Neither));
+            let facts = Facts {
+                end: end.map_or(End::Unsaid, |end| End::lasting(end, None)),
+                note: value(&element, &["comment"]).map(unquoted).or(facts.note.clone()),
+                verdict: facts
+                    .verdict
+                    .filter(|held| *held == Verdict::Destination)
+                    .or(mapped)
+                    .or(facts.verdict),
+                set: facts.set,
+            };
+            match element.as_slice() {
+                [first, "-", last, ..] => sink.word(first, &format!("{first}-{last}"), facts),
+                _ => sink.word(address, address, facts),
+            }
+        }
+        element.clear();
+    }
+}
+
+/// Reads the array `nftables` of `nft -j`.
+pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
+    let mut uses = Uses::default();
+    for (operand, verdict) in objects.items().filter_map(|object| json_rule(object.get("rule")?)) {
+        uses.add(&operand.text().unwrap_or_default(), verdict);
+    }
+    for object in objects.items() {
+        if let Some(set) = object.get("set").or_else(|| object.get("map")).or_else(|| object.get("element")) {
+            let name = set.get("name").and_then(Value::text).unwrap_or_default();
+            let has_addresses = set.get("type").is_none_or(|kind| kind.raw().contains("ipv"));
+            let members = set.get("elem").filter(|_| has_addresses);
+            members
+                .into_iter()
+                .flat_map(Value::items)
+                .for_each(|one| json_element(one, uses.facts(&name), sink));
+        } else if let Some((operand, verdict)) = object.get("rule").and_then(json_rule) {
+            let facts = Facts { verdict: Some(verdict), ..Facts::default() };
+            match operand.get("set") {
+                Some(set) => set.items().for_each(|one| json_element(one, facts.clone(), sink)),
+                None if operand.raw().starts_with("\"@") => {}
+                None => json_element(operand, facts, sink),
+            }
+        }
+    }
+}
+
+fn json_rule(rule: Value<'_>) -> Option<(Value<'_>, Verdict)> {
+    let expressions = rule.get("expr")?;
+    let comparing = |field: &'static str| {
+        let mut matches = expressions.items().filter_map(|expression| expression.get("match"));
+        let is_field = |left: Value<'_>| left.raw().contains(field) && !left.raw().contains("ether");
+        matches.find(|found| found.get("left").is_some_and(is_field)).map(|found| (field, found))
+    };
+    let (field, found) = comparing("saddr").or_else(|| comparing("daddr"))?;
+    let action = expressions.items().flat_map(Value::members).find_map(|(name, _)| action(&name));
+    Some((found.get("right")?, verdict(field, found.get("op")?.text()? == "!=", action)))
+}
+
+fn json_element<'a>(element: Value<'a>, mut facts: Facts<'a>, sink: &mut Sink<'_>) {
+    let mut address = element;
+    if let Some(mapped) = element.items().nth(1) {
+        facts.verdict =
+            Some(mapped.members().find_map(|(name, _)| action(&name)).unwrap_or(Verdict::Neither));
+        address = element.items().next().unwrap_or(element);
+    }
+    if let Some(options) = address.get("elem") {
+        let end = options.get("expires").or_else(|| options.get("timeout")).and_then(Value::text);
+        // A last fraction of a second is shown as 0, which elsewhere means no end.
+        facts.end = end.map_or(End::Unsaid, |end| End::parse(&format!("{end} s"), None));
+        facts.note = options.get("comment").and_then(Value::text);
+        address = options.get("val").unwrap_or(address);
+    }
+    let address = address.get("concat").and_then(|parts| parts.items().next()).unwrap_or(address);
+    let prefix = || {
+        let prefix = address.get("prefix")?;
+        Some(Cow::from(format!("{}/{}", prefix.get("addr")?.text()?, prefix.get("len")?.text()?)))
+    };
+    let range = || {
+        let mut ends = address.get("range")?.items();
+        Some(Cow::from(format!("{}-{}", ends.next()?.text()?, ends.next()?.text()?)))
+    };
+    let word = address.text().or_else(prefix).or_else(range).unwrap_or(address.raw().into());
+    sink.word(element.raw(), &word, facts);
+}

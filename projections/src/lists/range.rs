@@ -1,0 +1,190 @@
+//! An address, a network or a range, as one word or cell of a list writes it.
+//!
+//! | written | what it names |
+//! |---|---|
+//! | `198.51.100.7`, `198.051.100.007`, `198.51.100.7:5060`, `Ip:198.51.100.7` | the address |
+//! | `198.51.100.0/24`, `198.51.100.0/255.255.255.0`, `198.51.100.0 0.0.0.255`, `198.51.100.*` | the network |
+//! | `198.51.100.5 - 198.51.100.9`, `198.51.100.5-9` | the range |
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use ipnet::{IpNet, IpSubnets, Ipv4Subnets, Ipv6Subnets};
+
+use crate::address::canonical_network;
+
+/// Maximum bytes of a range: two IPv6 addresses and a word before them.
+const LONGEST: usize = 128;
+/// The hyphen, and what word processors make of it.
+pub(super) const DASHES: [char; 4] = ['-', '\u{2013}', '\u{2014}', '\u{2212}'];
+
+/// Addresses from the first to the last, both included, of one family.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AddressRange {
+    first: IpAddr,
+    last: IpAddr,
+    /// The address that was written with a prefix, if it is not the first of its network.
+    host: Option<IpAddr>,
+}
+
+impl AddressRange {
+    /// `None` if the addresses are in the wrong order or of two families.
+    pub(super) fn new(first: IpAddr, last: IpAddr) -> Option<Self> {
+        (first.is_ipv4() == last.is_ipv4() && first <= last).then_some(Self { first, last, host: None })
+    }
+
+    pub(super) fn of(written: IpNet) -> Self {
+        let (network, address) = (canonical_network(written), written.addr().to_canonical());
+        let host = (address != network.addr()).then_some(address);
+        Self { first: network.network(), last: network.broadcast(), host }
+    }
+
+    /// Reads a word or a cell.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let text = Some(text.trim()).filter(|text| text.len() <= LONGEST)?;
+        let read = |text: &str| whole(text).or_else(|| whole(without_scope(text)?));
+        read(text).or_else(|| read(&narrowed(text)?))
+    }
+
+    /// The smallest set of networks with exactly these addresses: at most two for each bit of an
+    /// address.
+    pub fn networks(self) -> IpSubnets {
+        match (self.first, self.last) {
+            (IpAddr::V4(first), IpAddr::V4(last)) => IpSubnets::V4(Ipv4Subnets::new(first, last, 0)),
+            (first, last) => IpSubnets::V6(Ipv6Subnets::new(v6(first), v6(last), 0)),
+        }
+    }
+
+    /// Whether it has more addresses than a network with this prefix length of its family.
+    pub fn is_wider_than(self, length_v4: u8, length_v6: u8) -> bool {
+        let bits =
+            if self.first.is_ipv4() { 32_u8.saturating_sub(length_v4) } else { 128 - length_v6.min(128) };
+        let more = number(self.last) - number(self.first);
+        more.checked_shr(u32::from(bits)).is_some_and(|over| 0 < over)
+    }
+
+    /// The address in `203.0.113.7/24`, which may mean that address or its network.
+    pub const fn host(self) -> Option<IpAddr> {
+        self.host
+    }
+
+    /// The address, if it is only one.
+    pub(super) fn single(self) -> Option<IpAddr> {
+        (self.first == self.last).then_some(self.first)
+    }
+
+    /// Whether it begins and ends where networks do, which two unrelated addresses hardly ever do.
+    pub(super) fn is_aligned(self) -> bool {
+        let (first, last) = (number(self.first), number(self.last));
+        let is_network = self.networks().nth(1).is_none() && 7 <= last - first;
+        is_network || (first & 0xff == 0 && last & 0xff == 0xff)
+    }
+
+    /// Whether both ends are in one /24, or one /64 of IPv6.
+    pub(super) fn is_near(self) -> bool {
+        (number(self.first) ^ number(self.last)) >> if self.first.is_ipv4() { 8 } else { 64 } == 0
+    }
+}
+
+fn whole(text: &str) -> Option<AddressRange> {
+    if let Some(address) = address(text) {
+        return AddressRange::new(address, address);
+    }
+    if let Some((first, last)) = text.split_once(DASHES) {
+        let (first, last) = (address(first.trim())?, last.trim());
+        return AddressRange::new(first, address(last).or_else(|| with_last_number(first, last))?);
+    }
+    if text.ends_with(".*") {
+        return starting_with(text.trim_end_matches(".*"));
+    }
+    let (first, length) = text
+        .split_once('/')
+        .or_else(|| text.split_once(char::is_whitespace).filter(|(_, mask)| mask.contains('.')))?;
+    with_length(address_as_written(first.trim())?, length.trim())
+}
+
+/// The address behind CrowdSec's `Ip:` and `Range:`.
+fn without_scope(text: &str) -> Option<&str> {
+    let (scope, rest) = text.split_once(':')?;
+    ["ip", "range"].iter().any(|known| scope.eq_ignore_ascii_case(known)).then_some(rest.trim())
+}
+
+/// The text with ASCII for full-width digits and signs, and without joiners.
+fn narrowed(text: &str) -> Option<String> {
+    let narrow = |character: char| match character {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0),
+        '\u{200c}' | '\u{200d}' => None,
+        _ => Some(character),
+    };
+    (!text.is_ascii()).then(|| text.chars().filter_map(narrow).collect())
+}
+
+/// A canonical address, possibly with a port.
+pub(super) fn address(text: &str) -> Option<IpAddr> {
+    let address = address_as_written(text).or_else(|| Some(text.parse::<SocketAddr>().ok()?.ip()));
+    address.map(|address| address.to_canonical())
+}
+
+fn address_as_written(text: &str) -> Option<IpAddr> {
+    let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+    bare.parse().ok().or_else(|| padded(text).map(IpAddr::V4))
+}
+
+/// `198.051.100.007`: each number has three digits, so the zeros do not mean octal.
+fn padded(text: &str) -> Option<Ipv4Addr> {
+    let is_padded = text.len() == 15
+        && text.split('.').count() == 4
+        && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    let mut octets = [0; 4];
+    for (octet, digits) in octets.iter_mut().zip(text.split('.').filter(|_| is_padded)) {
+        *octet = digits.parse().ok().filter(|_| digits.len() == 3)?;
+    }
+    is_padded.then(|| octets.into())
+}
+
+fn with_last_number(first: IpAddr, last: &str) -> Option<IpAddr> {
+    let IpAddr::V4(first) = first else { return None };
+    let [a, b, c, _] = first.octets();
+    Some([a, b, c, last.parse().ok()?].into())
+}
+
+/// The network whose addresses begin with one to three numbers, such as `198.51.100`.
+pub(super) fn starting_with(numbers: &str) -> Option<AddressRange> {
+    let count = Some(numbers.split('.').count()).filter(|count| *count < 4)?;
+    let network = format!("{numbers}{}/{}", ".0".repeat(4 - count), 8 * count);
+    network.parse().ok().map(AddressRange::of)
+}
+
+/// The network of an address with a prefix length or a netmask.
+pub(super) fn with_length(address: IpAddr, length: &str) -> Option<AddressRange> {
+    match length.parse() {
+        Ok(length) => IpNet::new(address, length).ok().map(AddressRange::of),
+        // Behind a slash this is the netmask of all addresses, not a router's mask of one.
+        Err(_) if length == "0.0.0.0" => IpNet::new(address, 0).ok().map(AddressRange::of),
+        Err(_) => masked(address, address_as_written(length)?),
+    }
+}
+
+/// The network of an address with its netmask, or with the inverse mask of router access lists.
+pub(super) fn masked(address: IpAddr, mask: IpAddr) -> Option<AddressRange> {
+    let (IpAddr::V4(_), IpAddr::V4(mask)) = (address, mask) else { return None };
+    let length = |mask: u32| {
+        let ones = mask.leading_ones();
+        (ones + mask.trailing_zeros() == 32 && 8 <= ones).then_some(ones)
+    };
+    let length = length(mask.to_bits()).or_else(|| length(!mask.to_bits()))?;
+    IpNet::new(address, u8::try_from(length).ok()?).ok().map(AddressRange::of)
+}
+
+fn number(address: IpAddr) -> u128 {
+    match address {
+        IpAddr::V4(address) => address.to_bits().into(),
+        IpAddr::V6(address) => address.to_bits(),
+    }
+}
+
+fn v6(address: IpAddr) -> std::net::Ipv6Addr {
+    match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
+    }
+}

@@ -1,0 +1,217 @@
+//! Decides which addresses of a file belong on the wanted list, and keeps the file's summary.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use log_format::event::AddressList;
+use thiserror::Error;
+
+use super::range::AddressRange;
+use super::verdict::Verdict;
+use super::words::{offset, quoted};
+use super::{End, Entry, Found, Summary, Unreadable, Wanted};
+
+/// Sets that a remark names.
+const MOST_SETS: usize = 16;
+/// Remarks about one file.
+const MOST_REMARKS: usize = 8;
+
+/// The remark for a rule that is narrower than an entry.
+pub(super) const PORTS: &str = "some rules name a port or a destination; an entry counts for all of them";
+
+/// Why a line gives no entry.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum Skip {
+    /// It has no address.
+    #[error("'{0}' is not an IP address, network or range, such as 192.0.2.0/24")]
+    NoAddress(String),
+    /// It has two addresses without a recognisable relation.
+    #[error("two addresses that are not a range; write a range as '198.51.100.0 - 198.51.100.255'")]
+    NoRange,
+    /// It mentions an address.
+    #[error("the address is part of other text; put it on a line of its own")]
+    Sentence,
+    /// It belongs on the allowlist.
+    #[error("the file allows this address; `allow import` takes such lines")]
+    Allows,
+    /// It belongs on the denylist.
+    #[error("the file blocks this address; `deny import` takes such lines")]
+    Denies,
+    /// The name of its set belongs to the other list.
+    #[error("by its name, '{0}' belongs on the other list; choose this set to import it anyway")]
+    Named(String),
+    /// Another set is wanted.
+    #[error("it is not in the chosen set")]
+    OtherSet,
+    /// Its rule does something else.
+    #[error("the rule neither blocks nor allows the address")]
+    Neither,
+    /// Its rule is about packets to the address.
+    #[error("the address is a destination, and lists hold sources")]
+    Destination,
+    /// Its rule has an exception.
+    #[error("the rule makes an exception, which an entry cannot hold; add its networks by hand")]
+    Excepted,
+    /// It is switched off.
+    #[error("the entry is disabled, simulated or ended")]
+    Disabled,
+}
+
+impl Skip {
+    /// Whether the line was not understood; otherwise it was, and is not for this list.
+    pub const fn is_unread(&self) -> bool {
+        matches!(self, Self::NoAddress(_) | Self::NoRange | Self::Sentence)
+    }
+}
+
+/// What a file says about an address.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Facts<'a> {
+    pub(super) end: End,
+    pub(super) note: Option<Cow<'a, str>>,
+    pub(super) verdict: Option<Verdict>,
+    /// The set, jail or address list; the note of an entry without one.
+    pub(super) set: Option<&'a str>,
+}
+
+/// Receives what the reader of a form finds. Each `at` is a slice of the file's text.
+pub(super) struct Sink<'a> {
+    text: &'a str,
+    wanted: Wanted<'a>,
+    take: &'a mut dyn FnMut(usize, Found<'_>),
+    /// The last offset whose line is known, and that line.
+    place: (usize, usize),
+    /// The first sets: their number of entries, and what their names suggest.
+    sets: BTreeMap<String, (usize, Option<Verdict>)>,
+    has_address: bool,
+    has_wanted_set: bool,
+    first_unread: Option<(usize, String)>,
+    remarks: Vec<String>,
+    /// Only the place of a column says that it has ends.
+    pub(super) are_ends_assumed: bool,
+    pub(super) next_page: Option<String>,
+}
+
+impl<'a> Sink<'a> {
+    pub(super) fn new(text: &'a str, wanted: Wanted<'a>, take: &'a mut dyn FnMut(usize, Found<'_>)) -> Self {
+        Self {
+            text,
+            wanted,
+            take,
+            place: (0, 1),
+            sets: BTreeMap::new(),
+            has_address: false,
+            has_wanted_set: false,
+            first_unread: None,
+            remarks: Vec::new(),
+            are_ends_assumed: false,
+            next_page: None,
+        }
+    }
+
+    /// Reports a word or cell that should be an address, a network or a range.
+    pub(super) fn word(&mut self, at: &str, word: &str, facts: Facts<'_>) {
+        match AddressRange::parse(word) {
+            Some(range) => self.range(at, range, facts),
+            None => self.unread(at, word),
+        }
+    }
+
+    /// Reports addresses.
+    pub(super) fn range(&mut self, at: &str, range: AddressRange, facts: Facts<'_>) {
+        if let Some(skip) = self.objection(&facts) {
+            return self.skip(at, skip);
+        }
+        if matches!(facts.end, End::Local(_)) {
+            self.remark("times without a zone are read as UTC, and a date as the end of that day");
+        }
+        self.has_address = true;
+        let (line, note) = (self.line(at), facts.note.or(facts.set.map(Cow::Borrowed)));
+        (self.take)(line, Ok(Entry { range, end: facts.end, is_end_assumed: self.are_ends_assumed, note }));
+    }
+
+    /// Reports a text that is no address.
+    pub(super) fn unread(&mut self, at: &str, text: &str) {
+        let (line, text) = (self.line(at), quoted(text));
+        self.first_unread.get_or_insert_with(|| (line, text.clone()));
+        (self.take)(line, Err(Skip::NoAddress(text)));
+    }
+
+    /// Reports a line with an address that is not taken.
+    pub(super) fn skip(&mut self, at: &str, skip: Skip) {
+        self.has_address = true;
+        let line = self.line(at);
+        (self.take)(line, Err(skip));
+    }
+
+    /// Notes an assumption, once.
+    pub(super) fn remark(&mut self, remark: &str) {
+        if self.remarks.len() < MOST_REMARKS && !self.remarks.iter().any(|made| made == remark) {
+            self.remarks.push(remark.to_owned());
+        }
+    }
+
+    /// The line of a slice, from 1 on.
+    pub(super) fn line(&mut self, at: &str) -> usize {
+        let ((known, line), offset) = (self.place, offset(self.text, at));
+        let between = self.text.as_bytes().get(known.min(offset)..known.max(offset)).unwrap_or_default();
+        let breaks = memchr::memchr_iter(b'\n', between).count();
+        self.place = (offset, if known <= offset { line + breaks } else { line - breaks });
+        self.place.1
+    }
+
+    pub(super) fn finish(mut self, form: String) -> Result<Summary, Unreadable> {
+        let unread = self.first_unread.take().filter(|_| !self.has_address && !self.wanted.is_plain);
+        if let Some((line, text)) = unread {
+            return Err(Unreadable::NoAddress(line, text));
+        }
+        let sets: Vec<_> = self.sets.iter().map(|(name, (n, _))| format!("{} ({n})", quoted(name))).collect();
+        let has = format!("it has {}", if sets.is_empty() { "none".to_owned() } else { sets.join(", ") });
+        match self.wanted.set {
+            Some(set) if !self.has_wanted_set => return Err(Unreadable::NoSuchSet(quoted(set), has)),
+            None if 1 < sets.len() => self.remark(&format!("the file has several sets: {}", sets.join(", "))),
+            Some(_) | None => {}
+        }
+        let Self { text, remarks, next_page, .. } = self;
+        Ok(Summary { form, lines: text.lines().count(), remarks, next_page })
+    }
+
+    fn objection(&mut self, facts: &Facts<'_>) -> Option<Skip> {
+        let suggested = facts.set.and_then(|set| self.count(set));
+        let own = match self.wanted.list {
+            AddressList::Allow => Verdict::Allow,
+            AddressList::Deny => Verdict::Deny,
+        };
+        if self.wanted.set.is_some() && self.wanted.set != facts.set {
+            return Some(Skip::OtherSet);
+        }
+        self.has_wanted_set = true;
+        match facts.verdict {
+            Some(verdict) if verdict == own => None,
+            Some(Verdict::Allow) => Some(Skip::Allows),
+            Some(Verdict::Deny) => Some(Skip::Denies),
+            Some(Verdict::Neither) => Some(Skip::Neither),
+            Some(Verdict::Destination) => Some(Skip::Destination),
+            Some(Verdict::Excepted) => Some(Skip::Excepted),
+            Some(Verdict::Disabled) => Some(Skip::Disabled),
+            None => {
+                let is_other = self.wanted.set.is_none() && suggested.is_some_and(|verdict| verdict != own);
+                is_other.then(|| Skip::Named(quoted(facts.set.unwrap_or_default())))
+            }
+        }
+    }
+
+    /// Counts an entry of a set, and returns what the set's name suggests.
+    fn count(&mut self, set: &str) -> Option<Verdict> {
+        let set = super::words::head(set, 64);
+        if let Some((count, suggested)) = self.sets.get_mut(set) {
+            *count += 1;
+            return *suggested;
+        }
+        let suggested = Verdict::of_name(set);
+        if self.sets.len() < MOST_SETS {
+            self.sets.insert(set.to_owned(), (1, suggested));
+        }
+        suggested
+    }
+}

@@ -1,0 +1,43 @@
+//! `ufw status`, also `numbered` and `verbose`.
+
+use super::range::AddressRange;
+use super::sink::{Facts, PORTS, Sink, Skip};
+use super::verdict::Verdict;
+use super::words::{MOST_WORDS, content, split};
+
+const ACTIONS: [&str; 4] = ["ALLOW", "DENY", "REJECT", "LIMIT"];
+
+pub(super) fn is_line(line: &str) -> bool {
+    let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+    let is_rule = words.contains(&"Anywhere") && words.iter().any(|word| ACTIONS.contains(word));
+    is_rule || words == ["To", "Action", "From"] || line == "Status: active"
+}
+
+pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
+    for line in content(text) {
+        let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+        let place = words.iter().position(|word| ACTIONS.contains(word));
+        let Some((to, [action, from @ ..])) = place.and_then(|place| words.split_at_checked(place)) else {
+            continue;
+        };
+        let source = from.iter().copied().find(|word| !matches!(*word, "IN" | "OUT" | "FWD"));
+        match source.filter(|source| *source != "Anywhere" && !source.starts_with("Anywhere/")) {
+            Some(source) if !from.contains(&"OUT") && source.contains(['.', ':']) => {
+                if !to.contains(&"Anywhere") {
+                    sink.remark(PORTS);
+                }
+                let note = line.split_once('#').map(|(_, note)| note.trim().into());
+                let facts = Facts { verdict: Verdict::of_action(action), note, ..Facts::default() };
+                sink.word(line, without_protocol(source), facts);
+            }
+            _ if words.iter().any(|word| AddressRange::parse(without_protocol(word)).is_some()) => {
+                sink.skip(line, Skip::Destination);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn without_protocol(word: &str) -> &str {
+    word.trim_end_matches("/tcp").trim_end_matches("/udp")
+}

@@ -1,0 +1,136 @@
+//! A file of each form in `golden/lists`, and what is read from it in `golden/lists.expected`.
+
+#![expect(clippy::disallowed_methods, reason = "reads and writes golden files")]
+
+use std::fmt::Write as _;
+use std::fs;
+
+use log_format::event::AddressList;
+use projections::lists::{End, Entry, Wanted, fuzzing, read};
+use proptest::prelude::*;
+use proptest::sample::Index;
+
+const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden");
+const DENY: Wanted<'_> = Wanted { list: AddressList::Deny, set: None, is_plain: false };
+
+#[test]
+fn each_form_has_its_result() {
+    let all: String = samples()
+        .iter()
+        .map(|(name, text)| format!("== {name}\n{}\n", result(text.as_bytes(), DENY)))
+        .collect();
+    let path = format!("{GOLDEN}/lists.expected");
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        fs::write(&path, &all).unwrap();
+    }
+    let expected = fs::read_to_string(path).unwrap();
+    all.lines().zip(expected.lines()).for_each(|(line, expected)| assert_eq!(line, expected));
+    assert_eq!(all.len(), expected.len());
+}
+
+#[test]
+fn encodings_and_line_ends_change_nothing() {
+    for (name, text) in samples() {
+        let windows = text.replace('\n', "\r\n");
+        let marked = format!("\u{feff}{windows}");
+        let saved: [(Vec<u8>, &str); 7] = [
+            (marked.clone().into(), ""),
+            (text.replace('\n', "\r").into(), ""),
+            (text.replace("192.0.2", "\u{200b}\u{1b}[1m192.0.2").into(), ""),
+            (marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), " in UTF-16"),
+            (marked.encode_utf16().flat_map(u16::to_be_bytes).collect(), " in UTF-16"),
+            (windows.encode_utf16().flat_map(u16::to_le_bytes).collect(), " in UTF-16"),
+            (marked.chars().flat_map(|character| u32::from(character).to_le_bytes()).collect(), " in UTF-32"),
+        ];
+        for (bytes, encoding) in saved {
+            assert_eq!(result(&bytes, DENY).replace(encoding, ""), result(text.as_bytes(), DENY), "{name}");
+        }
+    }
+    let excel = result(b"network;note\n192.0.2.7;B\xfcro \x80\n", DENY);
+    assert_eq!(excel, "2: 192.0.2.7/32 # Büro €\nCSV with semicolons in Windows-1252\n");
+}
+
+#[test]
+fn the_allowlist_gets_what_a_file_allows_and_a_set_can_be_chosen() {
+    let taken = |name: &str, wanted| {
+        let read = result(&fs::read(format!("{GOLDEN}/lists/{name}")).unwrap(), wanted);
+        let words = read.lines().filter_map(|line| line.split(' ').nth(1));
+        words.filter(|word| word.contains('/')).collect::<Vec<_>>().join(" ")
+    };
+    let allow = Wanted { list: AddressList::Allow, ..DENY };
+    assert_eq!(taken("ufw.txt", allow), "198.51.100.0/24");
+    assert_eq!(taken("fail2ban-banned.txt", allow), "");
+    assert_eq!(taken("ipset-save.txt", Wanted { set: Some("whitelist"), ..DENY }), "192.0.2.8/32");
+    let missing = result(b"add a 192.0.2.7\n", Wanted { set: Some("b"), ..DENY });
+    assert_eq!(missing, "the file has no set 'b'; it has a (1)\n");
+}
+
+#[test]
+fn other_files_are_refused_with_their_kind() {
+    for (file, said) in [
+        (&b"PK\x03\x04\x14\0"[..], "save the sheet as CSV"),
+        (b"<!DOCTYPE html>\n192.0.2.7", "a web page"),
+        (b"{\"errors\": [{\"detail\": \"no key\", \"ip\": \"192.0.2.7\"}]}", "an error message"),
+        (&[3; 100], "not text"),
+    ] {
+        assert!(result(file, DENY).contains(said), "{said}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(2_000))]
+
+    /// The fuzzer's check on samples with pieces of other samples and random bytes in them.
+    #[test]
+    fn damaged_files_are_read_or_refused(
+        base in any::<Index>(),
+        edits in prop::collection::vec((any::<[Index; 3]>(), 0..24_usize, 0..8_usize, any::<Option<u8>>()), 1..6),
+    ) {
+        let samples = samples();
+        let mut file = base.get(samples).1.clone().into_bytes();
+        for ([place, other, from], taken, removed, byte) in edits {
+            let other = other.get(samples).1.as_bytes();
+            let place = place.index(file.len() + 1);
+            let piece = other[from.index(other.len())..].iter().copied().take(taken).chain(byte);
+            file.splice(place..file.len().min(place + removed), piece);
+        }
+        fuzzing::list(&file);
+    }
+}
+
+fn samples() -> &'static [(String, String)] {
+    static SAMPLES: std::sync::OnceLock<Vec<(String, String)>> = std::sync::OnceLock::new();
+    SAMPLES.get_or_init(|| {
+        let files = fs::read_dir(format!("{GOLDEN}/lists")).unwrap().map(Result::unwrap);
+        let mut samples: Vec<_> = files
+            .map(|file| (file.file_name().into_string().unwrap(), fs::read_to_string(file.path()).unwrap()))
+            .collect();
+        samples.sort();
+        samples
+    })
+}
+
+/// A line for each entry and each skipped line, then the form and the remarks; or the refusal.
+fn result(file: &[u8], wanted: Wanted<'_>) -> String {
+    let mut text = String::new();
+    let summary = read(file, wanted, &mut |line, found| {
+        writeln!(text, "{line}: {}", found.map_or_else(|skip| format!("- {skip}"), |entry| shown(&entry)))
+            .unwrap();
+    });
+    match summary {
+        Ok(summary) => summary
+            .remarks
+            .iter()
+            .fold(text + &summary.form + "\n", |text, remark| text + "! " + remark + "\n"),
+        Err(unreadable) => format!("{unreadable}\n"),
+    }
+}
+
+fn shown(Entry { range, end, note, is_end_assumed: _ }: &Entry<'_>) -> String {
+    let networks: Vec<String> = range.networks().map(|network| network.to_string()).collect();
+    let host = range.host().map(|host| format!(" written as {host}")).unwrap_or_default();
+    let end = if *end == End::Unsaid { String::new() } else { format!(" {end:?}") };
+    let note =
+        note.as_ref().filter(|note| !note.is_empty()).map(|note| format!(" # {}", note.replace('\n', "\\n")));
+    format!("{}{host}{end}{}", networks.join(" "), note.unwrap_or_default())
+}
