@@ -232,7 +232,7 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     }
     if ["new", "changed", "unchanged"].iter().all(|count| answer[count] == 0) {
         return Err(anyhow::anyhow!(
-            "nothing was imported: the file has no entry for the {}list",
+            "nothing was imported: the file has no usable entry for the {}list",
             list.name()
         )
         .into());

@@ -128,6 +128,7 @@ impl Pages {
         });
         match summary {
             _ if is_too_long => Err(FeedFileError::TooLong),
+            Ok(summary) if summary.is_sentence => Err(FeedFileError::NoList),
             Err(Unreadable::Markup | Unreadable::Message | Unreadable::NoAddress(..)) => {
                 Err(FeedFileError::NoList)
             }
@@ -341,6 +342,8 @@ mod tests {
     fn a_message_with_an_address_is_no_list() {
         for message in [
             "Too many requests from 198.51.100.7",
+            "Access denied for 198.51.100.7",
+            "{\"message\": \"slow down\", \"ip\": \"198.51.100.7\"}",
             "{\"error\": \"too many requests\", \"ip\": \"198.51.100.7\"}",
             "<html>\n<p>Your address: 198.51.100.7</p>",
         ] {

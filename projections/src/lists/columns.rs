@@ -51,6 +51,8 @@ pub(super) enum Role {
     /// Whether the row counts.
     On,
     Off,
+    /// Whether the row is on an allowlist.
+    Allows,
     Other,
 }
 
@@ -79,6 +81,7 @@ impl Role {
             (NOTE, Self::Note),
             (ACTION, Self::Action),
             ("enabled active aktiv blocked banned gesperrt", Self::On),
+            ("allow allowed *whitelist* *allowlist* trusted erlaubt", Self::Allows),
             ("disabled simulated deleted expired", Self::Off),
         ];
         if name == "expired" { Self::Off } else { by_name(&roles).unwrap_or(Self::Other) }
@@ -132,6 +135,16 @@ impl Columns {
         });
         let mut columns = Self { roles: roles.collect(), ..Self::default() };
         let name = |column: usize| format!("'{}'", quoted(names.get(column).map_or("", |name| name)));
+        let is_start = |column: &usize| {
+            ["start", "first"].iter().any(|word| name(*column).to_lowercase().contains(word))
+        };
+        let has_size = columns.find(Role::Last).or(columns.find(Role::Mask)).is_some();
+        if let Some(first) = columns.find(Role::First).filter(is_start).filter(|_| !has_size) {
+            return Err(Unreadable::Columns(format!(
+                "the ranges that begin in {} have no end or netmask",
+                name(first)
+            )));
+        }
         columns.settle_range(names, rows);
         columns.addresses = columns.best_addresses(names);
         let is_clear = |(column, verdict): &(usize, Option<Verdict>)| {
@@ -174,6 +187,7 @@ impl Columns {
             | Role::Action
             | Role::On
             | Role::Off
+            | Role::Allows
             | Role::Other => None,
         };
         columns.doubts = columns.roles.iter().enumerate().filter_map(doubt).collect();
@@ -262,6 +276,9 @@ impl Columns {
                 (*role == Role::On && is_among(cell, NO)) || (*role == Role::Off && is_among(cell, YES));
             if is_off || (*role == Role::Action && cell.starts_with("(simul)")) {
                 return Some(Verdict::Disabled);
+            }
+            if *role == Role::Allows && is_among(cell, YES) {
+                return Some(Verdict::Allow);
             }
             cell.split(' ').next().filter(|_| *role == Role::Action).and_then(Verdict::of_action)
         });

@@ -25,16 +25,20 @@ pub(super) fn text(file: &[u8]) -> Result<(Cow<'_, str>, Option<&'static str>), 
     if let Some((_, what)) = NOT_TEXT.iter().find(|(start, _)| file.starts_with(start)) {
         return Err(Unreadable::NotText(what));
     }
-    let zeros =
-        |from: usize| file.iter().take(PROBE).skip(from).step_by(2).filter(|byte| **byte == 0).count();
-    let many = file.len().min(PROBE) / 4;
+    // In UTF-16 every other byte of ASCII text is zero; a line feed or a digit shows which one.
+    let is_wide = file.len().min(PROBE) / 4 < file.iter().take(PROBE).filter(|byte| **byte == 0).count();
+    let is_little = file.as_chunks().0.iter().find_map(|pair| match pair {
+        [b'\n' | b'0'..=b'9', 0] => Some(true),
+        [0, b'\n' | b'0'..=b'9'] => Some(false),
+        _ => None,
+    });
     let (text, encoding) = match file {
         [0xff, 0xfe, 0, 0, ..] => (utf32(file, u32::from_le_bytes), Some("UTF-32")),
         [0, 0, 0xfe, 0xff, ..] => (utf32(file, u32::from_be_bytes), Some("UTF-32")),
         [0xff, 0xfe, ..] => (utf16(file, u16::from_le_bytes), Some("UTF-16")),
         [0xfe, 0xff, ..] => (utf16(file, u16::from_be_bytes), Some("UTF-16")),
-        _ if many < zeros(1) => (utf16(file, u16::from_le_bytes), Some("UTF-16")),
-        _ if many < zeros(0) => (utf16(file, u16::from_be_bytes), Some("UTF-16")),
+        _ if is_wide && is_little == Some(true) => (utf16(file, u16::from_le_bytes), Some("UTF-16")),
+        _ if is_wide && is_little == Some(false) => (utf16(file, u16::from_be_bytes), Some("UTF-16")),
         _ => match std::str::from_utf8(file) {
             Ok(text) => (Cow::Borrowed(text), None),
             Err(_) => (windows(file), Some("Windows-1252")),
@@ -67,10 +71,10 @@ fn windows(file: &[u8]) -> Cow<'static, str> {
     chunks.flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().map(character))).collect()
 }
 
-/// Invisible characters that come with copied text. Joiners stay, since notes need them.
+/// Invisible characters and fixed spaces that come with copied text. Joiners stay, since notes need them.
 const fn needs_cleaning(character: char) -> bool {
-    matches!(character, '\0' | '\r' | '\u{1a}' | '\u{1b}' | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}'
-        | '\u{202a}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
+    matches!(character, '\0' | '\r' | '\u{1a}' | '\u{1b}' | '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}'
+        | '\u{202a}'..='\u{202f}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
 
 /// The text without those characters and without a terminal's colour codes.
@@ -83,6 +87,7 @@ fn cleaned(text: &str) -> String {
                 while characters.next_if(|next| next.is_ascii_digit() || *next == ';').is_some() {}
                 characters.next_if(char::is_ascii_alphabetic);
             }
+            '\u{a0}' | '\u{202f}' => clean.push(' '),
             _ if needs_cleaning(character) => {}
             _ => clean.push(character),
         }

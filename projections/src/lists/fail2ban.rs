@@ -4,7 +4,7 @@ use super::End;
 use super::range::address;
 use super::sink::{Facts, Sink};
 use super::verdict::Verdict;
-use super::words::content;
+use super::words::{content, split};
 
 const LIST: &str = "Banned IP list:";
 
@@ -29,13 +29,13 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             list.split_whitespace().for_each(|word| sink.word(word, word, facts.clone()));
         } else if line.starts_with(|first: char| first.is_ascii_hexdigit()) {
             // A terminal has wrapped the list.
-            line.split_whitespace().for_each(|word| sink.word(word, word, facts.clone()));
+            split(line, "").for_each(|word| sink.word(word, word, facts.clone()));
         }
     }
 }
 
 /// The address and the end in `192.0.2.7  2027-03-04 05:06:07 + 600 = 2027-03-04 05:16:07`.
-fn with_time(line: &str) -> Option<(&str, &str)> {
+pub(super) fn with_time(line: &str) -> Option<(&str, &str)> {
     let (front, end) =
         line.split_once(" = ").filter(|(front, _)| front.contains(" + ") && !front.contains('#'))?;
     let word = front.split_whitespace().next()?;

@@ -3,7 +3,7 @@
 use super::range::starting_with;
 use super::sink::{Facts, Sink, Skip};
 use super::verdict::{Verdict, is_among};
-use super::words::{head, is_comment, joined};
+use super::words::{begins_with_range, head, is_comment, joined};
 
 const DAEMONS: &str = "sshd vsftpd proftpd in.tftpd in.telnetd asterisk sendmail portmap rpcbind snmpd";
 
@@ -29,8 +29,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             is_bracketed = character == '[' || (is_bracketed && character != ']');
             character == ':' && !is_bracketed
         });
-        let Some(clients) = fields.nth(1) else {
-            sink.unread(line, line);
+        let Some(clients) = fields.nth(1).filter(|_| !begins_with_range(line)) else {
+            sink.skip(line, Skip::Stray);
             continue;
         };
         let verdict = fields.last().and_then(Verdict::of_action).or(named);

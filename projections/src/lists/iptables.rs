@@ -29,8 +29,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             listed_rule(line, (chain, listed), sink);
         } else if value(&words, &SOURCE).or(value(&words, &DESTINATION)).is_some() {
             rule(line, &words, sink);
-        } else if words.first().is_some_and(|word| AddressRange::parse(word).is_some()) {
-            sink.skip(line, Skip::Neither);
+        } else {
+            sink.stray(line);
         }
     }
 }
@@ -60,10 +60,15 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
 /// A row of a listing, from its target on.
 fn listed_rule(line: &str, (chain, words): (&str, &[&str]), sink: &mut Sink<'_>) {
     // Without `-n` a source may be a name, and the address behind it is still the destination.
-    let is_place =
-        |word: &&str| *word == "anywhere" || word.contains("::") || 1 < word.split(['.', ':']).count();
+    let is_name =
+        |word: &str| word.rsplit_once('.').is_some_and(|(_, last)| last.starts_with(char::is_alphabetic));
+    let is_place = |word: &&str| {
+        *word == "anywhere" || is_name(word) || AddressRange::parse(word.trim_start_matches('!')).is_some()
+    };
     let mut places = words.iter().skip(2).copied().filter(is_place);
-    let (Some(source), Some(destination)) = (places.next(), places.next()) else { return };
+    let (Some(source), Some(destination)) = (places.next(), places.next()) else {
+        return sink.unread(line, line);
+    };
     let note =
         line.split_once("/* ").and_then(|(_, rest)| rest.split_once(" */")).map(|(note, _)| note.into());
     let verdict = Some(verdict(chain, words.first().unwrap_or(&"")));

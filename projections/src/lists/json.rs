@@ -1,6 +1,7 @@
 //! JSON and JSON lines: arrays of addresses, and objects that are read like the rows of a table.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 
 use super::columns::{Columns, MOST_COLUMNS, Role};
 use super::json_value::{Value, values};
@@ -19,6 +20,8 @@ const PROVIDERS: [(&str, &str); 5] = [
     ("[{'", FAIL2BAN),
 ];
 const FAIL2BAN: &str = "fail2ban's bans";
+/// Keys of a list that say nothing about it.
+const LISTS: &str = "data items results entries list new";
 /// Members that describe a list, and are not part of it.
 const ABOUT: &str = "meta metadata links";
 
@@ -39,7 +42,9 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
     for value in values(text) {
         let value = value.map_err(|rest| Unreadable::Json(reader.sink.line(rest)))?;
         let is_set = |found: Value<'_>| !matches!(found.raw(), "null" | "false" | "[]" | "\"\"" | "0");
-        if value.get("error").or_else(|| value.get("errors")).is_some_and(is_set) {
+        let is_notice =
+            value.raw() == text.trim() && value.get("message").is_some() && !value.raw().contains('[');
+        if is_notice || value.get("error").or_else(|| value.get("errors")).is_some_and(is_set) {
             return Err(Unreadable::Message);
         } else if let Some(objects) = value.get("nftables") {
             nft::read_json(objects, reader.sink);
@@ -81,9 +86,14 @@ impl Reader<'_, '_> {
             return self.object(value, facts);
         }
         // An array of other words, such as tags, is not part of the list.
-        let is_list = value.items().filter_map(Value::text).any(|text| AddressRange::parse(&text).is_some());
+        let is_list = value.items().any(is_entry);
+        let is_table = value.items().take(8).any(is_record);
         for item in value.items() {
+            let is_flat = || item.is_object() && item.members().all(|(_, member)| member.text().is_some());
             match item.text() {
+                None if is_table && is_flat() && !is_record(item) && !item.raw().contains("metadata") => {
+                    self.sink.unread(item.raw(), item.raw());
+                }
                 Some(text) if is_list => self.sink.word(item.raw(), &text, facts.clone()),
                 Some(_) => {}
                 None => self.value(item, facts)?,
@@ -98,13 +108,14 @@ impl Reader<'_, '_> {
         if let Some(decisions) = object.get("decisions") {
             return decisions.items().try_for_each(|decision| self.value(decision, facts));
         }
-        let is_list = |value: Value<'_>| {
-            let is_entry =
-                |item: Value<'_>| item.text().is_some_and(|text| AddressRange::parse(&text).is_some());
-            let is_record = |item: Value<'_>| item.members().any(|(_, member)| is_entry(member));
+        // `{"ip": …, "related": […]}` is a row; `{"server": …, "bans": […]}` is not.
+        let has_own_address =
+            LazyCell::new(|| object.members().any(|(name, value)| is_entry(value) && is_address_key(&name)));
+        let is_list = |(name, value): (Cow<'_, str>, Value<'_>)| {
             value.items().next().is_some_and(|item| is_entry(item) || is_record(item))
+                && (!*has_own_address || is_among(&name, LISTS) || Verdict::of_name(&name).is_some())
         };
-        if !object.members().any(|(_, value)| is_list(value)) && self.record(object, facts)? {
+        if !object.members().any(is_list) && self.record(object, facts)? {
             return Ok(());
         }
         for (name, value) in object.members().filter(|(name, _)| !is_among(name, ABOUT)) {
@@ -135,18 +146,29 @@ impl Reader<'_, '_> {
             columns.row(object.raw(), &row, facts, self.sink);
             return Ok(true);
         }
-        let is_meant = |name: &str| name == "value" || matches!(Role::of(name, true), Role::Address(0..=2));
+        let is_meant = |name: &str| name == "value" || is_address_key(name);
         let wrong = names.iter().zip(&row).find(|(name, _)| is_meant(name));
         wrong.into_iter().for_each(|(_, cell)| self.sink.unread(object.raw(), cell));
         Ok(wrong.is_some())
     }
 }
 
+fn is_entry(value: Value<'_>) -> bool {
+    value.text().is_some_and(|text| AddressRange::parse(&text).is_some())
+}
+
+fn is_record(value: Value<'_>) -> bool {
+    value.members().any(|(_, member)| is_entry(member))
+}
+
+fn is_address_key(name: &str) -> bool {
+    matches!(Role::of(name, true), Role::Address(0..=2))
+}
+
 /// The facts below a key: `allow` and a jail are sets, `data` is none.
 fn within<'a>(name: &'a str, facts: &Facts<'a>) -> Facts<'a> {
     let role = Role::of(name, true);
-    let is_generic =
-        is_among(name, "data items results entries list new") || matches!(role, Role::Address(0..=3));
+    let is_generic = is_among(name, LISTS) || matches!(role, Role::Address(0..=3));
     let verdict =
         if facts.verdict.is_none() && role == Role::Destination { Some(Verdict::Destination) } else { None };
     let verdict = facts.verdict.or(verdict).or(Verdict::of_action(name));

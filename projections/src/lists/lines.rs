@@ -56,6 +56,9 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
         if let Some(range) = AddressRange::parse(entry) {
             sink.range(line, range, facts);
         } else if let Some((word, range)) = first_range(entry) {
+            let is_alone = place == 0 && content(text).nth(1).is_none();
+            sink.is_sentence =
+                is_alone && range.single().is_some() && words(before(entry, word)).next().is_some();
             Line { text: entry, word, second }.read(range, facts, sink);
         } else if let Some(verdict) = heading(entry, place) {
             around.verdict = verdict;

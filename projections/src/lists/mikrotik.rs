@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::End;
 use super::sink::{Facts, PORTS, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MOST_WORDS, joined, split, unquoted};
+use super::words::{MOST_WORDS, begins_with_range, joined, split, unquoted};
 
 pub(super) fn is_line(line: &str) -> bool {
     let starts = ["/ip ", "/ip/", "/ipv6 ", "/ipv6/", "/interface ", "Flags: X", "Flags: D", "Columns: LIST"];
@@ -21,9 +21,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             above = Facts { note: Some(comment.trim().into()), verdict: flags(front).0, ..Facts::default() };
             continue;
         }
+        sink.stray(record);
         let line = unwrapped(record);
         let (verdict, rest) = flags(&line);
-        let is_row = rest.len() < line.len() || above.note.is_some();
+        let is_row = !begins_with_range(record) && (rest.len() < line.len() || above.note.is_some());
         let above = std::mem::take(&mut above);
         let facts = Facts { verdict: verdict.or(above.verdict), ..above };
         let words: Vec<&str> = split(rest, "{};").take(MOST_WORDS).collect();

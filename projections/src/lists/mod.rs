@@ -30,8 +30,6 @@ mod words;
 
 pub mod fuzzing;
 
-use std::borrow::Cow;
-
 use log_format::event::AddressList;
 use thiserror::Error;
 
@@ -63,8 +61,8 @@ pub struct Entry<'a> {
     pub end: End,
     /// Whether that is from a column without a name, which may also say when it began.
     pub is_end_assumed: bool,
-    /// Its note, of any length; `None` if the file has no place for one.
-    pub note: Option<Cow<'a, str>>,
+    /// Its note, which may be too long; `None` if the file has no place for one.
+    pub note: Option<&'a str>,
 }
 
 /// An entry, or the reason why a line has none.
@@ -79,6 +77,8 @@ pub struct Summary {
     pub lines: usize,
     /// Assumptions that a person should check.
     pub remarks: Vec<String>,
+    /// Whether it is one line with words before its address, as a server's refusal is.
+    pub is_sentence: bool,
     /// The `ID` with which APIBan gives the next page.
     pub next_page: Option<String>,
 }
@@ -98,8 +98,8 @@ pub enum Unreadable {
     /// No line has an address; this is the first of them.
     #[error("the file has no IP address or network such as 192.0.2.0/24; line {0} has '{1}'")]
     NoAddress(usize, String),
-    /// Its JSON is damaged in this line.
-    #[error("the JSON is damaged or cut off in line {0}; export it again")]
+    /// The JSON that begins in this line is damaged.
+    #[error("the JSON that begins in line {0} is damaged or cut off; export it again")]
     Json(usize),
     /// It is a log.
     #[error("the file is fail2ban's log, which also has ended bans; use `fail2ban-client banned`")]
@@ -145,10 +145,12 @@ fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable>
     if json::is_start(head) {
         return json::read(text, sink);
     }
-    if words::content(head).any(fail2ban::is_log_line) {
-        return Err(Unreadable::Log);
-    }
-    let tool = TOOLS.into_iter().find(|(is_line, ..)| words::content(head).any(is_line));
+    // The note of a listed address may quote any tool.
+    let rules = || words::content(head).filter_map(|line| line.split(" #").next());
+    let commands = || rules().filter(|line| !words::begins_with_range(line));
+    let has_own_form = |line: &str| fail2ban::with_time(line).is_some() || ufw::is_line(line);
+    let lines = || commands().chain(rules().filter(|line| has_own_form(line)));
+    let tool = TOOLS.into_iter().find(|(is_line, ..)| lines().any(is_line));
     // A note in a spreadsheet may look like a line of a tool, and tools print aligned tables.
     let table = table::recognise(head, tool.is_none())?;
     Ok(match (table, tool) {
@@ -157,6 +159,7 @@ fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable>
             read(text, sink);
             name
         }
+        (None, None) if commands().any(fail2ban::is_log_line) => return Err(Unreadable::Log),
         (None, None) => lines::read(text, head, sink),
     })
 }

@@ -15,8 +15,6 @@ use super::words::{behind, head, offset, split, unquoted, value};
 const MOST_SETS: usize = 4_096;
 /// Words of an element: an address with its timeout, counter and comment.
 const MOST_OPTIONS: usize = 32;
-/// Bytes of a comment that all addresses of a rule share.
-const LONGEST_COMMENT: usize = 2_048;
 const SIGNS: &str = "{},";
 const BLOCKS: [&str; 4] = ["table", "set", "map", "chain"];
 
@@ -91,7 +89,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                 elements(list, &uses.facts(name), sink);
             }
             _ => {
-                let Some((operand, facts)) = rule(statement) else { continue };
+                let Some((operand, facts)) = rule(statement) else {
+                    sink.stray(statement);
+                    continue;
+                };
                 if statement.contains("dport") {
                     sink.remark(PORTS);
                 }
@@ -135,7 +136,7 @@ fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
     let first = rest.find(|word| !matches!(*word, "==" | "vmap"))?;
     let is_operand = first.starts_with(['@', '$', '{']) || first.contains(['.', ':']);
     let note = words.clone().skip_while(|word| *word != "comment").nth(1);
-    let note = note.map(|note| unquoted(head(note, LONGEST_COMMENT)));
+    let note = note.map(unquoted);
     let verdict = Some(verdict(
         field,
         is_negated,

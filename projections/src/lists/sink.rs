@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use super::range::AddressRange;
 use super::verdict::Verdict;
-use super::words::{offset, quoted};
+use super::words::{LONGEST_NOTE, begins_with_range, head, offset, quoted};
 use super::{End, Entry, Found, Summary, Unreadable, Wanted};
 
 /// Sets that a remark names.
@@ -31,6 +31,9 @@ pub enum Skip {
     /// It mentions an address.
     #[error("the address is part of other text; put it on a line of its own")]
     Sentence,
+    /// It is an address in a file of another form.
+    #[error("the line has another form than the rest of the file; import such lines separately")]
+    Stray,
     /// It belongs on the allowlist.
     #[error("the file allows this address; `allow import` takes such lines")]
     Allows,
@@ -60,7 +63,7 @@ pub enum Skip {
 impl Skip {
     /// Whether the line was not understood; otherwise it was, and is not for this list.
     pub const fn is_unread(&self) -> bool {
-        matches!(self, Self::NoAddress(_) | Self::NoRange | Self::Sentence)
+        matches!(self, Self::NoAddress(_) | Self::NoRange | Self::Sentence | Self::Stray)
     }
 }
 
@@ -89,6 +92,7 @@ pub(super) struct Sink<'a> {
     remarks: Vec<String>,
     /// Only the place of a column says that it has ends.
     pub(super) are_ends_assumed: bool,
+    pub(super) is_sentence: bool,
     pub(super) next_page: Option<String>,
 }
 
@@ -105,6 +109,7 @@ impl<'a> Sink<'a> {
             first_unread: None,
             remarks: Vec::new(),
             are_ends_assumed: false,
+            is_sentence: false,
             next_page: None,
         }
     }
@@ -126,7 +131,8 @@ impl<'a> Sink<'a> {
             self.remark("times without a zone are read as UTC, and a date as the end of that day");
         }
         self.has_address = true;
-        let (line, note) = (self.line(at), facts.note.or(facts.set.map(Cow::Borrowed)));
+        let (line, note) = (self.line(at), facts.note.as_deref().or(facts.set));
+        let note = note.map(|note| head(note, LONGEST_NOTE));
         (self.take)(line, Ok(Entry { range, end: facts.end, is_end_assumed: self.are_ends_assumed, note }));
     }
 
@@ -142,6 +148,13 @@ impl<'a> Sink<'a> {
         self.has_address = true;
         let line = self.line(at);
         (self.take)(line, Err(skip));
+    }
+
+    /// Reports a line that a tool's reader does not know, if it begins with an address.
+    pub(super) fn stray(&mut self, line: &str) {
+        if begins_with_range(line) {
+            self.skip(line, Skip::Stray);
+        }
     }
 
     /// Notes an assumption, once.
@@ -172,8 +185,8 @@ impl<'a> Sink<'a> {
             None if 1 < sets.len() => self.remark(&format!("the file has several sets: {}", sets.join(", "))),
             Some(_) | None => {}
         }
-        let Self { text, remarks, next_page, .. } = self;
-        Ok(Summary { form, lines: text.lines().count(), remarks, next_page })
+        let Self { text, remarks, is_sentence, next_page, .. } = self;
+        Ok(Summary { form, lines: text.lines().count(), remarks, is_sentence, next_page })
     }
 
     fn objection(&mut self, facts: &Facts<'_>) -> Option<Skip> {
@@ -203,7 +216,7 @@ impl<'a> Sink<'a> {
 
     /// Counts an entry of a set, and returns what the set's name suggests.
     fn count(&mut self, set: &str) -> Option<Verdict> {
-        let set = super::words::head(set, 64);
+        let set = head(set, 64);
         if let Some((count, suggested)) = self.sets.get_mut(set) {
             *count += 1;
             return *suggested;

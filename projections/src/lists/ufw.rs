@@ -6,10 +6,14 @@ use super::verdict::Verdict;
 use super::words::{MOST_WORDS, content, split};
 
 const ACTIONS: [&str; 4] = ["ALLOW", "DENY", "REJECT", "LIMIT"];
+const DIRECTIONS: [&str; 3] = ["IN", "OUT", "FWD"];
 
 pub(super) fn is_line(line: &str) -> bool {
     let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
-    let is_rule = words.contains(&"Anywhere") && words.iter().any(|word| ACTIONS.contains(word));
+    let mut from = words.iter().skip(1).skip_while(|word| !ACTIONS.contains(word)).skip(1);
+    let source = from.find(|word| !DIRECTIONS.contains(word));
+    let is_rule = source
+        .is_some_and(|word| *word == "Anywhere" || AddressRange::parse(without_protocol(word)).is_some());
     is_rule || words == ["To", "Action", "From"] || line == "Status: active"
 }
 
@@ -18,9 +22,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
         let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
         let place = words.iter().position(|word| ACTIONS.contains(word));
         let Some((to, [action, from @ ..])) = place.and_then(|place| words.split_at_checked(place)) else {
+            sink.stray(line);
             continue;
         };
-        let source = from.iter().copied().find(|word| !matches!(*word, "IN" | "OUT" | "FWD"));
+        let source = from.iter().copied().find(|word| !DIRECTIONS.contains(word));
         match source.filter(|source| *source != "Anywhere" && !source.starts_with("Anywhere/")) {
             Some(source) if !from.contains(&"OUT") && source.contains(['.', ':']) => {
                 if !to.contains(&"Anywhere") {

@@ -2,8 +2,12 @@
 
 use std::borrow::Cow;
 
+use super::range::AddressRange;
+
 /// Words of a rule that are looked at; the longest real ones have some forty.
 pub(super) const MOST_WORDS: usize = 128;
+/// Bytes of a note that are looked at. Many addresses may share one, and each must cost little.
+pub(super) const LONGEST_NOTE: usize = 2_048;
 /// Characters of a file that a message quotes.
 const QUOTED: usize = 48;
 
@@ -30,6 +34,11 @@ pub(super) fn behind<'a>(text: &'a str, slice: &str) -> &'a str {
 /// Whether a trimmed line is a comment, or the fence of a text copied from a chat.
 pub(super) fn is_comment(line: &str) -> bool {
     line.starts_with(['#', ';']) || line.starts_with("//") || line.starts_with("```")
+}
+
+/// Whether a line begins as those of a plain list do.
+pub(super) fn begins_with_range(line: &str) -> bool {
+    line.split([' ', '\t', ',', ';']).next().is_some_and(|first| AddressRange::parse(first).is_some())
 }
 
 /// The trimmed lines that are neither blank nor comments.
@@ -80,6 +89,7 @@ pub(super) fn value<'a>(words: &[&'a str], names: &[&str]) -> Option<&'a str> {
 /// A word without its quotes.
 pub(super) fn unquoted(word: &str) -> Cow<'_, str> {
     let inner = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word);
+    let inner = head(inner, LONGEST_NOTE);
     if inner.contains("\\\"") { inner.replace("\\\"", "\"").into() } else { inner.into() }
 }
 

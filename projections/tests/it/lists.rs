@@ -130,7 +130,6 @@ fn shown(Entry { range, end, note, is_end_assumed: _ }: &Entry<'_>) -> String {
     let networks: Vec<String> = range.networks().map(|network| network.to_string()).collect();
     let host = range.host().map(|host| format!(" written as {host}")).unwrap_or_default();
     let end = if *end == End::Unsaid { String::new() } else { format!(" {end:?}") };
-    let note =
-        note.as_ref().filter(|note| !note.is_empty()).map(|note| format!(" # {}", note.replace('\n', "\\n")));
+    let note = note.filter(|note| !note.is_empty()).map(|note| format!(" # {}", note.replace('\n', "\\n")));
     format!("{}{host}{end}{}", networks.join(" "), note.unwrap_or_default())
 }

@@ -79,10 +79,24 @@ test('a file is compared with the list before it is imported', async ({ watch })
   const buffer = Buffer.from('network,expires,note\n198.51.100.60,,one\n198.51.100.61,,two\n198.51.100.61,,again\n');
   await dialog.getByLabel('File').setInputFiles({ name: 'bad.csv', mimeType: 'text/csv', buffer });
   await expect(dialog.getByRole('status')).toHaveText('2 new · 1 left out');
+  await expect(dialog).toContainText('Read as CSV');
   await picture(page, 'import');
   await dialog.getByRole('button', { name: 'Import 2 entries' }).click();
   await expect(rowOf(page, '198.51.100.61')).toContainText('two');
   await removeFound(page);
+});
+
+test('a file with a private network asks before it counts that', async ({ watch }) => {
+  const page = await watch.open('/deny');
+  await page.getByRole('button', { name: 'Import a file' }).click();
+  const dialog = page.getByRole('dialog', { name: 'Import networks to deny' });
+  const choose = (text: string) => dialog.getByLabel('File').setInputFiles({ name: 'bans', mimeType: 'text/plain', buffer: Buffer.from(text) });
+  await choose('the list follows tomorrow\n');
+  await expect(dialog).toContainText('the file has no IP address');
+  await choose('add one 198.51.100.62\nadd one 192.168.200.0/24\n');
+  await expect(dialog.getByRole('status')).toHaveText('1 new · 1 left out');
+  await dialog.getByLabel('Also import private networks').check();
+  await expect(dialog.getByRole('status')).toHaveText('2 new');
 });
 
 test('denying your own address is asked about first', async ({ watch }) => {

@@ -11,6 +11,7 @@ const feed: Feed = {
   by: 'ana',
   file: { entries: 9, left_out: 0, at: '2026-01-02T02:00:00Z', until: '2026-01-03T02:00:00Z', holds: true },
   failure: null,
+  next_fetch: null,
 };
 const task: Task = { name: 'webhook', runs_on: 'leader', activity: 'waiting', runs: 3, last_run: null, problem: null };
 const passed: Protection = {

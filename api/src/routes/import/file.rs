@@ -134,9 +134,8 @@ impl File {
         if let Some(reason) = self.doubt(range).filter(|_| is_new && !options.takes_doubtful) {
             return self.answer.leave_out(line, ProblemKind::Doubtful, reason);
         }
-        self.cut_notes +=
-            usize::from(note.as_ref().is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
-        let note = note.map(|note| Text::note(&note));
+        self.cut_notes += usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
+        let note = note.map(Text::note);
         // Many lines have the same note: it is kept once.
         let before = self.entries.last().and_then(|(_, before)| before.note.clone());
         let note = if before == note { before } else { note };

@@ -6,6 +6,7 @@
   import { attempt } from '../../state/attempt';
   import type { ListName } from '../../state/lists';
   import { toasts } from '../../state/toasts.svelte';
+  import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Effect from './Effect.svelte';
   import { compareFile, importFile, type Imported } from './file';
@@ -27,6 +28,11 @@
 
   function choose(chosen: File | null): void {
     [file, set, doubtful] = [chosen, '', false];
+    void compare();
+  }
+
+  function takeDoubtful(is: boolean): void {
+    doubtful = is;
     void compare();
   }
 
@@ -79,6 +85,6 @@
     <p class="dim" role="status">{text.comparing}</p>
   {/if}
   {#if doubtful || (found?.doubtful ?? 0) > 0}
-    <label class="check"><input type="checkbox" bind:checked={doubtful} onchange={compare} /> {text.doubtful}</label>
+    <Check label={text.doubtful} bind:checked={() => doubtful, takeDoubtful} />
   {/if}
 </DialogForm>
