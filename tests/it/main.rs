@@ -13,6 +13,7 @@ mod daily;
 mod demo;
 mod detection;
 mod end_to_end;
+mod feed_providers;
 mod feeds;
 mod firewall;
 mod geo;

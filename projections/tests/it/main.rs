@@ -13,6 +13,7 @@ mod attacks;
 mod compute;
 mod explain;
 mod golden;
+mod lists;
 mod once;
 mod properties;
 mod removal;
