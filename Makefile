@@ -73,7 +73,7 @@ bugs:
 
 kills: setup-test
 	cargo build --locked --workspace --all-targets
-	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost --nocapture --test-threads=1
+	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost servers::kills --nocapture --test-threads=1
 
 transfers: setup-test
 	PALISADE_TRANSFER_ROUNDS=50 cargo test --locked --workspace --test stores no_fault -- --nocapture

@@ -56,6 +56,8 @@ pub struct Config {
     pub geo: GeoConfig,
     /// The licence server.
     pub license_url: Option<String>,
+    /// The folder of the engine service.
+    pub engines: PathBuf,
     /// How long replicated virtual servers run on while this host hears no majority.
     pub lease_seconds: u32,
     /// From where files of others may come.

@@ -81,7 +81,7 @@ pub fn run(
     announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
-    let company = compute::tasks::start_service(&config.data);
+    let company = compute::tasks::start_service(&config.engines);
     confinement::confine(&config)?;
     sensing::sensor::check(&config)?;
     let tokio = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;

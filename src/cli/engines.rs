@@ -18,7 +18,7 @@ const SIP_PORT: u16 = 5060;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The service's folder: the host's data directory with `-engines` after its name
+    /// The service's folder: `vps.engines` of the host's configuration
     #[arg(long, value_name = "DIR")]
     directory: PathBuf,
     /// The user that runs the host; only this user and root may give orders

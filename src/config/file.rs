@@ -141,6 +141,7 @@ pub(super) struct GeoSection {
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct VpsSection {
+    pub(super) engines: Option<PathBuf>,
     pub(super) lease_seconds: Option<Spanned<u32>>,
 }
 

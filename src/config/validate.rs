@@ -79,6 +79,10 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         surroundings: context.surroundings(&file.sensor)?,
         firewall: context.firewall(&file.firewall)?,
         geo: context.geo(&file.geo)?,
+        engines: file.vps.engines.as_ref().map_or_else(
+            || engines::Client::beside(&context.resolve(&file.host.data)).directory().to_owned(),
+            |folder| context.resolve(folder),
+        ),
         lease_seconds: context.lease(file.vps.lease_seconds.as_ref())?,
         license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
         outside: Outside {

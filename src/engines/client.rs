@@ -11,6 +11,9 @@ use tokio::net::UnixStream;
 
 use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 
+/// The folder of a host that the package has installed.
+const PACKAGE_STATE: &str = "/var/lib/palisade";
+
 /// Gives orders to the engine service of this host.
 #[derive(Debug, Clone)]
 pub struct Client {
@@ -22,9 +25,16 @@ impl Client {
     /// For the service of the host with this data directory. The service's own folder stands beside
     /// it, since the host's user must not be able to replace it.
     pub fn beside(data: &Path) -> Self {
-        let mut directory = data.components().as_path().as_os_str().to_owned();
+        // The package gives the folder above the data directory to the host's user as well.
+        let owned = if data.starts_with(PACKAGE_STATE) { Path::new(PACKAGE_STATE) } else { data };
+        let mut directory = owned.components().as_path().as_os_str().to_owned();
         directory.push("-engines");
-        Self { directory: directory.into(), copy_timeout: crate::streams::COPY_TIMEOUT }
+        Self::at(directory.into())
+    }
+
+    /// For the service with this folder.
+    pub fn at(directory: PathBuf) -> Self {
+        Self { directory, copy_timeout: crate::streams::COPY_TIMEOUT }
     }
 
     /// With another time after which a transfer without progress fails.

@@ -16,7 +16,7 @@ use std::thread;
 use serde_json::Value;
 
 use crate::cluster::free_address;
-use crate::support::{may_make_namespaces, output_of, wait_until};
+use crate::support::{may_make_namespaces, output_of, wait_for, wait_until};
 use crate::wire_cluster::{binary, dropped_by_rules, dropped_early};
 
 #[test]
@@ -134,7 +134,10 @@ fn after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out(
     let hint = demo.wait_for_line("takes it over");
     demo.wait_for_line("pbx1 is running on host1, 20 phones are registered");
     demo.wait_for_blocked("10.77.0.66", 3);
-    demo.wait_for_line("host2 has a recovery point");
+    // The first copy needs half a minute on the slow link.
+    wait_for(3, "the first copy", || {
+        demo.lines().iter().any(|line| line.contains("host2 has a recovery point"))
+    });
     let command = hint.split('`').nth(1).unwrap();
     let said = output_of(Command::new("/bin/sh").args(["-c", command]));
     assert!(said.contains("pbx1 runs on host2 at 10.77.0.20"), "{said}");

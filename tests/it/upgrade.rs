@@ -64,6 +64,14 @@ fn a_data_directory_of_format_5_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_6_opens_completely() {
+    opens_completely(
+        "format-6.tar.gz",
+        &["HostSurveyed", "NetworkDefined", "VpsAdded", "VpsChanged", "JobEnded", "RunClaimed", "PointKept"],
+    );
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");

@@ -99,7 +99,19 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 41] = [
+const READS: [(&str, &str); 53] = [
+    ("/vps", "VpsList"),
+    ("/vps/pbx1", "VpsWithUsage"),
+    ("/vps/pbx1/points", "PointList"),
+    ("/vps-tasks", "VpsTaskList"),
+    ("/storage", "HostStorageList"),
+    ("/templates", "TemplateList"),
+    ("/networks", "VpsNetworkList"),
+    ("/schedules", "ScheduleList"),
+    ("/schedules/nightly", "Schedule"),
+    ("/schedules/nightly/runs", "RunList"),
+    ("/datasets", "DatasetList"),
+    ("/backups", "PointList"),
     ("/mail/server", "MailSettings"),
     ("/mail/examples/test", "Letter"),
     ("/notifications", "Notifications"),
@@ -147,6 +159,7 @@ const READS: [(&str, &str); 41] = [
 async fn answers_have_exactly_the_documented_members() {
     let host = Host::with_partitions().await;
     super::mail::set_up(&host.local()).await;
+    super::compute::set_up(&host).await;
     host.token(&host.user("ana@a.net", "viewer", &[]).await, json!({ "seconds": 60 })).await;
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let client = host.signed_in().await;

@@ -33,6 +33,13 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "roles" => (by_method(ALL, "AP"), false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
+        "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" if is_read => (VIEW, false),
+        "vps" | "vps-tasks" | "points" => match route.path.rsplit('/').next().unwrap() {
+            "start" | "stop" | "cancel" => (OPERATE, false),
+            "move" | "failback" | "takeover" | "drill" | "{point}" => ("A", true),
+            _ => ("AP", false),
+        },
+        "networks" | "storage" | "schedules" | "links" | "datasets" => (by_method(VIEW, "A"), true),
         "license" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "cluster" | "projections" | "selftest" => (by_method(VIEW, OPERATE), true),
@@ -86,7 +93,10 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         Some(403)
     } else {
         // These paths name nothing of the caller.
+        let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}"];
         (is_foreign_token
+            || of_servers.iter().any(|name| path.contains(name))
+            || (route.method == Method::DELETE && path == "/networks/{name}")
             || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path))
         .then_some(404)
     }

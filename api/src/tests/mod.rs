@@ -5,6 +5,7 @@ mod access;
 mod api_tokens;
 mod audit;
 mod blocks;
+mod compute;
 mod contract;
 mod endpoints;
 mod explain;

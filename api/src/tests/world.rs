@@ -662,6 +662,7 @@ impl Host {
             audit: world.clone(),
             secrets: Arc::new(super::people::Drawer::default()),
             post: Arc::new(super::mail::Offline),
+            engines: Arc::new(super::compute::Figures),
             random,
         };
         let (stop, stopped) = watch::channel(false);

@@ -527,7 +527,7 @@ impl Engine {
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
     pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
-        if !self.setting.policy.is_on_for(Rule::Tftp, path.victim) {
+        if !self.setting.policy.is_on(Rule::Tftp) {
             return;
         }
         let limits = &self.setting.policy.limits;

@@ -18,6 +18,7 @@ use super::{List, bytes, missing, send, size, word};
 use crate::cli::print::plain;
 use crate::cli::table::{Table, items};
 use crate::cli::{Failure, Format, Host, ask, block_on};
+use crate::config::Config;
 
 /// The package's unit, and the folder that it serves.
 const UNIT: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
@@ -120,7 +121,7 @@ fn say_what_lacks(row: &Value) {
 
 fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
-        let survey = running_service(&host.load()?.data)?;
+        let survey = running_service(&host.load()?)?;
         let is_bare = loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
         if is_bare && !survey.pools.is_empty() {
             let pools: Vec<_> = survey.pools.iter().map(|pool| plain(&pool.name)).collect();
@@ -151,8 +152,8 @@ fn survey(client: &Client) -> Option<Survey> {
 }
 
 /// Starts the engine service unless it runs: as the package's unit, or else by itself.
-fn running_service(data: &Path) -> Result<Survey, Failure> {
-    let (client, (unit, folder)) = (Client::beside(data), UNIT);
+fn running_service(Config { data, engines: own, .. }: &Config) -> Result<Survey, Failure> {
+    let (client, (unit, folder)) = (Client::at(own.clone()), UNIT);
     if let Some(survey) = survey(&client) {
         return Ok(survey);
     }

@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
 use log_format::ids::VpsId;
 use projections::decide::Report;
-use projections::plan::duties::{Action, Duty, Name, duties};
+use projections::plan::duties::{Action, Duty, Name, duties, may_start};
 use projections::plan::orders::{Answer, Order, Password};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -128,7 +128,7 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
             duty.report(engines.client.order(second.clone()).await)
         }
         Action::StartLeased(order) => {
-            if engines.renew_leases().await.is_err() || !is_still_wanted(&engines, &duty) {
+            if engines.renew_leases().await.is_err() || !may_start(&engines.host.views().compute, order) {
                 return false;
             }
             duty.report(give(&engines, &duty, order.clone(), None).await)
@@ -144,11 +144,6 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
         }
     }
     is_power && !matches!(duty.action, Action::Tell(_))
-}
-
-/// Whether the state that a majority has just confirmed asks for the same start.
-fn is_still_wanted(engines: &EngineHost, duty: &Duty) -> bool {
-    duties(&engines.host.views().compute, engines.this(), Some(&[])).contains(duty)
 }
 
 async fn give(

@@ -56,7 +56,7 @@ impl EngineHost {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
         Self {
             host,
-            client: Client::beside(&config.data),
+            client: Client::at(config.engines.clone()),
             secrets,
             lease_seconds: config.lease_seconds,
             progress: Mutex::default(),

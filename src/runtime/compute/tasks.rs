@@ -28,8 +28,8 @@ const RENEW_EVERY: Duration = Duration::from_secs(2);
 ///
 /// Such a service ends when it gets no orders, and reading the log may take long. The future keeps
 /// it company.
-pub(crate) fn start_service(data: &Path) -> Option<impl Future<Output = ()> + use<>> {
-    let client = Client::beside(data);
+pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + use<>> {
+    let client = Client::at(folder.to_owned());
     if !rustix::process::geteuid().is_root() || !client.directory().exists() {
         return None;
     }

@@ -154,7 +154,7 @@ impl Lab {
         let (stop, (registered, heard)) = (Stop::new(), std::sync::mpsc::channel());
         let inside = stop.clone();
         let phone = thread_in(&self.cluster.network, Place::Office, move || {
-            office::run(&options, &inside, |figures| drop(registered.send(figures.registered))).unwrap()
+            office::run(&options, &inside, |figures| registered.send(figures.registered).unwrap_or_default()).unwrap()
         });
         wait_until("a phone registers", || {
             stop.ask_for_report();

@@ -1,5 +1,5 @@
-//! The cluster's licence. It limits which hosts may join, and nothing else: no rule of protection
-//! reads it.
+//! The cluster's licence. It limits which hosts may join, and once it has expired, new virtual
+//! servers and schedules. No rule of protection reads it.
 //!
 //! ```text
 //!          applied         30 days before its end        its end          14 days later

@@ -4,7 +4,8 @@ use std::collections::{BTreeSet, VecDeque};
 
 use log_format::event::{
     ComputeEvent, Condition, Destination, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobStarted,
-    LeftoversNoted, Place, Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsMoved, VpsObserved, Work,
+    LeftoversNoted, Place, Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsMoved,
+    VpsObserved, Work,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;

@@ -1,0 +1,141 @@
+//! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has real
+//! engines; here the test reports for the host.
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use http::StatusCode;
+use log_format::event::*;
+use log_format::ids::{HostId, JobId, VpsId};
+use projections::decide::{CommandBody, Report, Wish};
+use projections::plan::orders::{Process, Progress, Space, Usage};
+use serde_json::json;
+
+use super::world::Host;
+use crate::ports::{Engines, Reads};
+
+const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
+
+/// Hosts whose figures never change.
+pub(super) struct Figures;
+
+impl Engines for Figures {
+    fn progress(&self, _: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
+        async { Vec::new() }.boxed()
+    }
+
+    fn space(&self, _: HostId) -> BoxFuture<'_, Vec<Space>> {
+        async { vec![Space { pool: "btrfs".to_owned(), total_bytes: 8 << 30, free_bytes: 7 << 30 }] }.boxed()
+    }
+
+    fn usage(&self, _: HostId, _: VpsId) -> BoxFuture<'_, Option<Usage>> {
+        let process =
+            Process { id: 1, name: "\u{1b}[2Jinit".to_owned(), cpu_permille: 15, memory_bytes: 1 << 20 };
+        let usage =
+            Usage { referenced_bytes: Some(40_000_000_000), processes: vec![process], ..Usage::default() };
+        async { Some(usage) }.boxed()
+    }
+
+    fn refresh(&self, _: HostId) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
+    fn measure(&self, _: HostId, _: HostId) -> BoxFuture<'_, Result<Rate, String>> {
+        async { Ok(Rate { bytes: 25_000_000, millis: 8_000, busy_millis: 8_000, ..SLOW }) }.boxed()
+    }
+}
+
+fn report(host: &Host, report: Report) {
+    host.world.submit_command(CommandBody::compute(Wish::Report(report)));
+}
+
+/// Does every step that is due.
+fn work(host: &Host) {
+    loop {
+        report(host, Report::Due);
+        let due = host.world.views().compute.open_jobs().find_map(|job| Some((job.id, job.step()?)));
+        let Some((job, step)) = due else { return };
+        let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate: SLOW });
+        let output = if step == Step::Send { sent } else { Output::Done };
+        report(host, Report::Step { job, step, failures: 0, result: Ok(output) });
+    }
+}
+
+/// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
+pub(super) async fn set_up(host: &Host) {
+    let [name, about, location] = ["busybox", "A shell.", "/srv/pool"].map(str::to_owned);
+    let survey = Survey {
+        engines: vec![(EngineKind::Lxc, None)],
+        stores: vec![(StoreKind::Btrfs, None)],
+        virtualization: Virtualization::CpuFlagMissing,
+        templates: vec![Template { name, engine: EngineKind::Lxc, about, lack: None }],
+        pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, lack: None }],
+    };
+    report(host, Report::Survey(Some(survey), 20));
+    for (path, form) in [
+        ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
+        ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),
+        ("vps", json!({ "name": "bank1", "partition": "bank" })),
+        ("datasets", json!({ "name": "vault" })),
+        ("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 240, "at": "23:15" })),
+        ("schedules", json!({ "name": "other", "dataset": "vault", "every_minutes": 1_440, "at": "03:15" })),
+        ("schedules/nightly/runs", json!({})),
+    ] {
+        host.local().post(&format!("/api/v1/{path}"), &form).await.ok();
+        work(host);
+    }
+}
+
+#[tokio::test]
+async fn a_tenant_sees_and_changes_only_the_servers_of_its_partition() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    for (list, name) in [("vps", "/name"), ("vps-tasks", "/vps/name"), ("backups", "/vps/name")] {
+        let rows = tenant.get(&format!("/api/v1/{list}")).await.ok()["items"].as_array().unwrap().clone();
+        assert!(!rows.is_empty() && rows.iter().all(|row| row.pointer(name).unwrap() == "bank1"), "{list}");
+    }
+    let backup = host.local().get("/api/v1/backups?vps=pbx1").await.ok()["items"][0]["id"].clone();
+    for path in ["vps/pbx1/stop".to_owned(), format!("points/{}/restore", backup.as_str().unwrap())] {
+        assert_eq!(tenant.post(&format!("/api/v1/{path}"), &json!({})).await.status, StatusCode::NOT_FOUND);
+    }
+    let taken = tenant.put("/api/v1/vps/bank1/mac", &json!({ "mac": "02:00:00:00:00:07" })).await;
+    assert!(taken.code() == "mac_in_use" && !taken.json().to_string().contains("pbx1"));
+    let image = json!({ "name": "bank2", "image": "/root", "root_password": "a long password" });
+    assert_eq!(tenant.post("/api/v1/vps", &image).await.status, StatusCode::NOT_FOUND);
+    assert_eq!(
+        tenant.post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" })).await.status,
+        StatusCode::ACCEPTED
+    );
+}
+
+#[tokio::test]
+async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let job = host.local().get("/api/v1/schedules/nightly").await.ok();
+    let rate = &job["last_run"]["rate"];
+    assert_eq!(
+        [&rate["warning"], &rate["cause"]],
+        ["Replication transfer rate low.", "The link carries 19.1 Mbps."]
+    );
+    let slots = job["next_24_hours"].as_array().unwrap();
+    let overlapping: Vec<_> = slots.iter().filter(|slot| slot["overlaps"] == json!(["other"])).collect();
+    assert!(slots.len() == 6 && overlapping.len() == 1, "{job}");
+    assert!(overlapping[0]["at"].as_str().unwrap().contains("T03:15"));
+}
+
+#[tokio::test]
+async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let link = host.local().post("/api/v1/links/measure", &json!({ "to": "2", "vps": ["pbx1"] })).await.ok();
+    assert_eq!(link["first_copy_seconds"], 12_800, "40 GB at 25 Mbps");
+}
+
+#[tokio::test]
+async fn the_name_of_a_process_stays_text() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let vps = host.local().get("/api/v1/vps/pbx1").await.ok();
+    assert_eq!(vps["load"]["processes"][0]["name"], "\\u001b[2Jinit");
+}
