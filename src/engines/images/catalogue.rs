@@ -123,6 +123,11 @@ fn debian(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
     let archive = File::open(&path).doing("open the archive of Debian")?;
     drop(turn);
     layer::apply(BufReader::new(archive), root, work)?;
+    // A container may not mount these, and systemd would call itself degraded.
+    for name in ["config", "debug", "tracing"] {
+        let unit = PathBuf::from(format!("etc/systemd/system/sys-kernel-{name}.mount"));
+        root.link(&unit, Access::root(0o777), Path::new("/dev/null")).doing("mask a unit")?;
+    }
     Ok(Launch::of_init(SYSTEMD_HALT))
 }
 
