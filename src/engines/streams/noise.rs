@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::frame::{self, HEAD_BYTES, Head, Kind, Message};
 use super::meter::Meter;
 use super::tcp::Probe;
-use super::{local, timed_out};
+use super::{local, rate, timed_out};
 
 const NOISE_BYTES: u64 = 16 << 20;
 const PIECE_BYTES: usize = 64 << 10;
@@ -34,7 +34,7 @@ pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Resu
     if let Ok(Err(error)) = timeout(MEASURE_TIME, measuring).await {
         return Err(lost(error));
     }
-    Some(meter.whole()).filter(|rate| 0 < rate.bytes).ok_or_else(|| timed_out(MEASURE_TIME))
+    Some(rate::of_noise(meter.whole())).filter(|rate| 0 < rate.bytes).ok_or_else(|| timed_out(MEASURE_TIME))
 }
 
 async fn acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -> io::Result<()> {

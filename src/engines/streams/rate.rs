@@ -5,6 +5,15 @@ use log_format::event::{Limiter, Rate};
 /// Below this, the start of TCP and the round trips hide the speed of the link.
 const ENOUGH_BYTES: u64 = 8 << 20;
 
+/// A link that was busy for so long has shown its speed.
+const ENOUGH_BUSY_MILLIS: u64 = 2_000;
+
+/// Judges a measurement. It ends after a few seconds, so little data means a slow link.
+pub(super) fn of_noise(rate: Rate) -> Rate {
+    let is_slow = rate.limiter == Limiter::TooLittleData && ENOUGH_BUSY_MILLIS <= rate.busy_millis;
+    if is_slow { Rate { limiter: Limiter::Link, ..rate } } else { rate }
+}
+
 /// The counters of a transfer since its first byte.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Reading {
@@ -91,6 +100,14 @@ mod tests {
         let earlier = reading(20 * MIB, [60_000, 1_000, 58_000, 0]);
         let rate = reading(21 * MIB, [75_000, 15_900, 58_000, 0]).since(earlier);
         assert_eq!(rate, Rate { bytes: MIB, millis: 15_000, busy_millis: 14_900, limiter: Limiter::Link });
+    }
+
+    #[test]
+    fn noise_that_keeps_a_link_busy_is_enough_to_judge_it() {
+        for (busy, limiter) in [(4_900, Limiter::Link), (40, Limiter::TooLittleData)] {
+            let rate = reading(MIB, [5_000, busy, 0, 0]).since(Reading::default());
+            assert_eq!(of_noise(rate).limiter, limiter);
+        }
     }
 
     #[test]
