@@ -4,8 +4,9 @@
 //! a folder. It begins as a draft and counts only once it is finished. No volume depends on a
 //! snapshot, and no snapshot on another one: each can be removed at any time.
 //!
-//! Every call blocks, can be repeated, and may run beside any other. The caller makes sure that only
-//! one call at a time changes the volume of one virtual server. The tests are in `tests/stores`.
+//! Every call blocks, can be repeated, and may run beside any other. The caller makes sure that
+//! only one call at a time changes the volume of one virtual server. The tests are in
+//! `tests/stores`.
 
 mod btrfs;
 mod files;
@@ -97,9 +98,9 @@ pub trait VolumeStore: Send + Sync {
     /// The folder of the finished volume, if there is one. It is mounted.
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
 
-    /// Begins a volume in place of an earlier draft, and returns the folder to fill: an empty one, or
-    /// a writable copy of a snapshot. A finished volume is an error. What a snapshot holds may come
-    /// from another host: follow no link in it.
+    /// Begins a volume in place of an earlier draft, and returns the folder to fill: an empty one,
+    /// or a writable copy of a snapshot. A finished volume is an error. What a snapshot holds may
+    /// come from another host: follow no link in it.
     fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem>;
 
     /// Writes the draft to the disk and makes it the volume. Its folder may change.

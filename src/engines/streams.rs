@@ -1,8 +1,8 @@
 //! Copies snapshots between pools.
 //!
 //! The two engine services read and write the stream, and check it from end to end. The two host
-//! processes carry it: [`send`] also measures and paces, and [`receive`] asks its caller whether the
-//! log wants the snapshot. docs/internals/transfers.md has the protocol.
+//! processes carry it: [`send`] also measures and paces, and [`receive`] asks its caller whether
+//! the log wants the snapshot. docs/internals/transfers.md has the protocol.
 
 mod base;
 mod frame;

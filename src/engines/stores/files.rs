@@ -15,7 +15,8 @@ use super::{Room, Work};
 /// How soon a waiting call notices that it was cancelled.
 const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
-/// Turns an error into a problem. One that only passed through a reader or a writer stays as it was.
+/// Turns an error into a problem. One that only passed through a reader or a writer stays as it
+/// was.
 pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
     move |error| match error.downcast::<Problem>() {
         Ok(problem) => problem,

@@ -1,4 +1,5 @@
-//! Snapshots on their way into a pool: the bytes that have arrived, and which are not wanted any more.
+//! Snapshots on their way into a pool: the bytes that have arrived, and which are not wanted any
+//! more.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -46,7 +47,8 @@ impl Inbox {
         Ok(Self { spools, dropped: Mutex::new(records.join("dropped")), turns: Turns::new() })
     }
 
-    /// The right to receive a snapshot. An earlier attempt, whose sender has given up, is cancelled.
+    /// The right to receive a snapshot. An earlier attempt, whose sender has given up, is
+    /// cancelled.
     pub(crate) fn admit(&self, vps: VpsId, point: PointId, work: &Work) -> Result<Turn<'_, Key>, Problem> {
         let turn = self.turns.seize((vps, point), work)?;
         let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;

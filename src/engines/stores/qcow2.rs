@@ -1,7 +1,8 @@
 //! The store `qcow2`: a volume is a folder with a disk image, on any file system.
 //!
-//! A snapshot is a copy of that folder with the disk as a sparse raw file. So it depends on no other
-//! file, two of them are compared block by block, and no image from another host is ever parsed.
+//! A snapshot is a copy of that folder with the disk as a sparse raw file. So it depends on no
+//! other file, two of them are compared block by block, and no image from another host is ever
+//! parsed.
 
 mod stream;
 

@@ -1,7 +1,7 @@
 //! The store `zfs`, for OpenZFS and for zfs-fuse.
 //!
-//! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as soon
-//! as it can be. A clone for another virtual server is a copy.
+//! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as
+//! soon as it can be. A clone for another virtual server is a copy.
 
 mod family;
 
@@ -360,7 +360,8 @@ impl VolumeStore for Zfs {
         self.with(vps, |family| Ok(family.marks.iter().filter_map(Mark::snapshot).collect()))
     }
 
-    /// A base is an earlier snapshot of the same line. Promoting a line moves its ancestors into it.
+    /// A base is an earlier snapshot of the same line. Promoting a line moves its ancestors into
+    /// it.
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &Family| {
             let line = family.mark(point).and_then(|mark| family.line_of(mark));

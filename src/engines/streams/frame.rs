@@ -1,8 +1,8 @@
 //! The frames of a transfer. Pure.
 //!
 //! A frame has a kind (1 byte), a length (4), the same length inverted (4), a BLAKE3 hash (32) and
-//! its body. A message is JSON, and its hash is its own. The hash of data is that of the whole stream
-//! up to its end, so no changed byte reaches a store.
+//! its body. A message is JSON, and its hash is its own. The hash of data is that of the whole
+//! stream up to its end, so no changed byte reaches a store.
 
 use std::io;
 

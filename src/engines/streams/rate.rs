@@ -29,8 +29,8 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    /// The rate from an earlier reading to this one. Whether there is enough data to judge depends on
-    /// all of it: a very slow link never carries enough within a few seconds.
+    /// The rate from an earlier reading to this one. Whether there is enough data to judge depends
+    /// on all of it: a very slow link never carries enough within a few seconds.
     pub(super) fn since(self, earlier: Self) -> Rate {
         let millis = self.millis.saturating_sub(earlier.millis);
         let busy =
@@ -85,7 +85,8 @@ mod tests {
 
     #[test]
     fn a_good_link_far_away_is_never_blamed_for_a_low_rate() {
-        // Apparent Mbps of these sizes over 1 Gbps with 20, 100 and 200 ms, and 100 Mbps with 200 ms.
+        // Apparent Mbps of these sizes over 1 Gbps with 20, 100 and 200 ms, and 100 Mbps with 200
+        // ms.
         let sizes = [160 << 10, MIB, 4 * MIB, 8 * MIB, 16 * MIB];
         let links = [[13, 52, 164, 282, 441], [3, 10, 34, 61, 110], [1, 5, 17, 31, 56], [1, 5, 16, 28, 44]];
         for (bytes, mbps) in links.into_iter().flat_map(|link| sizes.into_iter().zip(link)) {

@@ -19,8 +19,8 @@ const LINGER: Duration = Duration::from_secs(5);
 /// What has arrived is passed on in pieces of up to this size.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is taken
-/// only if `admit` agrees. The sender learns of every problem.
+/// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is
+/// taken only if `admit` agrees. The sender learns of every problem.
 pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + Unpin,

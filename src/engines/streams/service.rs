@@ -1,5 +1,5 @@
-//! A service's connection in a transfer. It blocks, and has no time limit: the host process has one,
-//! and closes the connection.
+//! A service's connection in a transfer. It blocks, and has no time limit: the host process has
+//! one, and closes the connection.
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;

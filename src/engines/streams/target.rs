@@ -1,4 +1,5 @@
-//! The target's service: checks the stream, feeds its store, and keeps the bytes for another attempt.
+//! The target's service: checks the stream, feeds its store, and keeps the bytes for another
+//! attempt.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead, Read, Seek, Write};

@@ -1,4 +1,5 @@
-//! Gives each test namespaces of its own. With them go its processes, mounts, loop devices and files.
+//! Gives each test namespaces of its own. With them go its processes, mounts, loop devices and
+//! files.
 
 use std::process::Command;
 
