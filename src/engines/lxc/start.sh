@@ -49,5 +49,12 @@ for helper in newuidmap newgidmap; do
     if path=$(command -v $helper); then bind --bind /dev/null "$(realpath "$path")"; fi
 done
 
-exec lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
-    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR -- "$@"
+lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
+    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR -- "$@" && exit
+
+# A monitor whose container did not start ends a moment later, and leaves its cgroups behind.
+for _ in $(seq 100); do
+    find /sys/fs/cgroup -maxdepth 2 -depth -type d -name "lxc.monitor.$name" -delete 2>/dev/null && break
+    sleep 0.1
+done
+exit 1
