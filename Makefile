@@ -63,6 +63,7 @@ advisories:
 
 seeds:
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001
+	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --servers
 
 # In a folder of its own: no other build may contain a planted defect.
 bugs:

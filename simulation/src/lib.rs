@@ -19,6 +19,9 @@
 //! failed once: `seeds/regression.txt`. Defects that can be built in to prove that they are found:
 //! `bugs.txt`, `make bugs`.
 //!
+//! Every sixteenth seed has a second run, with virtual servers. [`run_servers`] and [`matrix`] try
+//! those without consensus, and so many times faster.
+//!
 //! Not simulated: a full disk (spool and reserve), a wiped host that returns under its old id, a
 //! commit on fewer disks than a majority, a snapshot that is applied in several turns, and files
 //! that the log refers to (countries, feeds). Tests with real processes cover the first two (`make
@@ -36,6 +39,7 @@ mod host;
 mod network;
 mod planted;
 mod prng;
+mod servers;
 mod spoil;
 mod spool;
 #[cfg(test)]
@@ -48,5 +52,6 @@ mod world;
 pub use check::{Checker, Violation};
 pub use faults::Class;
 pub use planted::Planted;
+pub use servers::{Flaw, Work, matrix, run_servers};
 pub use trace::Echo;
 pub use world::{Failure, Figures, Options, Report, is_panic_caught, run, run_with, shrink};

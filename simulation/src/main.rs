@@ -5,6 +5,7 @@
 //! simulation --seed 7 --trace
 //! simulation --seeds 1..2001
 //! simulation --seeds 1..2001 --bugs       (of a build that has them: `make bugs`)
+//! simulation --seeds 1..2001 --servers    (the matrix of kills, then virtual servers alone)
 //! ```
 
 #![expect(
@@ -25,7 +26,7 @@ use std::time::Instant;
 use clap::Parser;
 use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
-use simulation::{Echo, Failure, Figures, Planted, Report, run, shrink};
+use simulation::{Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, shrink};
 
 /// Simulated hosts allocate as much as real ones do.
 #[global_allocator]
@@ -57,6 +58,10 @@ struct Arguments {
     /// Search for every defect of the product until it is found
     #[arg(long, requires = "seeds", conflicts_with = "bug")]
     bugs: bool,
+    /// Kill hosts at every step of every job, then run the seeds with virtual servers over a plain
+    /// log
+    #[arg(long, requires = "seeds", conflicts_with = "bugs")]
+    servers: bool,
     /// Continue after a failure and count
     #[arg(long)]
     keep_going: bool,
@@ -81,6 +86,10 @@ fn main() -> ExitCode {
     }
     if let (true, Some(seeds)) = (arguments.bugs, &arguments.seeds) {
         return find_bugs(seeds, arguments.threads());
+    }
+    if let (true, Some(seeds)) = (arguments.servers, &arguments.seeds) {
+        bugs::switch(arguments.bug);
+        return try_servers(seeds, &arguments);
     }
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -152,6 +161,36 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
             false
         }
     }
+}
+
+fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
+    let (mut failed, mut sum) = (0, Work::default());
+    match matrix() {
+        Ok(kinds) => {
+            for (kind, Work { done, undone, kills, .. }) in kinds {
+                println!("{kind:<20} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
+            }
+        }
+        Err(violation) => {
+            failed += 1;
+            println!("the matrix fails; commit {}; {violation}", commit());
+        }
+    }
+    for seed in seeds.clone() {
+        if 0 < failed && !arguments.keep_going {
+            break;
+        }
+        let echo = (!arguments.keep_going).then(|| Box::new(|line: &str| println!("{line}")) as Echo);
+        match run_servers(seed, None, echo) {
+            Ok(work) => sum.add(&work),
+            Err(violation) => {
+                failed += 1;
+                println!("seed {seed} fails; commit {}; {violation}", commit());
+            }
+        }
+    }
+    println!("{sum:?}; {failed} failed");
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Prints which seed finds each defect, and by which check.

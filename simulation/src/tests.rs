@@ -46,6 +46,7 @@ fn clusters_hold_through_faults_and_come_to_rest() {
     assert!(3_000 < sum(|figures| figures.entries), "{reports:?}");
     assert!(300 < sum(|figures| figures.erased), "{reports:?}");
     assert!(30 < sum(|figures| figures.spoiled), "{reports:?}");
+    assert!(5 < sum(|figures| figures.servers.done), "{reports:?}");
 }
 
 #[test]

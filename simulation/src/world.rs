@@ -4,6 +4,7 @@ mod chapters;
 mod damage;
 mod members;
 mod phases;
+mod servers;
 mod spools;
 mod turns;
 
@@ -26,12 +27,14 @@ use crate::host::{Health, Host, Life, Setup, TICK};
 use crate::network::{Network, Weather};
 use crate::planted::Planted;
 use crate::prng::Prng;
-use crate::trace::{Echo, Trace};
+use crate::servers::{Site, Work};
+use crate::trace::Trace;
 use crate::workload::{Wish, Workload};
 
 pub use self::damage::is_panic_caught;
 use self::members::{Administrator, Errand};
 pub use self::phases::{run, run_with, shrink};
+use self::servers::Servers;
 
 /// Maximum time before the driver handles its inputs.
 const TURN_WITHIN: Duration = Duration::from_micros(500);
@@ -104,6 +107,8 @@ pub struct Figures {
     pub spoiled: u64,
     /// Processes that ended because their data was unreadable.
     pub halts: u64,
+    /// The work on virtual servers.
+    pub servers: Work,
     /// Virtual time.
     pub time: Duration,
 }
@@ -128,6 +133,7 @@ impl Figures {
             fetched,
             spoiled,
             halts,
+            servers,
             time,
         } = other;
         self.events += events;
@@ -146,6 +152,7 @@ impl Figures {
         self.fetched += fetched;
         self.spoiled += spoiled;
         self.halts += halts;
+        self.servers.add(servers);
         self.time += *time;
     }
 }
@@ -202,6 +209,15 @@ enum Event {
     Sense(HostId),
     /// The administrator takes care of the members.
     Errand(Errand),
+    /// The hosts work on their virtual servers.
+    Servers,
+}
+
+/// What the cluster of a run is used for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Load {
+    Protection,
+    Servers,
 }
 
 pub(crate) struct World {
@@ -225,16 +241,19 @@ pub(crate) struct World {
     /// Waiting reads, with their host and start time.
     reads: BTreeMap<Ticket, (HostId, Duration)>,
     workload: Workload,
+    servers: Option<Servers>,
     checks: Checks,
     trace: Trace,
     figures: Figures,
 }
 
 impl World {
-    fn new(options: &Options, echo: Option<Echo>) -> Self {
+    fn new(options: &Options, load: Load, trace: Trace) -> Self {
         let Options { seed, planted, ref without } = *options;
         let mut prng = Prng::new(seed);
-        let faults = Faults::draw(prng.fork(), without.clone());
+        let has_servers = load == Load::Servers;
+        let without = without.iter().copied().chain(servers::WITHOUT.into_iter().filter(|_| has_servers));
+        let faults = Faults::draw(prng.fork(), without.collect());
         let network = Network::new(prng.fork(), faults.weather);
         let founders = faults.founders();
         let workload = Workload::new(prng.fork(), planted, (founders, faults.deltas));
@@ -246,6 +265,7 @@ impl World {
             Setup { planted, founders, max_uncommitted, max_tail, log_file_bytes, spool_bytes, chapters };
         let hosts = founders.iter().zip(faults.skews);
         let hosts = hosts.map(|(id, skew)| (*id, Host::new(*id, setup, skew, founders.to_vec())));
+        let site = has_servers.then(|| Site::new(prng.fork(), founders, None));
         Self {
             now: Duration::ZERO,
             queue: BTreeMap::new(),
@@ -262,8 +282,9 @@ impl World {
             is_calm: false,
             reads: BTreeMap::new(),
             workload,
+            servers: site.map(|site| Servers { site, reads: BTreeMap::new() }),
             checks: Checks::new(founders),
-            trace: Trace::new(echo),
+            trace,
             figures: Figures::default(),
         }
     }
@@ -319,6 +340,7 @@ impl World {
             }
             Event::Sense(host) => self.sense(host),
             Event::Errand(errand) => self.run(errand),
+            Event::Servers => return self.step_servers(),
         }
         Ok(())
     }
@@ -475,6 +497,9 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
         let life = host.life();
         host.end(end, &mut self.prng);
+        if let Some(site) = self.site() {
+            if matches!(end, End::Killed) { site.kill_process(id) } else { site.cut_power(id) }
+        }
         self.held.remove(&id);
         self.reads.retain(|_, (host, _)| *host != id);
         self.figures.crashes += 1;
@@ -502,6 +527,7 @@ impl World {
         host.note_booted()?;
         let (life, applied) = (host.life(), host.applied());
         self.trace.line(self.now, format_args!("host {id}: starts, applied {applied}"));
+        self.site().into_iter().for_each(|site| site.boot(id));
         self.schedule(TICK, Event::Tick(id, life));
         self.carry_out_all(id, outputs)
     }
@@ -510,6 +536,7 @@ impl World {
     fn heal(&mut self) {
         self.trace.line(self.now, format_args!("everything works from now on"));
         self.faults.end();
+        self.site().into_iter().for_each(Site::calm);
         self.is_calm = true;
         self.network.heal();
         self.network.unclog();

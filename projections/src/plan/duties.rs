@@ -120,10 +120,15 @@ pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> Order {
     };
     let own = compute.servers().filter(|vps| vps.place.host == host && !is_taken(vps));
     let (leased, free): (Vec<_>, Vec<_>) = own.partition(|vps| compute.is_leased(vps));
+    // An old lease would stay for ever, and refuse the first start if the server comes back.
+    let has_left = |vps: &&Vps| {
+        let is_here = |(left, _): (&Leftover, _)| (left.vps, left.place.host) == (vps.id, host);
+        vps.former_place.as_ref().is_some_and(|place| place.host == host) && !compute.leftovers().any(is_here)
+    };
     Order::Lease {
         millis: u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX),
         renewed: leased.into_iter().map(|vps| (vps.id, vps.profile.grace_seconds)).collect(),
-        released: free.into_iter().map(|vps| vps.id).collect(),
+        released: free.into_iter().chain(compute.servers().filter(has_left)).map(|vps| vps.id).collect(),
     }
 }
 
@@ -169,6 +174,8 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
         && (step, to.host, job.failures) == (Step::Stop, host, 0)
     {
         let after = if *is_forced { Duration::ZERO } else { lapse(compute, compute.vps(job.vps()?)?) };
+        #[cfg(bug = "lease_not_awaited")]
+        let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(Duty { after, ..Duty::new(name, Action::Tell(lapsed)) });
     }

@@ -140,6 +140,12 @@ impl Ledger {
         entries.filter_map(|entry| envelope(entry).ok().flatten())
     }
 
+    /// The envelopes after an entry.
+    pub(super) fn envelopes_after(&self, index: LogIndex) -> impl Iterator<Item = (LogIndex, Envelope)> {
+        let entries = self.entries.iter().skip(place(index.next()).unwrap_or(0));
+        entries.filter_map(|entry| Some((entry.index, envelope(entry).ok()??)))
+    }
+
     fn fold(
         &mut self,
         index: LogIndex,

@@ -23,6 +23,9 @@
 //! - [`Checker::Erasure`]: erased data is on no disk
 //! - [`Checker::Members`]: no host id is used twice; a new voter has entries of the log; a leader
 //!   has the votes of a majority; at rest the largest odd number of hosts has a vote
+//! - [`Checker::Servers`]: no virtual server runs twice; names and addresses have one owner; a job
+//!   ends done or undone; a move loses no write; every point of the log is there, and goes only for
+//!   a newer one; a slot is claimed once
 //! - [`Checker::Running`]: no host halts or fails to start
 //! - [`Checker::Liveness`]: without faults, all work completes
 
@@ -81,6 +84,7 @@ pub enum Checker {
     Chapters,
     Erasure,
     Members,
+    Servers,
     Running,
     Liveness,
 }
@@ -281,6 +285,11 @@ impl Checks {
     /// The entry that last erased attacks.
     pub(crate) fn erased_at(&self) -> LogIndex {
         self.ledger.erased_at()
+    }
+
+    /// The envelopes after an entry.
+    pub(crate) fn envelopes_after(&self, index: LogIndex) -> impl Iterator<Item = (LogIndex, Envelope)> {
+        self.ledger.envelopes_after(index)
     }
 
     /// Number of entries in the log.

@@ -9,14 +9,15 @@ use consensus::core::Role;
 use log_format::ids::HostId;
 use node::Node;
 
-use super::{Event, Failure, Options, RETENTION, Report, World};
+use super::{Event, Failure, Figures, Load, Options, RETENTION, Report, World, servers};
 use crate::check::{Checker, Quorum, Violation, ensure};
 use crate::clock::Skew;
 use crate::disk::End;
 use crate::faults::Class;
 use crate::host::{Health, Host};
 use crate::planted::Planted;
-use crate::trace::Echo;
+use crate::servers::SETTLED_WITHIN;
+use crate::trace::{Echo, Trace};
 
 /// Minimum and maximum length of the phase with faults.
 const SAFETY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(40));
@@ -62,20 +63,30 @@ pub fn shrink(failure: &Failure, planted: Planted) -> Vec<Class> {
 
 /// Runs one seed with these options. Passes each line of the trace to `echo`, if there is one.
 pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
+    let (mut figures, trace) = run_one(options, Load::Protection, Trace::new(echo))?;
     let seed = options.seed;
-    let mut world = World::new(options, echo);
+    if !seed.is_multiple_of(servers::SHARE) {
+        return Ok(Report { seed, trace_hash: trace.hash(), figures });
+    }
+    let (more, trace) = run_one(options, Load::Servers, trace)?;
+    figures.add(&more);
+    Ok(Report { seed, trace_hash: trace.hash(), figures })
+}
+
+fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Figures, Trace), Box<Failure>> {
+    let mut world = World::new(options, load, trace);
     let lived = catch_unwind(AssertUnwindSafe(|| world.live()));
     let panicked =
         |panic: Box<dyn Any + Send>| Violation::new(Checker::Running, format!("panic: {}", said(&*panic)));
-    let result = lived.unwrap_or_else(|panic| Err(panicked(panic)));
-    let trace_hash = world.trace.hash();
-    match result {
+    match lived.unwrap_or_else(|panic| Err(panicked(panic))) {
         Ok(()) => {
             let mut figures = world.figures;
             (figures.time, figures.entries) = (world.now, world.checks.entries());
-            Ok(Report { seed, trace_hash, figures })
+            figures.servers = world.site().map(|site| site.work()).unwrap_or_default();
+            Ok((figures, world.trace))
         }
         Err(violation) => {
+            let (seed, trace_hash) = (options.seed, world.trace.hash());
             let (faults, tail) = (world.faults.on(), world.trace.into_tail());
             Err(Box::new(Failure { seed, trace_hash, violation, faults, tail }))
         }
@@ -97,10 +108,12 @@ impl World {
         self.begin();
         let (least, most) = SAFETY;
         let safety = self.prng.between(least, most);
-        self.run_until(safety)?;
+        self.run_until(safety + self.servers.as_ref().map_or(Duration::ZERO, |_| servers::LONGER))?;
         self.heal();
         self.await_level(LEADER_WITHIN, "no host leads", Self::is_led)?;
         self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)?;
+        let is_settled: Level = |world| world.unrest_of_servers().is_none() && world.is_at_rest();
+        self.await_level(SETTLED_WITHIN, "virtual servers do not settle", is_settled)?;
         if self.faults.erases() {
             self.grow_old()?;
         }
@@ -171,6 +184,11 @@ impl World {
         self.schedule(Duration::ZERO, Event::Read);
         self.schedule(Duration::from_secs(1), Event::Fault);
         self.begin_to_administer();
+        if let Some(site) = self.site() {
+            site.roughen();
+            self.queue.retain(|_, event| !matches!(event, Event::Wish | Event::Read | Event::Sense(_)));
+            self.schedule(Duration::ZERO, Event::Servers);
+        }
     }
 
     fn run_until(&mut self, end: Duration) -> Result<(), Violation> {
@@ -262,7 +280,7 @@ impl World {
         });
         let hosts: Vec<String> = unsettled.chain(hosts).collect();
         let (open, missing) = (self.workload.open_wishes(), self.checks.missing(&self.hosts));
-        let unrest: Vec<&str> = self.unrest().collect();
+        let unrest: Vec<String> = self.unrest().map(str::to_owned).chain(self.unrest_of_servers()).collect();
         format!("{unrest:?}; {open} open wishes, observations {missing}, hosts: {}", hosts.join("; "))
     }
 }

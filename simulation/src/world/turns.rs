@@ -103,6 +103,7 @@ impl World {
                 }
             }
             Output::ReadReady { ticket, index } => {
+                self.confirm(ticket);
                 let node = self.hosts.get(&id).and_then(Host::node);
                 if let (Some(node), Some((_, called))) = (node, self.reads.remove(&ticket)) {
                     let (version, applied) = (node.model().settings().version, node.applied());

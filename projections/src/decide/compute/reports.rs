@@ -1,5 +1,5 @@
-//! The rules for what hosts report. A report is repeated until its effect is in the log, so one that
-//! does not fit the state is no error: it changes nothing.
+//! The rules for what hosts report. A report is repeated until its effect is in the log, so one
+//! that does not fit the state is no error: it changes nothing.
 
 use std::time::Duration;
 

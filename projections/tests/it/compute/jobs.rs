@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use projections::plan::duties::{lease, may_start};
-use projections::plan::orders::Order;
+use projections::plan::orders::{Answer, Order};
 
 use super::*;
 
@@ -94,7 +94,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     assert_eq!(cluster.due(), []);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.duties(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report(Ok(projections::plan::orders::Answer::Done)).unwrap());
+    cluster.report(TWO, wipe.report(Ok(Answer::Done)).unwrap());
     assert_eq!(waits(&cluster), 0);
 }
 
@@ -175,4 +175,17 @@ fn a_start_that_fails_again_is_written_down_once() {
     assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Failed);
     cluster.grant(Wish::Start(cluster.pbx));
     assert_eq!(cluster.observe("pbx", failed("process 9 ended")).len(), 1);
+}
+
+#[test]
+fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.complete(cluster.takeover(false));
+    while let Some(duty) = cluster.duties(ONE, &[]).pop() {
+        assert_eq!(cluster.leases(ONE), (0, 0));
+        cluster.report(ONE, duty.report(Ok(Answer::Done)).unwrap());
+    }
+    assert_eq!(cluster.leases(ONE), (0, 1));
+    assert!(cluster.state().points().any(|point| point.keeper == Keeper::Diverged));
 }

@@ -196,6 +196,12 @@ impl Compute {
 
     /// The epoch of a move or a takeover begins with its stop, which so fences every earlier start.
     fn enter_epoch(&mut self, id: JobId) {
+        #[cfg(bug = "start_overtakes_stop")]
+        if let Some(job) = self.jobs.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
+            && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
+        {
+            vps.epoch = job.epoch;
+        }
         if let Some(job) = self.jobs.get(&id).filter(|job| job.is_switching() && job.holds_power())
             && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
         {
@@ -241,7 +247,7 @@ impl Compute {
         }
         let Some(vps) = job.vps() else { return };
         if job.is_switching() {
-            // The job's own epoch ends with its leftovers, on the host that does not get the server.
+            // The job's own epoch ends with its leftovers, on the host without the server.
             self.order(vps, |vps| vps.epoch = job.epoch.next());
         }
         if let (Work::Drill { .. }, Ending::Completed, Some(vps)) =

@@ -1,0 +1,211 @@
+//! Hosts with virtual servers: for each an engine service in memory, and the shell that does its
+//! duties. They follow either real nodes (`world/servers.rs`) or a plain log (`plain.rs`), which is
+//! fast enough for the matrix of kills (`matrix.rs`).
+//!
+//! ```text
+//!  log ──state──> Shell ──orders──> Engine        Checks: the log against all engines
+//!   ^               │
+//!   └──requests─────┘
+//! ```
+
+mod checks;
+mod engine;
+mod flight;
+mod matrix;
+mod plain;
+mod shell;
+mod users;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use log_format::envelope::Envelope;
+use log_format::ids::{HostId, LogIndex};
+use projections::decide::{Compute, Model, Wish};
+
+use self::checks::Checks;
+use self::engine::Engine;
+pub use self::matrix::matrix;
+pub use self::plain::run_servers;
+use self::shell::Shell;
+use crate::check::Violation;
+use crate::prng::Prng;
+
+/// Time between two steps of all hosts.
+pub(crate) const STEP: Duration = Duration::from_millis(500);
+/// Time without faults within which all jobs end and all leftovers go.
+pub(crate) const SETTLED_WITHIN: Duration = Duration::from_secs(300);
+/// Shorter than the product's, so that leases run out often.
+const LEASE_SECONDS: u32 = 8;
+
+/// A defect of the engine or the shell in memory: something that the real ones must not have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Flaw {
+    /// The engine accepts orders of earlier epochs.
+    NoFences,
+    /// The engine lets a server run after its lease.
+    NoWatchdog,
+    /// The store takes a snapshot that it has dropped before.
+    DroppedComesBack,
+}
+
+/// Counters of the work on virtual servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Work {
+    /// Jobs that were done.
+    pub done: u64,
+    /// Jobs that were undone.
+    pub undone: u64,
+    /// Moves among the former.
+    pub moves: u64,
+    /// Takeovers among them.
+    pub takeovers: u64,
+    /// Takeovers that did without their source.
+    pub lapses: u64,
+    /// Processes, engine services and machines that were killed.
+    pub kills: u64,
+}
+
+impl Work {
+    /// Adds the counters of another run.
+    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, kills }: &Self) {
+        self.done += done;
+        self.undone += undone;
+        self.moves += moves;
+        self.takeovers += takeovers;
+        self.lapses += lapses;
+        self.kills += kills;
+    }
+}
+
+/// What a host asks of the cluster.
+#[derive(Debug, Clone)]
+pub(crate) enum Request {
+    /// A report or a person's wish.
+    Submit(Box<Wish>),
+    /// A majority is to confirm its state; answered by [`Site::confirmed`] with this time.
+    Confirm(Duration),
+}
+
+/// The cluster during one step.
+pub(crate) struct Around<'a> {
+    pub(crate) now: Duration,
+    /// The state of each host whose process runs and is not paused.
+    pub(crate) states: BTreeMap<HostId, &'a Compute>,
+    /// Directions in which no transfer gets through.
+    pub(crate) cut: BTreeSet<(HostId, HostId)>,
+}
+
+/// All machines.
+#[derive(Clone)]
+pub(crate) struct Site {
+    prng: Prng,
+    engines: BTreeMap<HostId, Engine>,
+    shells: BTreeMap<HostId, Shell>,
+    checks: Checks,
+    /// People ask for things, orders fail, and servers and engine services end at random.
+    is_rough: bool,
+    requests: Vec<(HostId, Request)>,
+}
+
+impl Site {
+    pub(crate) fn new(prng: Prng, hosts: &[HostId], flaw: Option<Flaw>) -> Self {
+        Self {
+            prng,
+            engines: hosts.iter().map(|host| (*host, Engine::new(flaw))).collect(),
+            shells: hosts.iter().map(|host| (*host, Shell::default())).collect(),
+            checks: Checks::default(),
+            is_rough: false,
+            requests: Vec::new(),
+        }
+    }
+
+    /// From now on, until [`Self::calm`], the site has users and faults of its own.
+    pub(crate) fn roughen(&mut self) {
+        (self.is_rough, self.checks.spares_unwatched) = (true, true);
+    }
+
+    pub(crate) fn calm(&mut self) {
+        self.is_rough = false;
+    }
+
+    /// The fold of all entries so far.
+    pub(crate) fn model(&self) -> &Model {
+        &self.checks.model
+    }
+
+    pub(crate) fn work(&self) -> Work {
+        self.checks.work
+    }
+
+    /// Checks a committed entry, before any host has acted on it.
+    pub(crate) fn fold(&mut self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
+        self.checks.fold(index, envelope, &self.engines)
+    }
+
+    /// Lets every machine work for one step. Returns what the hosts ask of the cluster.
+    pub(crate) fn step(&mut self, around: &Around<'_>) -> Result<Vec<(HostId, Request)>, Violation> {
+        if self.is_rough {
+            self.make_trouble(around);
+        }
+        for host in self.engines.keys().copied().collect::<Vec<_>>() {
+            self.engines.entry(host).and_modify(|engine| engine.pass(around.now));
+            self.fly_late(host, around);
+            if let Some(state) = around.states.get(&host) {
+                self.serve(host, state, around);
+            }
+        }
+        self.checks.look(&self.engines)?;
+        Ok(std::mem::take(&mut self.requests))
+    }
+
+    fn make_trouble(&mut self, around: &Around<'_>) {
+        for (host, state) in &around.states {
+            if self.prng.chance(150) {
+                let hosts: Vec<_> = self.engines.keys().copied().collect();
+                let wish = users::wish(&mut self.prng, state, &hosts);
+                self.requests.extend(wish.map(|wish| (*host, Request::Submit(Box::new(wish)))));
+            }
+            if self.prng.chance(5) {
+                let down = self.prng.up_to(Duration::from_secs(60));
+                self.kill_service(*host, around.now + down);
+            }
+            // The start that follows a crash races with the stop of a move or a takeover.
+            let is_critical = state.open_jobs().any(|job| job.is_switching() && job.at.host == *host);
+            if self.prng.chance(if is_critical { 150 } else { 10 }) {
+                self.engines.entry(*host).and_modify(|engine| _ = engine.guests.pop_first());
+            }
+        }
+    }
+
+    /// The host's process ends. Its servers run on, and some of its orders are still carried out.
+    pub(crate) fn kill_process(&mut self, host: HostId) {
+        self.checks.work.kills += 1;
+        let before = self.shells.insert(host, Shell::default()).unwrap_or_default();
+        for flight in before.into_flights().filter(|flight| !flight.is_transfer()) {
+            self.abandon(host, flight);
+        }
+    }
+
+    /// The engine service ends with all its orders, until then. Its servers run on.
+    fn kill_service(&mut self, host: HostId, until: Duration) {
+        self.checks.work.kills += 1;
+        self.engines.entry(host).and_modify(|engine| engine.kill(until));
+    }
+
+    /// The machine loses its power, until [`Self::boot`].
+    pub(crate) fn cut_power(&mut self, host: HostId) {
+        self.checks.work.kills += 1;
+        self.shells.insert(host, Shell::default());
+        self.engines.entry(host).and_modify(Engine::lose_power);
+    }
+
+    pub(crate) fn boot(&mut self, host: HostId) {
+        self.engines.entry(host).and_modify(Engine::boot);
+    }
+
+    /// Why the machines do not match the log yet.
+    pub(crate) fn unrest(&self) -> Option<String> {
+        self.checks.unrest(&self.engines)
+    }
+}

@@ -1,0 +1,204 @@
+//! What must hold of the log and the engines together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::envelope::Envelope;
+use log_format::event::{ComputeEvent, Ending, Event, Keeper, Output, Point, Work as Kind};
+use log_format::ids::{HostId, JobId, LogIndex, VpsId};
+use log_format::time::Timestamp;
+use projections::decide::{Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
+
+use super::Work;
+use super::engine::{Engine, Key};
+use crate::check::{Checker, Violation, ensure};
+
+type Engines = BTreeMap<HostId, Engine>;
+
+#[derive(Clone, Default)]
+pub(super) struct Checks {
+    pub(super) model: Model,
+    pub(super) work: Work,
+    /// A server may run on while its engine service is dead and its host is cut off.
+    pub(super) spares_unwatched: bool,
+    /// Servers that were taken from these hosts by force, and may still run there.
+    forced: BTreeSet<(VpsId, HostId)>,
+    slots: BTreeSet<(String, Timestamp)>,
+    ended: BTreeSet<JobId>,
+}
+
+fn holds(condition: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+    ensure(condition, Checker::Servers, detail)
+}
+
+fn key(point: &Point) -> Key {
+    (point.place.pool.clone(), point.vps, point.id)
+}
+
+impl Checks {
+    pub(super) fn fold(
+        &mut self,
+        index: LogIndex,
+        entry: &Envelope,
+        engines: &Engines,
+    ) -> Result<(), Violation> {
+        let events = entry.events.iter().map(|recorded| &recorded.event);
+        let events: Vec<&ComputeEvent> = events
+            .filter_map(|event| if let Event::Compute(event) = event { Some(&**event) } else { None })
+            .collect();
+        let may_prune = entry.command == HOUSEKEEPING
+            && events.iter().any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
+        let before: Vec<Point> = self.model.compute().points().filter(|_| may_prune).cloned().collect();
+        self.model.evolve(index, entry);
+        for event in &events {
+            if let ComputeEvent::RunClaimed(claimed) = event {
+                let is_new =
+                    claimed.slot.is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
+                holds(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
+            } else if let ComputeEvent::JobStarted(started) = event {
+                let forced = started
+                    .subject
+                    .as_ref()
+                    .filter(|_| matches!(started.work, Kind::Takeover { is_forced: true, .. }));
+                self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
+            } else if let ComputeEvent::JobEnded(ended) = event {
+                holds(self.ended.insert(ended.job), || format!("a job ends twice: {ended:?}"))?;
+                self.look_at_end(ended.job, &ended.ending, engines)?;
+            }
+        }
+        if events.is_empty() {
+            return Ok(());
+        }
+        let state = self.model.compute();
+        self.forced.retain(|(vps, host)| {
+            state.open_jobs().any(|job| job.vps() == Some(*vps) && job.is_switching())
+                || state.leftovers().any(|(left, _)| (left.vps, left.place.host) == (*vps, *host))
+        });
+        look_at_pruned(&before, state, &events)?;
+        look_at_owners(state)?;
+        look_at_data(state, engines)
+    }
+
+    /// A job is done or undone, and a move has brought every write.
+    fn look_at_end(&mut self, id: JobId, ending: &Ending, engines: &Engines) -> Result<(), Violation> {
+        let (state, is_done) = (self.model.compute(), *ending == Ending::Completed);
+        let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
+        let vps = job.vps().and_then(|id| state.vps(id));
+        let has_effect = match &job.work {
+            Kind::MakePool { .. } | Kind::Drill { .. } => is_done,
+            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } => vps.is_some(),
+            Kind::Delete => vps.is_none(),
+            Kind::Copy { to, .. } => job.vps().and_then(|vps| state.point(vps, job.point(), to)).is_some(),
+            Kind::Move { to } | Kind::Takeover { to, .. } => vps.is_some_and(|vps| vps.place == *to),
+        };
+        holds(has_effect == is_done, || format!("neither done nor undone: {job:?}"))?;
+        self.work.done += u64::from(is_done);
+        self.work.undone += u64::from(!is_done);
+        self.work.takeovers += u64::from(is_done && matches!(job.work, Kind::Takeover { .. }));
+        self.work.lapses +=
+            u64::from(is_done && job.done.iter().any(|(_, output)| *output == Output::Lapsed));
+        let (Kind::Move { to }, Some(vps), true) = (&job.work, vps, is_done) else { return Ok(()) };
+        self.work.moves += 1;
+        let writes = |host| Some(engines.get(&host)?.volumes.get(&vps.id)?.writes);
+        let (made, brought) = (writes(job.at.host), writes(to.host));
+        let runs_on = engines.get(&job.at.host).is_some_and(|engine| engine.guests.contains_key(&vps.id));
+        holds(made == brought && !runs_on, || {
+            format!("a move brings {brought:?} of {made:?} writes; its source runs on: {runs_on}")
+        })
+    }
+
+    /// No server runs twice.
+    pub(super) fn look(&self, engines: &Engines) -> Result<(), Violation> {
+        let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
+        for (host, engine) in engines.iter().filter(|(_, engine)| engine.is_up() || !self.spares_unwatched) {
+            for vps in engine.guests.keys().filter(|vps| !self.forced.contains(&(**vps, *host))) {
+                let other = hosts.insert(*vps, *host);
+                holds(other.is_none(), || format!("{vps} runs on {host} and on {other:?}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The first difference between the log and the engines.
+    pub(super) fn unrest(&self, engines: &Engines) -> Option<String> {
+        let state = self.model.compute();
+        if let Some(job) = state.open_jobs().next() {
+            return Some(format!("the job {} ({}) stays at {:?}", job.id, job.work.name(), job.step()));
+        }
+        let left = state.leftovers().next().map(|(left, _)| format!("{left:?} stays"));
+        let open = || state.plans().find_map(|plan| plan.open_run()).map(|run| format!("{run:?} stays open"));
+        let astray = || {
+            let vps = state.servers().find(|vps| !is_as_wanted(state, vps, engines))?;
+            Some(format!("not as wanted: {vps:?}"))
+        };
+        let stray = || {
+            engines
+                .iter()
+                .find_map(|(host, engine)| Some(format!("host {host} {}", stray(state, *host, engine)?)))
+        };
+        left.or_else(open)
+            .or_else(astray)
+            .or_else(stray)
+            .or_else(|| Some(look_at_data(state, engines).err()?.detail))
+    }
+}
+
+fn is_as_wanted(state: &Compute, vps: &Vps, engines: &Engines) -> bool {
+    let runs = engines.get(&vps.place.host).is_some_and(|engine| engine.guests.contains_key(&vps.id));
+    runs == vps.is_on && state.state_of(vps) == if vps.is_on { VpsState::Running } else { VpsState::Stopped }
+}
+
+/// Something on a host that the log does not name.
+fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
+    if !engine.is_up() || !engine.late.is_empty() {
+        return Some("is not calm".to_owned());
+    }
+    let mut volumes = engine.volumes.keys().chain(engine.guests.keys());
+    let volume =
+        volumes.find(|id| state.vps(**id).is_none_or(|vps| vps.place.host != host)).or(engine.drafts.first());
+    let is_named = |held: &Key| state.points().any(|point| point.place.host == host && key(point) == *held);
+    let snapshot = engine.snapshots.keys().find(|held| !is_named(held)).or(engine.spools.first());
+    let volume = volume.map(|vps| format!("keeps a volume of {vps}"));
+    volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
+}
+
+/// Unless a person removes it, a point goes only with its server, or for a newer one.
+fn look_at_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
+    let is_kept = |point: &&Point| matches!(point.keeper, Keeper::Replica(_) | Keeper::Backup(_));
+    for old in before.iter().filter(is_kept).filter(|old| state.point(old.vps, old.id, &old.place).is_none())
+    {
+        let is_cause = |event: &&ComputeEvent| {
+            matches!(event, ComputeEvent::VpsRemoved(removed) if removed.subject.id == old.vps
+                && matches!(old.keeper, Keeper::Replica(_)))
+                || matches!(event, ComputeEvent::PointKept(new) if old.taken_at < new.point.taken_at
+                    && (new.point.vps, &new.point.keeper, &new.point.place) == (old.vps, &old.keeper, &old.place))
+        };
+        holds(events.iter().any(is_cause), || format!("pruned without a newer one: {old:?}"))?;
+    }
+    Ok(())
+}
+
+fn look_at_owners(state: &Compute) -> Result<(), Violation> {
+    let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for Vps { profile, .. } in state.servers() {
+        let is_own =
+            profile.nic.as_ref().is_none_or(|nic| addresses.insert(nic.address) && macs.insert(nic.mac.0));
+        holds(is_own && names.insert(&profile.name), || format!("another server has a part of {profile:?}"))?;
+    }
+    Ok(())
+}
+
+/// Every point and every volume that the log names is there.
+fn look_at_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
+    for point in state.points() {
+        let is_there =
+            engines.get(&point.place.host).is_some_and(|host| host.snapshots.contains_key(&key(point)));
+        holds(is_there, || format!("lost: {point:?}"))?;
+    }
+    for vps in state.servers() {
+        let excuses = |job: &Job| job.vps() == Some(vps.id) && (job.is_making() || job.work == Kind::Delete);
+        let volume = engines.get(&vps.place.host).and_then(|engine| engine.volumes.get(&vps.id));
+        let is_there = volume.is_some_and(|volume| volume.pool == vps.place.pool);
+        holds(is_there || state.open_jobs().any(excuses), || format!("no volume: {vps:?}"))?;
+    }
+    Ok(())
+}

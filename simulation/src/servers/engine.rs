@@ -1,0 +1,225 @@
+//! An engine service with its stores. It answers as the real one does; a volume's contents are the
+//! number of writes to it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use log_format::event::{
+    EngineKind, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Survey, Template, Virtualization,
+};
+use log_format::ids::{Epoch, PointId, VpsId};
+use projections::plan::orders::{Answer, Contents, Fence, Order, Running};
+
+use super::Flaw;
+use super::flight::Flight;
+
+/// The pool that every host has from the start.
+pub(super) const POOL: &str = "main";
+pub(super) const TEMPLATE: &str = "busybox";
+
+/// A snapshot in a pool.
+pub(super) type Key = (String, VpsId, PointId);
+
+#[derive(Debug, Clone)]
+pub(super) struct Volume {
+    pub(super) pool: String,
+    epoch: Epoch,
+    pub(super) writes: u64,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Engine {
+    flaw: Option<Flaw>,
+    /// The service is down until then.
+    back_at: Option<Duration>,
+    /// Counts the ends of the service.
+    pub(super) life: u32,
+    /// Orders for whose answer no process waits.
+    pub(super) late: Vec<Flight>,
+    pools: BTreeSet<String>,
+    /// The highest epoch of each server, and whether it was wiped in it.
+    fences: BTreeMap<VpsId, (Epoch, bool)>,
+    /// The end of each lease, and its grace period.
+    leases: BTreeMap<VpsId, (Duration, Duration)>,
+    pub(super) volumes: BTreeMap<VpsId, Volume>,
+    pub(super) drafts: BTreeSet<VpsId>,
+    pub(super) snapshots: BTreeMap<Key, u64>,
+    /// Snapshots of which a part has arrived.
+    pub(super) spools: BTreeSet<Key>,
+    dropped: BTreeSet<Key>,
+    pub(super) guests: BTreeMap<VpsId, Option<Mac>>,
+}
+
+pub(super) fn problem(code: ProblemCode) -> Problem {
+    Problem::new(code, code.name())
+}
+
+impl Engine {
+    pub(super) fn new(flaw: Option<Flaw>) -> Self {
+        Self { flaw, pools: [POOL.to_owned()].into(), ..Self::default() }
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.back_at.is_none()
+    }
+
+    pub(super) fn kill(&mut self, until: Duration) {
+        (self.back_at, self.life) = (self.back_at.max(Some(until)), self.life + 1);
+        self.late.clear();
+    }
+
+    pub(super) fn lose_power(&mut self) {
+        self.kill(Duration::MAX);
+        self.guests.clear();
+        self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
+    }
+
+    pub(super) fn boot(&mut self) {
+        self.back_at = self.back_at.filter(|until| *until != Duration::MAX);
+    }
+
+    /// Servers write. One without a lease uses all of its grace period.
+    pub(super) fn pass(&mut self, now: Duration) {
+        self.back_at = self.back_at.filter(|until| now < *until);
+        if self.is_up() && self.flaw != Some(Flaw::NoWatchdog) {
+            self.guests.retain(|vps, _| self.leases.get(vps).is_none_or(|(end, grace)| now < *end + *grace));
+        }
+        for vps in self.guests.keys() {
+            self.volumes.entry(*vps).and_modify(|volume| volume.writes += 1);
+        }
+    }
+
+    pub(super) fn running(&self) -> Option<Vec<Running>> {
+        self.is_up().then(|| self.guests.iter().map(|(vps, mac)| Running { vps: *vps, mac: *mac }).collect())
+    }
+
+    pub(super) fn survey(&self) -> Option<Survey> {
+        let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+        let pool = |name: &String| Pool { name: name.clone(), kind, location: String::new(), lack: None };
+        self.is_up().then(|| Survey {
+            engines: vec![(engine, None)],
+            stores: vec![(kind, None)],
+            virtualization: Virtualization::CpuFlagMissing,
+            templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), lack: None }],
+            pools: self.pools.iter().map(pool).collect(),
+        })
+    }
+
+    pub(super) fn admit(&mut self, fence: Fence) -> Result<(), Problem> {
+        self.pass_fence(fence, false)
+    }
+
+    fn pass_fence(&mut self, Fence { vps, epoch }: Fence, is_wipe: bool) -> Result<(), Problem> {
+        let known = self.fences.entry(vps).or_default();
+        if (epoch, is_wipe) < *known && self.flaw != Some(Flaw::NoFences) {
+            return Err(problem(ProblemCode::Fenced));
+        }
+        *known = (epoch, is_wipe);
+        Ok(())
+    }
+
+    /// The part of an order that stays when it is cut off.
+    pub(super) fn begin(&mut self, order: &Order) -> Result<(), Problem> {
+        match order {
+            Order::MakeVolume { fence, .. } => {
+                self.admit(*fence)?;
+                self.drafts.extend((!self.volumes.contains_key(&fence.vps)).then_some(fence.vps));
+                Ok(())
+            }
+            Order::Wipe(fence) => self.pass_fence(*fence, true).map(|()| _ = self.guests.remove(&fence.vps)),
+            Order::Start(fence, _)
+            | Order::Try(fence, _)
+            | Order::Stop(fence, _)
+            | Order::SetMac(fence, _)
+            | Order::Snapshot(fence, _) => self.admit(*fence),
+            Order::Survey
+            | Order::Observe
+            | Order::Space
+            | Order::Inspect(_)
+            | Order::MakePool { .. }
+            | Order::DropSnapshot { .. }
+            | Order::Lease { .. } => Ok(()),
+        }
+    }
+
+    /// Carries an order out. A later epoch may have come since its beginning.
+    pub(super) fn finish(&mut self, order: &Order, now: Duration) -> Result<Answer, Problem> {
+        self.begin(order)?;
+        let missing = || problem(ProblemCode::Missing);
+        match order {
+            Order::Survey | Order::Observe | Order::Space | Order::Inspect(_) => {
+                return Err(problem(ProblemCode::Invalid));
+            }
+            Order::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
+            Order::MakeVolume { fence, pool, contents, .. } => self.make_volume(*fence, pool, contents)?,
+            Order::Start(Fence { vps, .. }, definition) => {
+                if self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
+                    return Err(problem(ProblemCode::Fenced));
+                }
+                self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
+                let mac = *self.guests.entry(*vps).or_insert(definition.card.as_ref().map(|card| card.mac));
+                return Ok(Answer::Started(Running { vps: *vps, mac }));
+            }
+            Order::Try(fence, _) => {
+                return self
+                    .volumes
+                    .get(&fence.vps)
+                    .map(|_| Answer::Tried { answers_sip: true })
+                    .ok_or_else(missing);
+            }
+            Order::Stop(fence, grace_seconds) => {
+                let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
+                return Ok(Answer::Stopped(self.guests.remove(&fence.vps).map(|_| stop)));
+            }
+            Order::SetMac(Fence { vps, .. }, mac) => {
+                *self.guests.get_mut(vps).ok_or_else(missing)? = Some(*mac);
+                return Ok(Answer::Started(Running { vps: *vps, mac: Some(*mac) }));
+            }
+            Order::Wipe(Fence { vps, .. }) => {
+                self.volumes.remove(vps);
+                self.drafts.remove(vps);
+                self.leases.retain(|leased, (end, _)| leased != vps || now < *end);
+            }
+            Order::Snapshot(Fence { vps, .. }, point) => {
+                let volume = self.volumes.get(vps).ok_or_else(missing)?;
+                let (key, writes) = ((volume.pool.clone(), *vps, *point), volume.writes);
+                if self.flaw != Some(Flaw::DroppedComesBack) {
+                    self.refuse_dropped(&key)?;
+                }
+                self.snapshots.entry(key).or_insert(writes);
+            }
+            Order::DropSnapshot { vps, pool, point } => {
+                let key = (pool.clone(), *vps, *point);
+                self.snapshots.remove(&key);
+                self.spools.remove(&key);
+                self.dropped.insert(key);
+            }
+            Order::Lease { millis, renewed, released } => {
+                self.leases.retain(|vps, _| !released.contains(vps));
+                let end = now + Duration::from_millis(*millis);
+                let lease = |(vps, grace): &(VpsId, u32)| (*vps, (end, Duration::from_secs((*grace).into())));
+                self.leases.extend(renewed.iter().map(lease));
+            }
+        }
+        Ok(Answer::Done)
+    }
+
+    fn make_volume(&mut self, fence: Fence, pool: &str, contents: &Contents) -> Result<(), Problem> {
+        self.drafts.remove(&fence.vps);
+        if let Some(volume) = self.volumes.get(&fence.vps) {
+            let is_same = (volume.pool.as_str(), volume.epoch) == (pool, fence.epoch);
+            return if is_same { Ok(()) } else { Err(problem(ProblemCode::Invalid)) };
+        }
+        let writes = match contents {
+            Contents::Template(_) | Contents::Image(_) => Some(0),
+            Contents::Point { of, point } => self.snapshots.get(&(pool.to_owned(), *of, *point)).copied(),
+        };
+        let writes = writes.ok_or_else(|| problem(ProblemCode::Missing))?;
+        self.volumes.insert(fence.vps, Volume { pool: pool.to_owned(), epoch: fence.epoch, writes });
+        Ok(())
+    }
+
+    pub(super) fn refuse_dropped(&self, key: &Key) -> Result<(), Problem> {
+        if self.dropped.contains(key) { Err(problem(ProblemCode::Invalid)) } else { Ok(()) }
+    }
+}

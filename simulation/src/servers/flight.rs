@@ -1,0 +1,159 @@
+//! Orders and transfers on their way. Each begins and ends at moments of its own, so they overtake
+//! each other, and a kill can fall between the two.
+
+use std::time::Duration;
+
+use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Transfer};
+use log_format::ids::HostId;
+use projections::decide::Report;
+use projections::plan::duties::{Action, Duty, shipment};
+use projections::plan::orders::{Answer, Shipment};
+
+use super::engine::problem;
+use super::{Around, STEP, Site};
+
+/// The longest time until a rough site begins or ends an order; most take far less.
+const SLOWEST: Duration = Duration::from_secs(12);
+/// The longest time by which an abandoned order comes late.
+const LATEST: Duration = Duration::from_secs(6);
+/// How long a source waits for its target.
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
+#[derive(Clone)]
+pub(super) struct Flight {
+    duty: Duty,
+    since: Duration,
+    /// When it goes on.
+    due: Duration,
+    /// The life of the engine service that took it.
+    life: u32,
+    pub(super) has_begun: bool,
+}
+
+/// How far a flight has come.
+pub(super) enum Flown {
+    OnItsWay,
+    Landed(Option<Report>),
+}
+
+impl Flight {
+    pub(super) fn is_transfer(&self) -> bool {
+        matches!(self.duty.action, Action::Ship(_))
+    }
+}
+
+impl Site {
+    pub(super) fn launch(&mut self, host: HostId, duty: Duty, now: Duration) -> Flight {
+        let life = self.engines.get(&host).map_or(0, |engine| engine.life);
+        Flight { duty, since: now, due: now + self.delay(), life, has_begun: false }
+    }
+
+    fn delay(&mut self) -> Duration {
+        let is_slow = self.is_rough && self.prng.chance(400);
+        STEP + if is_slow { self.prng.up_to(SLOWEST) } else { Duration::ZERO }
+    }
+
+    /// The service may notice too late that no process waits for an order.
+    pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
+        if self.prng.chance(500) {
+            flight.due += self.prng.between(Duration::ZERO, LATEST);
+            self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
+        }
+    }
+
+    pub(super) fn fly_late(&mut self, host: HostId, around: &Around<'_>) {
+        let late = self.engines.get_mut(&host).map(|engine| std::mem::take(&mut engine.late));
+        for mut flight in late.unwrap_or_default() {
+            if let Flown::OnItsWay = self.fly(host, &mut flight, around) {
+                self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
+            }
+        }
+    }
+
+    pub(super) fn fly(&mut self, host: HostId, flight: &mut Flight, around: &Around<'_>) -> Flown {
+        if around.now < flight.due {
+            return Flown::OnItsWay;
+        }
+        let is_served =
+            self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.life == flight.life);
+        let duty = &flight.duty;
+        let report = match &duty.action {
+            Action::Tell(report) => flight.has_begun.then(|| Some(report.clone())),
+            _ if !is_served => Some(duty.report(Err(problem(ProblemCode::EnginesUnreachable)))),
+            _ if self.is_rough && self.prng.chance(10) => {
+                Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
+            }
+            Action::Ship(shipment) => match self.is_accepted(host, shipment, flight, around) {
+                None => return Flown::OnItsWay,
+                Some(false) => Some(duty.report(Err(problem(ProblemCode::TargetUnreachable)))),
+                Some(true) => {
+                    self.ship(host, shipment, flight).transpose().map(|sent| duty.report_step(sent))
+                }
+            },
+            Action::Order(..) | Action::StartLeased(_) | Action::Both(..) => {
+                self.order(host, flight, around.now).transpose().map(|answer| duty.report(answer))
+            }
+        };
+        (flight.has_begun, flight.due) = (true, around.now + self.delay());
+        report.map_or(Flown::OnItsWay, Flown::Landed)
+    }
+
+    /// `None`: it has only begun.
+    fn order(&mut self, host: HostId, flight: &Flight, now: Duration) -> Result<Option<Answer>, Problem> {
+        let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
+        let order = match &flight.duty.action {
+            Action::Both(first, second) => {
+                let _whatever = engine.finish(first, now);
+                second
+            }
+            Action::Order(order, _) | Action::StartLeased(order) => order,
+            Action::Ship(_) | Action::Tell(_) => return Err(problem(ProblemCode::Invalid)),
+        };
+        if flight.has_begun {
+            engine.finish(order, now).map(Some)
+        } else {
+            engine.begin(order).map(|()| None)
+        }
+    }
+
+    /// Whether the target takes a transfer; `None`: it has not confirmed its state yet.
+    fn is_accepted(
+        &mut self,
+        host: HostId,
+        sent: &Shipment,
+        flight: &Flight,
+        around: &Around<'_>,
+    ) -> Option<bool> {
+        let to = sent.to_host;
+        let is_open = self.engines.get(&to)?.is_up() && !around.cut.contains(&(host, to));
+        let Some(state) = around.states.get(&to).filter(|_| is_open) else { return Some(false) };
+        if flight.has_begun {
+            return Some(true);
+        }
+        if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
+            return (flight.due + CONNECT_WITHIN < around.now).then_some(false);
+        }
+        let job = state.job(sent.job).filter(|job| job.host() == host);
+        Some(job.and_then(|job| shipment(state, job)).is_some_and(|wanted| wanted == *sent))
+    }
+
+    /// `None`: it has only begun.
+    fn ship(&mut self, host: HostId, sent: &Shipment, flight: &Flight) -> Result<Option<Output>, Problem> {
+        let missing = || problem(ProblemCode::Missing);
+        let key = |pool: &String| (pool.clone(), sent.fence.vps, sent.point);
+        let source = self.engines.get_mut(&host).ok_or_else(missing)?;
+        source.admit(sent.fence)?;
+        let writes = *source.snapshots.get(&key(&sent.from_pool)).ok_or_else(missing)?;
+        let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
+        target.admit(sent.fence)?;
+        target.refuse_dropped(&key)?;
+        if !flight.has_begun {
+            target.spools.extend((!target.snapshots.contains_key(&key)).then_some(key));
+            return Ok(None);
+        }
+        target.spools.remove(&key);
+        target.snapshots.insert(key, writes);
+        let rate = Rate { bytes: writes, millis: 1, busy_millis: 1, limiter: Limiter::TooLittleData };
+        Ok(Some(Output::Sent(Transfer { base: sent.expected_base, fallback: None, resumed_from: 0, rate })))
+    }
+}

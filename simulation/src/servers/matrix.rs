@@ -1,0 +1,206 @@
+//! The matrix: every kind of job is hit at every step, before it, in its middle and after it, by
+//! every blow on either host for a short and a long time, and by a cancellation.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{BackupExclusion, Destination, Ending, Keeper, Step};
+use log_format::ids::{HostId, JobId};
+use projections::decide::{CardWish, Job, Wish};
+use projections::plan::duties::Name;
+
+use super::plain::{BLOWS, Blow, Plain};
+use super::shell::Moment;
+use super::{SETTLED_WITHIN, Work, users};
+use crate::check::{Checker, Violation, ensure};
+use crate::prng::Prng;
+
+/// The server's host, the target of its replication, and the host of its backups.
+const HOME: HostId = HostId::new(1);
+const STANDBY: HostId = HostId::new(2);
+const VAULT: HostId = HostId::new(3);
+/// Shorter than any lease or patience, and longer than all of them.
+const ABSENCES: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(55)];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Pool,
+    Create,
+    Clone,
+    Restore,
+    Delete,
+    Replicate,
+    Backup,
+    Move,
+    Failback,
+    Takeover,
+    /// The source is cut off, and its server runs.
+    TakeoverAfterLease,
+    /// The source has no power.
+    ForcedTakeover,
+    Drill,
+}
+
+const KINDS: [Kind; 13] = [
+    Kind::Pool,
+    Kind::Create,
+    Kind::Clone,
+    Kind::Restore,
+    Kind::Delete,
+    Kind::Replicate,
+    Kind::Backup,
+    Kind::Move,
+    Kind::Failback,
+    Kind::Takeover,
+    Kind::TakeoverAfterLease,
+    Kind::ForcedTakeover,
+    Kind::Drill,
+];
+
+#[derive(Debug, Clone, Copy)]
+enum Hit {
+    Cancel,
+    Blow(HostId, Blow, Duration),
+}
+
+/// Runs every case. Returns the counters of the job that was hit, for each kind.
+pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
+    let (ready, mut cases, mut all) = (prepare()?, 0, BTreeMap::<String, Work>::new());
+    for kind in KINDS {
+        let mut plain = ready.clone();
+        let id = begin(&mut plain, kind)?;
+        let steps = job(&plain, id)?.steps();
+        let moments = [Moment::Before, Moment::Middle, Moment::After];
+        for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
+            let doer = reach(&mut plain, id, (step, moment))?;
+            for hit in hits(job(&plain, id)?, doer) {
+                cases += 1;
+                let mut copy = plain.clone();
+                (copy.prng, copy.site.prng) = (Prng::new(cases), Prng::new(!cases));
+                let work = suffer(&mut copy, id, hit).map_err(|Violation { checker, detail }| {
+                    let tail: Vec<_> = copy.tail().collect();
+                    let case = format!("{kind:?}, {moment:?} {step:?}, {hit:?}");
+                    Violation::new(checker, format!("{}\n{case}: {detail}", tail.join("\n")))
+                })?;
+                all.entry(format!("{kind:?}")).or_default().add(&work);
+            }
+        }
+        plain.settle()?;
+        let end = &job(&plain, id)?.end;
+        let is_done = matches!(end, Some((_, Ending::Completed)));
+        ensure(is_done, Checker::Servers, || format!("{kind:?} ends with {end:?} without any fault"))?;
+    }
+    Ok(all)
+}
+
+/// One server with a recovery point and a backup, of which the next ones displace these.
+fn prepare() -> Result<Plain, Violation> {
+    let mut plain = Plain::new(0, None)?;
+    plain.settle()?;
+    let wishes = [
+        Wish::Create(users::new_vps("pbx")),
+        Wish::AddDataset(users::dataset(VAULT)),
+        Wish::AddSchedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
+        Wish::AddSchedule(users::schedule("backup", Destination::Dataset(users::DATASET.to_owned()))),
+        Wish::Run("geo".to_owned()),
+        Wish::Run("backup".to_owned()),
+    ];
+    for wish in users::network().into_iter().chain(wishes) {
+        grant(&mut plain, wish)?;
+        plain.settle()?;
+    }
+    Ok(plain)
+}
+
+fn grant(plain: &mut Plain, wish: Wish) -> Result<(), Violation> {
+    let refused = plain.ask(HOME, wish)?;
+    ensure(refused.is_none(), Checker::Servers, || format!("a wish is refused: {refused:?}"))
+}
+
+fn absent(what: &str) -> Violation {
+    Violation::new(Checker::Servers, format!("{what} is not there"))
+}
+
+fn job(plain: &Plain, id: JobId) -> Result<&Job, Violation> {
+    plain.state().job(id).ok_or_else(|| absent("the job"))
+}
+
+fn until<T>(plain: &mut Plain, level: impl Fn(&Plain) -> Option<T>) -> Result<T, Violation> {
+    let end = plain.now + SETTLED_WITHIN;
+    while plain.now < end {
+        if let Some(found) = level(plain) {
+            return Ok(found);
+        }
+        plain.step()?;
+    }
+    Err(absent("a moment of the matrix"))
+}
+
+fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
+    let vps = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
+    let backup = plain.state().points().find(|point| matches!(point.keeper, Keeper::Backup(_)));
+    let point = backup.ok_or_else(|| absent("the backup"))?.id;
+    let takeover =
+        |is_forced| Wish::Takeover { vps, to: STANDBY, point: None, is_forced, reason: String::new() };
+    let (name, card) = ("new".to_owned(), CardWish::default());
+    let wish = match kind {
+        Kind::Pool => users::pool(HOME),
+        Kind::Create => Wish::Create(users::new_vps(&name)),
+        Kind::Clone => {
+            Wish::Clone { original: vps, name, card, replicate: None, exclusion: BackupExclusion::Never }
+        }
+        Kind::Restore => Wish::Restore { point, name: Some(name), card: Some(card) },
+        Kind::Delete => Wish::Delete(vps),
+        Kind::Replicate => Wish::Run("geo".to_owned()),
+        Kind::Backup => Wish::Run("backup".to_owned()),
+        Kind::Move => Wish::Move(vps, Some(VAULT)),
+        Kind::Failback => {
+            grant(plain, takeover(false))?;
+            until(plain, |plain| plain.state().open_jobs().next().is_none().then_some(()))?;
+            Wish::Move(vps, None)
+        }
+        Kind::Takeover => takeover(false),
+        Kind::TakeoverAfterLease => {
+            plain.site.checks.spares_unwatched = true;
+            plain.strike(HOME, Blow::CutOff, Duration::from_secs(40));
+            takeover(false)
+        }
+        Kind::ForcedTakeover => {
+            plain.strike(HOME, Blow::PowerCut, Duration::from_secs(30));
+            until(plain, |plain| (plain.site.model().host_is_active(HOME) == Some(false)).then_some(()))?;
+            takeover(true)
+        }
+        Kind::Drill => Wish::Drill(vps, STANDBY),
+    };
+    grant(plain, wish)?;
+    until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
+}
+
+/// Goes on to a moment of a step. Returns the host that does it.
+fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<HostId, Violation> {
+    let name = Name::Step(id, step, 0);
+    until(plain, |plain| {
+        let mut shells = plain.site.shells.iter();
+        shells.find(|(_, shell)| shell.moment(&name) == Some(moment)).map(|(host, _)| *host)
+    })
+}
+
+fn hits(job: &Job, doer: HostId) -> Vec<Hit> {
+    let other =
+        [job.at.host].into_iter().chain(job.work.target().map(|to| to.host)).find(|host| *host != doer);
+    let blows =
+        |host| BLOWS.into_iter().flat_map(move |blow| ABSENCES.map(|time| Hit::Blow(host, blow, time)));
+    [doer].into_iter().chain(other).flat_map(blows).chain([Hit::Cancel]).collect()
+}
+
+fn suffer(plain: &mut Plain, id: JobId, hit: Hit) -> Result<Work, Violation> {
+    match hit {
+        // Some jobs cannot be undone.
+        Hit::Cancel => drop(plain.ask(VAULT, Wish::Cancel(id))?),
+        Hit::Blow(host, blow, absence) => plain.strike(host, blow, absence),
+    }
+    plain.settle()?;
+    let is_done = matches!(job(plain, id)?.end, Some((_, Ending::Completed)));
+    let kills = matches!(hit, Hit::Blow(_, Blow::PowerCut | Blow::Process | Blow::Service, _)).into();
+    Ok(Work { done: is_done.into(), undone: (!is_done).into(), kills, ..Work::default() })
+}

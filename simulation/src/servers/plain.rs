@@ -1,0 +1,248 @@
+//! A plain log in place of consensus, kept by a majority that is none of the three hosts. Hosts
+//! lag behind it, lose their connection to it, and come back from a crash with an older state.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use std::time::Duration;
+
+use log_format::event::{Event, LEVEL, LevelRaised, Text};
+use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
+use log_format::time::Timestamp;
+use projections::decide::{
+    Caller, Command, CommandBody, Compute, Decision, HOUSEKEEPING, Rejection, Report, Wish, decide,
+};
+
+use super::{Around, Flaw, Request, SETTLED_WITHIN, STEP, Site, Work};
+use crate::check::{Checker, Violation, ensure};
+use crate::host::{address_of, first_hosts};
+use crate::prng::Prng;
+use crate::trace::Echo;
+
+const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
+/// As in the product.
+const INACTIVE_AFTER: Duration = Duration::from_secs(15);
+/// The length of the phase with faults.
+const ROUGH: Duration = Duration::from_secs(240);
+/// The longest absence of a host: longer than the patience of a job.
+const LONGEST_ABSENCE: Duration = Duration::from_secs(80);
+/// The most changes that a host applies once more after a crash.
+const MOST_REPLAYED: u64 = 6;
+/// Entries that explain a failure.
+const TAIL: usize = 30;
+
+/// How a host is absent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Blow {
+    PowerCut,
+    Process,
+    Service,
+    /// It runs, and reaches no other host.
+    CutOff,
+}
+
+pub(super) const BLOWS: [Blow; 4] = [Blow::PowerCut, Blow::Process, Blow::Service, Blow::CutOff];
+
+#[derive(Clone, Default)]
+struct Follower {
+    /// Its place in the states.
+    applied: usize,
+    down_until: Duration,
+    cut_until: Duration,
+    /// It applies nothing new until then, unless it asks for a majority.
+    lags_until: Duration,
+    heard_at: Duration,
+}
+
+#[derive(Clone)]
+pub(super) struct Plain {
+    pub(super) site: Site,
+    pub(super) now: Duration,
+    pub(super) prng: Prng,
+    /// The state after each change.
+    states: Vec<Rc<Compute>>,
+    hosts: BTreeMap<HostId, Follower>,
+    /// Requests on their way, each with its arrival and the last state when it was made.
+    mail: Vec<(Duration, usize, HostId, Request)>,
+    tail: VecDeque<(Duration, HostId, Rc<Vec<Event>>)>,
+}
+
+/// Runs one seed of users and faults over a plain log. `echo` gets the last entries of a failure.
+pub fn run_servers(seed: u64, flaw: Option<Flaw>, echo: Option<Echo>) -> Result<Work, Violation> {
+    let mut plain = Plain::new(seed, flaw)?;
+    let result = plain.live();
+    if let (Err(_), Some(mut echo)) = (&result, echo) {
+        plain.tail().for_each(|line| echo(&line));
+    }
+    result.map(|()| plain.site.work())
+}
+
+impl Plain {
+    pub(super) fn new(seed: u64, flaw: Option<Flaw>) -> Result<Self, Violation> {
+        let (mut prng, hosts) = (Prng::new(seed), first_hosts(3));
+        let mut plain = Self {
+            site: Site::new(prng.fork(), hosts, flaw),
+            now: Duration::ZERO,
+            prng,
+            states: vec![Rc::default()],
+            hosts: hosts.iter().map(|host| (*host, Follower::default())).collect(),
+            mail: Vec::new(),
+            tail: VecDeque::new(),
+        };
+        for host in hosts {
+            let (name, addresses) = (Text::new(format!("host-{host}").as_bytes()), vec![address_of(*host)]);
+            plain.lead(CommandBody::EnrolHost { host: *host, name, addresses, peer: None })?;
+        }
+        plain.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
+        Ok(plain)
+    }
+
+    fn live(&mut self) -> Result<(), Violation> {
+        self.site.roughen();
+        let faults = 5 + self.prng.below(40);
+        while self.now < ROUGH {
+            let host = HostId::new(1 + self.prng.below(3));
+            let blow = self.prng.pick(&BLOWS).copied().filter(|_| self.prng.chance(faults));
+            if let Some(blow) = blow {
+                let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
+                    / if self.prng.chance(500) { 1 } else { 10 };
+                self.strike(host, blow, absence);
+            } else if self.prng.chance(50) {
+                let until = self.now + self.prng.between(Duration::ZERO, 8 * STEP);
+                self.hosts.entry(host).and_modify(|host| host.lags_until = until);
+            }
+            self.step()?;
+        }
+        self.site.calm();
+        self.settle()
+    }
+
+    pub(super) fn state(&self) -> &Compute {
+        self.site.model().compute()
+    }
+
+    pub(super) fn tail(&self) -> impl Iterator<Item = String> {
+        self.tail.iter().map(|(at, host, events)| format!("{at:?} host {host}: {events:?}"))
+    }
+
+    pub(super) fn strike(&mut self, id: HostId, blow: Blow, absence: Duration) {
+        let (until, Some(host)) = (self.now + absence, self.hosts.get_mut(&id)) else { return };
+        match blow {
+            Blow::Service => return self.site.kill_service(id, until),
+            Blow::CutOff => return host.cut_until = host.cut_until.max(until),
+            Blow::PowerCut => self.site.cut_power(id),
+            Blow::Process => self.site.kill_process(id),
+        }
+        let replayed = usize::try_from(self.prng.below(MOST_REPLAYED)).unwrap_or(0);
+        host.applied = host.applied.saturating_sub(replayed);
+        (host.down_until, host.lags_until) = (host.down_until.max(until), until + 6 * STEP);
+        self.mail.retain(|(_, _, from, _)| *from != id);
+    }
+
+    /// Goes on until every host is back and the machines match the log.
+    pub(super) fn settle(&mut self) -> Result<(), Violation> {
+        let back =
+            self.hosts.values().map(|host| host.lags_until.max(host.cut_until)).max().unwrap_or_default();
+        let end = self.now.max(back) + SETTLED_WITHIN;
+        loop {
+            self.step()?;
+            if back < self.now && self.mail.iter().all(|(.., request)| matches!(request, Request::Confirm(_)))
+            {
+                let Some(unrest) = self.site.unrest() else { return Ok(()) };
+                ensure(self.now < end, Checker::Liveness, || unrest)?;
+            }
+        }
+    }
+
+    pub(super) fn step(&mut self) -> Result<(), Violation> {
+        self.now += STEP;
+        let now = self.now;
+        self.deliver()?;
+        self.keep_house()?;
+        let last = self.states.len() - 1;
+        let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
+        for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.down_until <= now) {
+            self.site.boot(*id);
+            if now < host.cut_until {
+                let others = first_hosts(3).iter().filter(|other| *other != id);
+                around.cut.extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
+            } else {
+                host.heard_at = now;
+                host.applied = if host.lags_until <= now { last } else { host.applied };
+            }
+            around.states.extend(self.states.get(host.applied).map(|state| (*id, &**state)));
+        }
+        for (host, request) in self.site.step(&around)? {
+            let is_slow = self.site.is_rough && self.prng.chance(200);
+            let delay = if is_slow { self.prng.between(STEP, 6 * STEP) } else { STEP };
+            if self.hosts.get(&host).is_some_and(|host| host.cut_until <= now) {
+                self.mail.push((now + delay, last, host, request));
+            }
+        }
+        Ok(())
+    }
+
+    fn deliver(&mut self) -> Result<(), Violation> {
+        let now = self.now;
+        for (_, last, id, request) in self.mail.extract_if(.., |(at, ..)| *at <= now).collect::<Vec<_>>() {
+            let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_until <= now) else { continue };
+            match request {
+                Request::Submit(wish) => drop(self.ask(id, *wish)?),
+                Request::Confirm(asked_at) => {
+                    host.applied = host.applied.max(last);
+                    if let Some(state) = self.states.get(host.applied) {
+                        self.site.confirmed(id, state, asked_at, now);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn keep_house(&mut self) -> Result<(), Violation> {
+        for (host, heard_at) in self.hosts.iter().map(|(id, host)| (*id, host.heard_at)).collect::<Vec<_>>() {
+            let is_silent = heard_at + INACTIVE_AFTER <= self.now;
+            if self.site.model().host_is_active(host) == Some(is_silent) {
+                self.lead(match is_silent {
+                    true => CommandBody::MarkHostInactive { host, last_heard: START.after(heard_at) },
+                    false => CommandBody::MarkHostActive { host },
+                })?;
+            }
+        }
+        if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
+            self.lead(CommandBody::compute(Wish::Report(Report::Due)))?;
+        }
+        Ok(())
+    }
+
+    fn lead(&mut self, body: CommandBody) -> Result<(), Violation> {
+        let refused = self.decide(HostId::new(1), HOUSEKEEPING, body)?;
+        ensure(refused.is_none(), Checker::Running, || format!("the leader is refused: {refused:?}"))
+    }
+
+    /// Decides on a wish at once. Returns why it is refused.
+    pub(super) fn ask(&mut self, host: HostId, wish: Wish) -> Result<Option<Rejection>, Violation> {
+        let id = if let Wish::Report(_) = wish { HOUSEKEEPING } else { CommandId::new(self.prng.bytes()) };
+        self.decide(host, id, CommandBody::compute(wish))
+    }
+
+    fn decide(
+        &mut self,
+        host: HostId,
+        id: CommandId,
+        body: CommandBody,
+    ) -> Result<Option<Rejection>, Violation> {
+        let (model, now) = (self.site.model(), START.after(self.now));
+        let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
+        let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
+        let events = match decide(model, &command, now) {
+            Ok(Decision::Events(events)) if !events.is_empty() => events,
+            other => return Ok(other.err()),
+        };
+        self.tail.drain(..self.tail.len().saturating_sub(TAIL));
+        self.tail.push_back((self.now, host, Rc::new(events.clone())));
+        let envelope = command.envelope(events, model.next_accepted_at(now), &mut Salt::default);
+        self.site.fold(model.applied().next(), &envelope)?;
+        self.states.push(Rc::new(self.state().clone()));
+        Ok(None)
+    }
+}

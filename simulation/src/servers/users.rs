@@ -1,0 +1,143 @@
+//! What people ask for. They choose by the state of the host that they ask, which may be old, and
+//! from so few names and addresses that they collide.
+
+use log_format::event::{
+    BackupExclusion, Dataset, Destination, Mac, Place, PoolSite, Retention, Schedule, Selection, Source,
+    StoreKind, VpsNetwork,
+};
+use log_format::ids::HostId;
+use projections::decide::{CardWish, Compute, NewVps, SYSTEM, Vps, VpsChange, Wish};
+
+use super::engine::{POOL, TEMPLATE};
+use crate::prng::Prng;
+
+/// More would make a run slower, and collisions rarer.
+const MOST_SERVERS: usize = 3;
+pub(super) const DATASET: &str = "vault";
+
+pub(super) fn network() -> Option<Wish> {
+    Some(Wish::AddNetwork(VpsNetwork {
+        name: "lan".to_owned(),
+        partition: SYSTEM.to_owned(),
+        range: "10.1.0.0/28".parse().ok()?,
+        bridge: "br0".to_owned(),
+        gateway: [10, 1, 0, 1].into(),
+        has_decoys: false,
+    }))
+}
+
+pub(super) fn dataset(host: HostId) -> Dataset {
+    Dataset {
+        name: DATASET.to_owned(),
+        place: Place { host, pool: POOL.to_owned() },
+        retention: Retention { last: 1, daily: 0, weekly: 0, monthly: 0 },
+        is_checked: false,
+    }
+}
+
+/// A paused schedule of all servers.
+pub(super) fn schedule(name: &str, destination: Destination) -> Schedule {
+    Schedule {
+        name: name.to_owned(),
+        destination,
+        selection: Selection::All,
+        is_enabled: false,
+        cycle_minutes: 1,
+        start_minute: 0,
+        time_zone: "UTC".to_owned(),
+        limit_mbps: None,
+    }
+}
+
+pub(super) fn new_vps(name: &str) -> NewVps {
+    NewVps { grace_seconds: Some(2), ..NewVps::named(name, Source::Template(TEMPLATE.to_owned())) }
+}
+
+pub(super) fn pool(host: HostId) -> Wish {
+    Wish::MakePool { host, name: "second".to_owned(), kind: StoreKind::Btrfs, site: PoolSite::Default }
+}
+
+pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<Wish> {
+    let host = *prng.pick(hosts)?;
+    let (servers, plans): (Vec<_>, Vec<_>) = (state.servers().collect(), state.plans().collect());
+    let has_room = servers.len() < MOST_SERVERS;
+    if state.networks().next().is_none() {
+        return network();
+    }
+    if servers.is_empty() || (has_room && prng.chance(50)) {
+        return Some(Wish::Create(NewVps { card: card(prng), ..new_vps(&name(prng)) }));
+    }
+    let enabled =
+        |name: &str, to| Some(Wish::AddSchedule(Schedule { is_enabled: true, ..schedule(name, to) }));
+    if plans.len() < 2 {
+        let keep = if prng.chance(500) { 1 } else { 2 };
+        return enabled(&format!("to-{host}"), Destination::Host(host, keep));
+    }
+    let plan = prng.pick(&plans)?.schedule.name.clone();
+    let point = prng.pick(&state.points().collect::<Vec<_>>()).map(|point| point.id);
+    Some(match prng.below(40) {
+        0..=6 => Wish::Run(plan),
+        7..=8 if state.dataset(DATASET).is_none() => {
+            Wish::AddDataset(Dataset { is_checked: prng.chance(500), ..dataset(host) })
+        }
+        7..=8 => enabled("backup", Destination::Dataset(DATASET.to_owned()))?,
+        9 if prng.chance(300) => Wish::RemoveSchedule(plan),
+        9 => pool(host),
+        10 => Wish::RemovePoint(point?),
+        11 => Wish::Check(point?),
+        12 if has_room => Wish::Restore { point: point?, name: Some(name(prng)), card: Some(card(prng)) },
+        13..=14 => Wish::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
+        _ => {
+            let vps = *prng.pick(&servers)?;
+            about(prng, state, vps, host)?
+        }
+    })
+}
+
+fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Wish> {
+    let replica =
+        prng.pick(&state.replicas(vps).collect::<Vec<_>>()).map(|point| (point.place.host, point.id));
+    Some(match prng.below(24) {
+        0..=2 => Wish::Start(vps.id),
+        3 => Wish::Stop(vps.id, None),
+        4 => Wish::Delete(vps.id),
+        5..=6 if state.servers().count() < MOST_SERVERS => Wish::Clone {
+            original: vps.id,
+            name: name(prng),
+            card: card(prng),
+            replicate: None,
+            exclusion: BackupExclusion::Next,
+        },
+        5..=8 => {
+            let grace_seconds = prng.pick(&[0, 2, 15]).copied();
+            let change = VpsChange {
+                mac: card(prng).mac,
+                is_live: prng.chance(500),
+                grace_seconds,
+                ..VpsChange::default()
+            };
+            Wish::Change(vps.id, change)
+        }
+        9..=11 => Wish::Move(vps.id, Some(host)),
+        12 => Wish::Move(vps.id, None),
+        13 => Wish::Drill(vps.id, replica?.0),
+        _ => {
+            let (to, point) = replica?;
+            let point = prng.chance(300).then_some(point);
+            Wish::Takeover { vps: vps.id, to, point, is_forced: prng.chance(200), reason: String::new() }
+        }
+    })
+}
+
+fn name(prng: &mut Prng) -> String {
+    format!("pbx{}", prng.below(6))
+}
+
+fn card(prng: &mut Prng) -> CardWish {
+    let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
+    CardWish {
+        network: None,
+        address: prng.chance(300).then(|| [10, 1, 0, address].into()),
+        mac: prng.chance(700).then_some(Mac([2, 0, 0, 0, 0, mac])),
+    }
+}

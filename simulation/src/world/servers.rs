@@ -1,0 +1,112 @@
+//! Virtual servers on the simulated hosts, in a share of the runs.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use consensus::core::{Role, Ticket};
+use log_format::event::{LEVEL, LevelRaised};
+use log_format::ids::{CommandId, HostId};
+use node::Input;
+use projections::decide::{Caller, CommandBody, HOUSEKEEPING, Report, Wish};
+
+use super::{Event, World};
+use crate::check::Violation;
+use crate::faults::Class;
+use crate::host::Host;
+use crate::servers::{Around, Request, STEP, Site};
+
+/// Every seed that this divides has a second run, with virtual servers.
+pub(super) const SHARE: u64 = 16;
+/// Their phase with faults is longer by this, since jobs wait for leases and for silent hosts.
+pub(super) const LONGER: Duration = Duration::from_secs(100);
+/// These runs keep their hosts, and their clocks do not leap for an erasure.
+pub(super) const WITHOUT: [Class; 7] = [
+    Class::Members,
+    Class::Wipe,
+    Class::Rot,
+    Class::LiveRot,
+    Class::RotWhileDown,
+    Class::Unreadable,
+    Class::Erasure,
+];
+
+/// The machines, and the reads that confirm their states, each with its start.
+pub(super) struct Servers {
+    pub(super) site: Site,
+    pub(super) reads: BTreeMap<Ticket, (HostId, Duration)>,
+}
+
+impl World {
+    pub(super) fn step_servers(&mut self) -> Result<(), Violation> {
+        let (now, Some(Servers { site, .. })) = (self.now, &mut self.servers) else { return Ok(()) };
+        for (index, envelope) in self.checks.envelopes_after(site.model().applied()) {
+            site.fold(index, &envelope)?;
+        }
+        let awake = self.hosts.values().filter(|host| host.resumes_at <= now);
+        let nodes: Vec<_> = awake.filter_map(|host| Some((host, host.node()?))).collect();
+        let pairs = self.members.iter().flat_map(|from| self.members.iter().map(move |to| (*from, *to)));
+        let cut = pairs.filter(|(from, to)| from != to && !self.network.connects(now, *from, *to)).collect();
+        let states = nodes.iter().map(|(host, node)| (host.id, node.model().compute())).collect();
+        let requests = site.step(&Around { now, states, cut })?;
+        let leaders = nodes.iter().filter(|(_, node)| node.consensus().role == Role::Leader);
+        let chores = leaders.filter_map(|(host, node)| {
+            let is_due = || node.model().compute().may_be_due(host.now(now).wall);
+            let body = match node.model().level() < LEVEL {
+                true => Some(CommandBody::RaiseLevel(LevelRaised { level: LEVEL })),
+                false => is_due().then(|| CommandBody::compute(Wish::Report(Report::Due))),
+            };
+            Some((host.id, body?))
+        });
+        for (host, body) in chores.collect::<Vec<_>>() {
+            self.submit(host, HOUSEKEEPING, body);
+        }
+        requests.into_iter().for_each(|(host, request)| self.pass_on(host, request));
+        self.schedule(STEP, Event::Servers);
+        Ok(())
+    }
+
+    fn pass_on(&mut self, host: HostId, request: Request) {
+        match request {
+            Request::Submit(wish) => {
+                let id = if let Wish::Report(_) = *wish {
+                    HOUSEKEEPING
+                } else {
+                    CommandId::new(self.prng.bytes())
+                };
+                self.trace.line(self.now, format_args!("host {host}: {wish:?}"));
+                self.submit(host, id, CommandBody::Compute(wish));
+            }
+            Request::Confirm(asked_at) => {
+                let ticket = self.workload.fresh_ticket();
+                self.servers
+                    .iter_mut()
+                    .for_each(|servers| _ = servers.reads.insert(ticket, (host, asked_at)));
+                self.offer(host, Input::Read { ticket });
+            }
+        }
+    }
+
+    fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) {
+        let ticket = self.workload.fresh_ticket();
+        self.offer(host, Input::Submit { ticket, id, by: Caller::SYSTEM, body });
+    }
+
+    /// A read is answered; it may be one that confirms a host's state.
+    pub(super) fn confirm(&mut self, ticket: Ticket) {
+        if let Some(Servers { site, reads }) = &mut self.servers
+            && let Some((host, asked_at)) = reads.remove(&ticket)
+            && let Some(node) = self.hosts.get(&host).and_then(Host::node)
+        {
+            site.confirmed(host, node.model().compute(), asked_at, self.now);
+        }
+    }
+
+    pub(super) fn site(&mut self) -> Option<&mut Site> {
+        self.servers.as_mut().map(|servers| &mut servers.site)
+    }
+
+    /// Why the machines do not match the log yet.
+    pub(super) fn unrest_of_servers(&self) -> Option<String> {
+        self.servers.as_ref()?.site.unrest()
+    }
+}

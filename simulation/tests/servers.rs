@@ -1,0 +1,28 @@
+//! The matrix, some seeds, and the proof that their checks find defects.
+
+use simulation::{Flaw, Work, matrix, run_servers};
+
+#[test]
+fn saga_unpredictable_outcomes_every_job_ends_done_or_undone_whatever_is_killed() {
+    let kinds = matrix().unwrap_or_else(|violation| panic!("{violation}"));
+    assert_eq!(kinds.len(), 13);
+    assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
+}
+
+#[test]
+fn servers_hold_through_faults_and_come_to_rest() {
+    let mut sum = Work::default();
+    for seed in 1..=40 {
+        sum.add(
+            &run_servers(seed, None, None).unwrap_or_else(|violation| panic!("seed {seed}: {violation}")),
+        );
+    }
+    assert!(20 < sum.moves && 20 < sum.takeovers && 3 < sum.lapses && 100 < sum.undone, "{sum:?}");
+}
+
+#[test]
+fn an_engine_without_fences_watchdog_or_memory_of_dropped_snapshots_is_found() {
+    for flaw in [Flaw::NoFences, Flaw::NoWatchdog, Flaw::DroppedComesBack] {
+        assert!((1..=100).any(|seed| run_servers(seed, Some(flaw), None).is_err()), "{flaw:?}");
+    }
+}
