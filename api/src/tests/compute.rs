@@ -63,19 +63,20 @@ fn work(host: &Host) {
 /// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
 pub(super) async fn set_up(host: &Host) {
     let [name, about, location] = ["busybox", "A shell.", "/srv/pool"].map(str::to_owned);
+    let pool = |name: &str| Pool { name: name.to_owned(), kind: StoreKind::Btrfs, location: location.clone(), lack: None };
     let survey = Survey {
         engines: vec![(EngineKind::Lxc, None)],
         stores: vec![(StoreKind::Btrfs, None)],
         virtualization: Virtualization::CpuFlagMissing,
         templates: vec![Template { name, engine: EngineKind::Lxc, about, lack: None }],
-        pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, lack: None }],
+        pools: ["btrfs", "second"].map(pool).into(),
     };
     report(host, Report::Survey(Some(survey), 20));
     for (path, form) in [
         ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
         ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),
         ("vps", json!({ "name": "bank1", "partition": "bank" })),
-        ("datasets", json!({ "name": "vault" })),
+        ("datasets", json!({ "name": "vault", "pool": "second" })),
         ("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 240, "at": "23:15" })),
         ("schedules", json!({ "name": "other", "dataset": "vault", "every_minutes": 1_440, "at": "03:15" })),
         ("schedules/nightly/runs", json!({})),

@@ -127,6 +127,13 @@ pub(super) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     envelope.events.iter().map(|recorded| &recorded.event)
 }
 
+/// Whether an event is an action. What a job leaves behind is bookkeeping.
+pub(super) fn is_audited(event: &Event) -> bool {
+    let is_of_job = matches!(event, Event::Compute(event)
+        if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.job.is_some()));
+    !is_of_job && audited(event.kind()).is_some()
+}
+
 /// The event that names an entry's record; `None` if it has no record. Some events also follow from
 /// others, as a suspension revokes tokens and ends sessions.
 pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
@@ -140,7 +147,7 @@ pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
         Kind::SessionsEnded,
         Kind::ChangeRequested,
     ];
-    let audited = events(envelope).filter(|event| audited(event.kind()).is_some());
+    let audited = events(envelope).filter(|event| is_audited(event));
     // The name of a virtual server's address follows from the job that made the server.
     let ends_job = events(envelope).any(|event| event.kind() == Kind::JobEnded);
     let audited = audited.filter(|event| !ends_job || !matches!(event, Event::Settings(_)));

@@ -295,7 +295,7 @@ fn target(job: &Value) -> String {
 
 fn cycle(job: &Value) -> String {
     let at = job["at"].as_str().map(|at| format!(" from {at} {}", word(&job["time_zone"])));
-    span(job["every_minutes"].as_u64().unwrap_or(0) * 60) + &at.unwrap_or_default()
+    span(job["every_minutes"].as_u64().unwrap_or(0) * 60).replace("1 d", "24 h") + &at.unwrap_or_default()
 }
 
 fn next(job: &Value) -> String {
