@@ -6,7 +6,7 @@ use super::columns::{Columns, Role, cells};
 use super::range::AddressRange;
 use super::sink::{Facts, Sink, Skip};
 use super::time::is_time;
-use super::words::{content, head, is_comment, offset};
+use super::words::{begins_with_range, content, head, is_comment, offset};
 
 /// Rows in which the names of the columns are looked for.
 const MOST_ABOVE: usize = 48;
@@ -82,7 +82,9 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
         let is_first = data.first().is_some_and(|first| place < *first);
         let is_heading = match cut {
             _ if names.len() < 2 || names.iter().any(|name| is_address(name)) => false,
-            Cut::At(_) if is_comment(line) => is_first && names_address && is_as_wide && 1 < known.len(),
+            Cut::At(_) if is_comment(line) => {
+                is_first && names_address && is_as_wide && 1 < known.len() && fits(text, cut)
+            }
             // Details above the names may have an address, such as the server's.
             Cut::At(_) if !is_first => {
                 names_address && 1 < known.len() && data.iter().take_while(|row| **row < place).count() < 3
@@ -103,7 +105,7 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
 /// A table without names whose second column has ends, or is left empty for them.
 fn unnamed(text: &str) -> Option<Table> {
     SEPARATORS.into_iter().take(3).find_map(|(separator, form)| {
-        let cut = Cut::At(separator);
+        let cut = Some(Cut::At(separator)).filter(|cut| fits(text, cut))?;
         // A semicolon between spaces begins a note.
         let rows = cut.rows(text).filter(|(line, _)| !is_comment(line) && !line.contains(" ; "));
         let is_entry =
@@ -118,6 +120,16 @@ fn unnamed(text: &str) -> Option<Table> {
             names: String::new(),
             start: 0,
         })
+    })
+}
+
+/// Whether each line that begins with an address has it as a cell. Otherwise the file is text in
+/// which some lines happen to look like rows.
+fn fits(text: &str, cut: &Cut) -> bool {
+    let mut rows = cut.rows(text).take(SAMPLE).filter(|(line, _)| begins_with_range(line.trim()));
+    // The last line may be cut off.
+    rows.all(|(line, row)| {
+        !line.ends_with('\n') || row.first().is_some_and(|cell| AddressRange::parse(cell).is_some())
     })
 }
 
