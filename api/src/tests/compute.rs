@@ -63,7 +63,12 @@ fn work(host: &Host) {
 /// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
 pub(super) async fn set_up(host: &Host) {
     let [name, about, location] = ["busybox", "A shell.", "/srv/pool"].map(str::to_owned);
-    let pool = |name: &str| Pool { name: name.to_owned(), kind: StoreKind::Btrfs, location: location.clone(), lack: None };
+    let pool = |name: &str| Pool {
+        name: name.to_owned(),
+        kind: StoreKind::Btrfs,
+        location: location.clone(),
+        lack: None,
+    };
     let survey = Survey {
         engines: vec![(EngineKind::Lxc, None)],
         stores: vec![(StoreKind::Btrfs, None)],
