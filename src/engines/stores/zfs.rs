@@ -5,10 +5,11 @@
 
 mod family;
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
@@ -21,6 +22,12 @@ use super::{Cargo, CopyDisk, Inbox, Incoming, Room, Snapshot, VolumeSize, Volume
 
 /// Maximum chores in a row; the rest waits for the next call.
 const MAX_CHORES: usize = 1_000;
+/// So much of a stream is kept to repeat it. It is more than a pipe holds, so ZFS has accepted the
+/// stream before the rest is read.
+const START_BYTES: u64 = 2 << 20;
+/// How often a stream is offered to a busy dataset, and the pause between two offers.
+const MAX_TRIES: usize = 150;
+const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// The first word of a stream's first record after its type.
 const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
 
@@ -212,22 +219,49 @@ impl Zfs {
         Ok(line)
     }
 
-    fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
-        let line = self.with(cargo.vps, |family| self.line_for(cargo, family))?;
-        let part = format!("{line}@part-{}", cargo.snapshot.point);
-        let mut receive = command("zfs");
-        receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(&part);
-        program::write_to("zfs receive", &mut receive, work, |pipe| {
-            let mut start = [0; 56];
-            input.read_exact(&mut start)?;
-            check_start(&start, cargo).map_err(io::Error::other)?;
-            pipe.write_all(&start)?;
-            while let piece @ [_, ..] = input.fill_buf()? {
-                let count = pipe.write(piece)?;
-                input.consume(count);
+    /// Feeds `zfs receive`, and returns the line. `start` is what was read of the stream already.
+    fn feed(
+        &self,
+        cargo: &Cargo,
+        (start, rest): (&[u8], &mut dyn Incoming),
+        work: &Work,
+    ) -> Result<String, Problem> {
+        let mut tries = 0;
+        loop {
+            self.collect_in_turn(cargo.vps);
+            let mut can_repeat = true;
+            let result = self.with(cargo.vps, |family| self.line_for(cargo, family)).and_then(|line| {
+                let mut receive = command("zfs");
+                receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(part_name(&line, cargo));
+                let fed = program::write_to("zfs receive", &mut receive, work, |pipe| {
+                    pipe.write_all(start)?;
+                    while let piece @ [_, ..] = rest.fill_buf()? {
+                        can_repeat = false;
+                        let count = pipe.write(piece)?;
+                        rest.consume(count);
+                    }
+                    Ok(())
+                });
+                fed.map(|()| line)
+            });
+            tries += 1;
+            match result {
+                // ZFS goes on for a moment with the stream of a service that was killed.
+                Err(problem) if can_repeat && tries < MAX_TRIES && problem.detail.contains("is busy") => {
+                    std::thread::sleep(BUSY_PAUSE);
+                    work.check()?;
+                }
+                result => return result,
             }
-            Ok(())
-        })?;
+        }
+    }
+
+    fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+        let mut start = Vec::new();
+        input.take(START_BYTES).read_to_end(&mut start).map_err(files::failed("read the stream"))?;
+        check_start(&start, cargo)?;
+        let line = self.feed(cargo, (&start, input), work)?;
+        let part = part_name(&line, cargo);
         input.approve()?;
         self.with(cargo.vps, |_| {
             zfs(&["rename", &part, &format!("{line}@{}", cargo.snapshot.point)]).map(drop)
@@ -408,7 +442,6 @@ impl VolumeStore for Zfs {
 
     fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
         let _turn = self.receiving.wait(cargo.vps, work)?;
-        self.collect_in_turn(cargo.vps);
         let result = self.receive_in_turn(cargo, input, work);
         self.collect_in_turn(cargo.vps);
         result
@@ -435,10 +468,15 @@ impl VolumeStore for Zfs {
     }
 }
 
+/// The name of a snapshot until it is committed.
+fn part_name(line: &str, cargo: &Cargo) -> String {
+    format!("{line}@part-{}", cargo.snapshot.point)
+}
+
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
-fn check_start(start: &[u8; 56], cargo: &Cargo) -> Result<(), Problem> {
-    let words: Vec<u64> = start.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect();
+fn check_start(start: &[u8], cargo: &Cargo) -> Result<(), Problem> {
+    let words: Vec<u64> = start.as_chunks().0.iter().take(7).map(|word| u64::from_le_bytes(*word)).collect();
     let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
     let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
         return Err(bad_stream("it is not from `zfs send`, or has properties"));
