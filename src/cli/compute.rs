@@ -25,6 +25,7 @@ use super::{Failure, Format, Host, ask};
 
 /// The options of a list.
 #[derive(Args)]
+#[group(skip)]
 pub(super) struct List {
     /// Output format
     #[arg(long, value_enum, default_value = "text")]

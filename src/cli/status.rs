@@ -37,6 +37,9 @@ struct Facts {
     tasks: Value,
     license: Value,
     outbox: Value,
+    /// The first page of them.
+    servers: Value,
+    schedules: Value,
 }
 
 const HOSTS: Table<5> =
@@ -69,6 +72,8 @@ impl Facts {
             tasks: if_allowed("/tasks")?,
             license: if_allowed("/license")?,
             outbox: if_allowed("/outbox?per=1")?,
+            servers: if_allowed("/vps?per=200")?,
+            schedules: if_allowed("/schedules")?,
         })
     }
 

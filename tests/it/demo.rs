@@ -142,7 +142,8 @@ fn after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out(
     let said = output_of(Command::new("/bin/sh").args(["-c", command]));
     assert!(said.contains("pbx1 runs on host2 at 10.77.0.20"), "{said}");
     demo.wait_for_line("pbx1 is running on host2, 20 phones are registered");
-    assert!(demo.blocks(2).contains("10.77.0.66"));
+    let before = demo.dropped(2);
+    wait_until("the new host drops the attackers", || before < demo.dropped(2));
     demo.signal("-TERM");
     assert!(demo.wait_for_exit().success());
     demo.end();

@@ -158,6 +158,16 @@ def install(world):
     world.wait_until_whole()
 
 
+def engines(world):
+    """The machines have no loop devices, so this ends where a pool would be made."""
+    one = world.hosts[0]
+    has(one.sh("palisade vps list"), "does not run; run `sudo palisade storage init --loop 8G`")
+    has(one.says("runuser -u palisade -- palisade storage init --loop 8G 2>&1"), "only root can start")
+    has(one.says("palisade storage init --loop 8G 2>&1"), "install btrfs-progs")
+    has(one.sh("systemctl is-enabled palisade-engines; systemctl is-active palisade-engines"), "enabled", "active")
+    world.hosts[1].wait_for("palisade storage list", "install lxc")
+
+
 def inspect(world):
     one = world.hosts[0]
     rating = float(re.search(r"palisade.service: ([\d.]+)", one.sh("systemd-analyze security palisade"))[1])
@@ -321,7 +331,7 @@ FIRST = [World.attack, World.fill]
 REBOOT = [World.reboot, World.expect_nothing_lost]
 # Each with its number of machines and its steps.
 STORIES = {
-    "install": (3, [install, inspect, *FIRST, reload_and_rotate, renew_certificates, support, *REBOOT, support_is_closed, recover, World.purge]),
+    "install": (3, [install, inspect, engines, *FIRST, reload_and_rotate, renew_certificates, support, *REBOOT, support_is_closed, recover, World.purge]),
     "upgrade": (3, [install_older, *FIRST, upgrade, move_out_of_etc, *REBOOT, World.purge]),
     "tarball": (1, [tarball]),
 }

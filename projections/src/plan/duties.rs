@@ -141,6 +141,10 @@ pub fn may_start(compute: &Compute, start: &Order) -> bool {
 
 /// How long a takeover waits for a silent host until the server is surely stopped.
 pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
+    // Its host has confirmed the stop, and starts it again only with a majority.
+    if !vps.is_on && vps.is_settled && matches!(vps.condition.0, Condition::Stopped(_)) {
+        return Duration::ZERO;
+    }
     let lease = compute.host(vps.place.host).map_or(0, |host| host.lease_seconds);
     Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + MARGIN
 }

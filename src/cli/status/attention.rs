@@ -32,6 +32,8 @@ pub(super) fn needs(facts: &Facts) -> Vec<String> {
     if !facts.settings["geo"]["confirm_until"].is_null() {
         needs.push("a change of countries is on trial (`palisade settings confirm` keeps it)".to_owned());
     }
+    needs.extend(items(&facts.servers).iter().filter_map(server));
+    needs.extend(items(&facts.schedules).iter().filter_map(schedule));
     needs.extend(items(&facts.feeds).iter().filter_map(feed));
     needs.extend(items(&facts.tasks).iter().filter_map(|each| task(each, facts.hosts().len())));
     let failed: u64 =
@@ -98,6 +100,27 @@ fn countries(host: &Value, now: Timestamp) -> Option<String> {
         problem => problem.to_owned(),
     };
     Some(format!("{trouble} (`palisade geo update`)"))
+}
+
+fn server(vps: &Value) -> Option<String> {
+    let trouble = match text(&vps["state"]) {
+        "failed" => text(&vps["problem"]["detail"]),
+        "unknown" => "its host does not report on it",
+        _ if vps["recovery"]["late"] == true => "its newest recovery point is too old",
+        _ => return None,
+    };
+    Some(format!("{name}: {trouble} (`palisade vps show {name}`)", name = text(&vps["name"])))
+}
+
+fn schedule(job: &Value) -> Option<String> {
+    let trouble = match text(&job["last_run"]["state"]) {
+        "failed" | "completed_with_errors" => "its last run has errors",
+        _ if job["cycle_too_short"] == true => "its cycle is shorter than a run",
+        _ if job["slow_link"] == true => "its link is under 25 Mbps",
+        _ => return None,
+    };
+    let command = if job["kind"] == "backup" { "backup job" } else { "replication" };
+    Some(format!("job {name}: {trouble} (`palisade {command} show {name}`)", name = text(&job["name"])))
 }
 
 fn feed(feed: &Value) -> Option<String> {

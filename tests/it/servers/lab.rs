@@ -192,7 +192,7 @@ impl Lab {
         let place = READY.into_iter().find(|place| vps["host"]["name"] == place.name()).unwrap();
         let (pool, id) = (self.pool(place), vps["id"].as_str().unwrap());
         let volume =
-            self.subvolumes(place).into_iter().find(|path| path.contains(id) && path.ends_with("/live"));
+            self.subvolumes(place).into_iter().find(|path| path.contains(id) && path.contains("/volumes/"));
         pool.join(volume.unwrap()).join("rootfs").join(file)
     }
 

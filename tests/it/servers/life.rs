@@ -58,7 +58,7 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
         assert_eq!((lab.rows("vps list").len(), lab.containers(place)), (0, 0));
     }
     lab.settle();
-    assert_eq!(lab.subvolumes(Host1).iter().filter(|path| path.ends_with("/live")).count(), 0);
+    assert_eq!(lab.subvolumes(Host1).len(), 0);
     lab.run("network remove LAN");
 }
 

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     Actor, Destination, Ending, EndpointUnnamed, Event, JobEnded, Keeper, Leftover, Place, Point, PointKept,
-    Privilege, Remains, VpsChanged, VpsMoved, VpsRemoved, Work,
+    Privilege, Remains, VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved, Work,
 };
 use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
@@ -108,6 +108,9 @@ impl Rules<'_> {
             }
             Work::Takeover { to, point, .. } => {
                 events.extend(self.continue_from(vps, to, *point));
+                // Stopping a server is the way to prepare its takeover.
+                let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
+                events.extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
                 leftovers.push(left(&job.at, vps.id, Remains::Diverged(job.epoch, job.point())));
             }
         }
