@@ -22,6 +22,11 @@ impl Bug {
         })
     }
 
+    /// Whether the matrix of kills is to find it, and not a seed.
+    pub fn is_of_jobs(self) -> bool {
+        self.what.starts_with("jobs:")
+    }
+
     /// The defect with this name.
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|bug| bug.name == name)

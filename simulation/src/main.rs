@@ -26,7 +26,7 @@ use std::time::Instant;
 use clap::Parser;
 use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
-use simulation::{Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, shrink};
+use simulation::{Checker, Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, shrink};
 
 /// Simulated hosts allocate as much as real ones do.
 #[global_allocator]
@@ -203,10 +203,10 @@ fn find_bugs(seeds: &Range<u64>, threads: usize) -> ExitCode {
     let look = || {
         while let Some(bug) = next() {
             bugs::switch(Some(bug)); // A switch of this thread.
-            let found = seeds.clone().find_map(|seed| run(seed, Planted::Nothing, None).err());
+            let found = search(bug, seeds);
             missed.fetch_add(u64::from(found.is_none()), Ordering::Relaxed);
             let (seed, checker) = match found {
-                Some(failure) => (failure.seed.to_string(), format!("{:?}", failure.violation.checker)),
+                Some((seed, checker)) => (seed, format!("{checker:?}")),
                 None => ("-".to_owned(), "NOT FOUND".to_owned()),
             };
             println!("{:<28} {seed:>6}  {checker:<13} {}", bug.name, bug.what);
@@ -217,6 +217,15 @@ fn find_bugs(seeds: &Range<u64>, threads: usize) -> ExitCode {
     let found = Bug::all().count() as u64 - missed;
     println!("{found} planted bugs found, {missed} not found in {} seeds each", seeds.end - seeds.start);
     if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Where a defect is found, and by which check.
+fn search(bug: Bug, seeds: &Range<u64>) -> Option<(String, Checker)> {
+    if bug.is_of_jobs() {
+        return matrix().err().map(|violation| ("matrix".to_owned(), violation.checker));
+    }
+    let failure = seeds.clone().find_map(|seed| run(seed, Planted::Nothing, None).err())?;
+    Some((failure.seed.to_string(), failure.violation.checker))
 }
 
 fn print_report(report: &Report) {

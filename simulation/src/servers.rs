@@ -163,7 +163,10 @@ impl Site {
         for (host, state) in &around.states {
             if self.prng.chance(150) {
                 let hosts: Vec<_> = self.engines.keys().copied().collect();
-                let wish = users::wish(&mut self.prng, state, &hosts);
+                let is_away =
+                    |other| !around.states.contains_key(&other) || around.cut.contains(&(*host, other));
+                let rescue = users::rescue(&mut self.prng, state, is_away);
+                let wish = rescue.or_else(|| users::wish(&mut self.prng, state, &hosts));
                 self.requests.extend(wish.map(|wish| (*host, Request::Submit(Box::new(wish)))));
             }
             if self.prng.chance(5) {

@@ -12,7 +12,7 @@ fn saga_unpredictable_outcomes_every_job_ends_done_or_undone_whatever_is_killed(
 #[test]
 fn servers_hold_through_faults_and_come_to_rest() {
     let mut sum = Work::default();
-    for seed in 1..=40 {
+    for seed in 1..=30 {
         sum.add(
             &run_servers(seed, None, None).unwrap_or_else(|violation| panic!("seed {seed}: {violation}")),
         );

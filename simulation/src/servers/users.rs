@@ -57,6 +57,14 @@ pub(super) fn pool(host: HostId) -> Wish {
     Wish::MakePool { host, name: "second".to_owned(), kind: StoreKind::Btrfs, site: PoolSite::Default }
 }
 
+/// Often the takeover of a server whose host is away, if there is one.
+pub(super) fn rescue(prng: &mut Prng, state: &Compute, is_away: impl Fn(HostId) -> bool) -> Option<Wish> {
+    let mut lost = state.servers().filter(|vps| is_away(vps.place.host));
+    let point = lost.find_map(|vps| state.replicas(vps).rfind(|point| !is_away(point.place.host)))?;
+    let (vps, to, is_forced) = (point.vps, point.place.host, prng.chance(30));
+    prng.chance(500).then(|| Wish::Takeover { vps, to, point: None, is_forced, reason: String::new() })
+}
+
 pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<Wish> {
     let host = *prng.pick(hosts)?;
     let (servers, plans): (Vec<_>, Vec<_>) = (state.servers().collect(), state.plans().collect());
