@@ -110,7 +110,8 @@ impl Rules<'_> {
                 events.extend(self.continue_from(vps, to, *point));
                 // Stopping a server is the way to prepare its takeover.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
-                events.extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
+                events
+                    .extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
                 leftovers.push(left(&job.at, vps.id, Remains::Diverged(job.epoch, job.point())));
             }
         }
