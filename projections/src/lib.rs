@@ -6,7 +6,8 @@
 //!
 //! Entry types: [`decide::Model`] with [`decide::decide`], which only the leader calls;
 //! [`read::ReadModels`], from which every host answers queries; [`plan::firewall::FirewallPlan`],
-//! the wanted state of the kernel; [`feeds`], blocklists of other publishers; [`lists`], their files;
+//! the wanted state of the kernel; [`feeds`], blocklists of other publishers;
+//! [`lists`], the reader of their files and of imports;
 //! [`backtest::Backtest`], the effect of other settings; [`projection::Checkpoint`], a saved state,
 //! so that a start folds only the latest entries.
 //!

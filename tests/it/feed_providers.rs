@@ -79,7 +79,9 @@ fn answer(request: &str) -> (String, String) {
         .map(|id| id.trim_matches('/').parse().unwrap_or(0_u8));
     match (path, page) {
         (_, Some(12)) => ("400 Bad Request".into(), r#"{"ipaddress":["no new bans"],"ID":"none"}"#.into()),
-        (_, Some(id)) => ("200 OK".into(), format!(r#"{{"ipaddress":["192.0.2.{id}"],"ID":"{}"}}"#, id + 1)),
+        (_, Some(id)) => {
+            ("200 OK".into(), format!(r#"{{"ipaddress":["203.0.113.{id}"],"ID":"{}"}}"#, id + 1))
+        }
         ("/busy", _) => ("429 Too Many Requests\r\nretry-after: 7200".into(), String::new()),
         ("/tagged", _) if request.contains("if-none-match") => ("304 Not Modified".into(), String::new()),
         ("/tagged", _) => {

@@ -42,7 +42,7 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
     assert_eq!(holds("2001:db8:bad::/48"), [true; 3]);
 }
 
-/// Maximum memory growth during imports: a file of 32 MiB, 262,144 entries and the usual overhead of a process.
+/// Maximum memory growth during imports: a file of 32 MiB, 262,144 entries and the usual overhead.
 const MOST_GROWTH: u64 = 96 << 20;
 
 #[test]

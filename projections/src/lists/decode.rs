@@ -71,7 +71,7 @@ fn windows(file: &[u8]) -> Cow<'static, str> {
     chunks.flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().map(character))).collect()
 }
 
-/// Invisible characters and fixed spaces that come with copied text. Joiners stay, since notes need them.
+/// Invisible characters and fixed spaces that come with copied text. Notes need their joiners.
 const fn needs_cleaning(character: char) -> bool {
     matches!(character, '\0' | '\r' | '\u{1a}' | '\u{1b}' | '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}'
         | '\u{202a}'..='\u{202f}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
