@@ -219,26 +219,28 @@ impl Zfs {
         Ok(line)
     }
 
-    /// Feeds `zfs receive`, and returns the line. `start` is what was read of the stream already.
-    fn feed(
-        &self,
-        cargo: &Cargo,
-        (start, rest): (&[u8], &mut dyn Incoming),
-        work: &Work,
-    ) -> Result<String, Problem> {
-        let mut tries = 0;
+    /// Feeds `zfs receive`, and returns the line.
+    fn feed(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<String, Problem> {
+        let (mut start, mut tries) = (Vec::new(), 0);
         loop {
             self.collect_in_turn(cargo.vps);
             let mut can_repeat = true;
             let result = self.with(cargo.vps, |family| self.line_for(cargo, family)).and_then(|line| {
+                if start.is_empty() {
+                    input
+                        .take(START_BYTES)
+                        .read_to_end(&mut start)
+                        .map_err(files::failed("read the stream"))?;
+                    check_start(&start, cargo)?;
+                }
                 let mut receive = command("zfs");
                 receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(part_name(&line, cargo));
                 let fed = program::write_to("zfs receive", &mut receive, work, |pipe| {
-                    pipe.write_all(start)?;
-                    while let piece @ [_, ..] = rest.fill_buf()? {
+                    pipe.write_all(&start)?;
+                    while let piece @ [_, ..] = input.fill_buf()? {
                         can_repeat = false;
                         let count = pipe.write(piece)?;
-                        rest.consume(count);
+                        input.consume(count);
                     }
                     Ok(())
                 });
@@ -257,10 +259,7 @@ impl Zfs {
     }
 
     fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
-        let mut start = Vec::new();
-        input.take(START_BYTES).read_to_end(&mut start).map_err(files::failed("read the stream"))?;
-        check_start(&start, cargo)?;
-        let line = self.feed(cargo, (&start, input), work)?;
+        let line = self.feed(cargo, input, work)?;
         let part = part_name(&line, cargo);
         input.approve()?;
         self.with(cargo.vps, |_| {
