@@ -457,13 +457,13 @@ impl Context<'_> {
     /// A lease outlasts an election and a restart of the host.
     fn lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
         let Some(seconds) = seconds else { return Ok(20) };
-        if (10..=3_600).contains(seconds.get_ref()) {
+        if matches!(seconds.get_ref(), 0 | 10..=3_600) {
             return Ok(*seconds.get_ref());
         }
         Err(self.refuse(
             "vps.lease_seconds",
             seconds.span(),
-            format!("{seconds} is not between 10 and 3600", seconds = seconds.get_ref()),
+            format!("{seconds} is neither 0 nor between 10 and 3600", seconds = seconds.get_ref()),
         ))
     }
 

@@ -119,7 +119,7 @@ pub trait VolumeStore: Send + Sync {
         work: &Work,
     ) -> Result<(), Problem>;
 
-    /// Removes a snapshot and what has arrived of it. It cannot be received afterwards.
+    /// Removes a snapshot and what has arrived of it. It cannot be made or received afterwards.
     fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.inbox().close(vps, point)?;
         self.remove_snapshot(vps, point)

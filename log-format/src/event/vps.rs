@@ -32,7 +32,7 @@ pub struct HostSurveyed {
     pub host: HostId,
     /// `None`: the service does not answer.
     pub survey: Option<Survey>,
-    /// How long its replicated servers run on without a majority.
+    /// How long its replicated servers run on without a majority; 0: without an end.
     pub lease_seconds: u32,
 }
 

@@ -132,6 +132,12 @@ pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> Order {
     }
 }
 
+/// Ends the leases of a host that has none, once a majority has confirmed this state.
+pub fn release(compute: &Compute, host: HostId) -> Order {
+    let released = compute.servers().filter(|vps| vps.place.host == host).map(|vps| vps.id).collect();
+    Order::Lease { millis: 0, renewed: Vec::new(), released }
+}
+
 /// Whether the state from which [`lease`] was just computed allows the order of an
 /// [`Action::StartLeased`]. A takeover may have begun since the duty did; then the server got no
 /// lease, and an engine that has never had one for it would run it without an end.
@@ -176,6 +182,7 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
     let name = Name::Step(job.id, step, job.failures);
     if let Work::Takeover { to, is_forced, .. } = &job.work
         && (step, to.host, job.failures) == (Step::Stop, host, 0)
+        && (*is_forced || compute.has_leases(job.at.host))
     {
         let after = if *is_forced { Duration::ZERO } else { lapse(compute, compute.vps(job.vps()?)?) };
         #[cfg(bug = "lease_not_awaited")]

@@ -102,7 +102,7 @@ impl VolumeStore for Btrfs {
         _: Option<CopyDisk<'_>>,
         work: &Work,
     ) -> Result<(), Problem> {
-        let _turn = self.inbox().turns().wait((vps, point), work)?;
+        let _turn = self.inbox().reserve(vps, point, work)?;
         let path = self.tree.point((vps, point));
         if path.exists() {
             return Ok(());

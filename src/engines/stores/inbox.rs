@@ -51,13 +51,22 @@ impl Inbox {
     /// cancelled.
     pub(crate) fn admit(&self, vps: VpsId, point: PointId, work: &Work) -> Result<Turn<'_, Key>, Problem> {
         let turn = self.turns.seize((vps, point), work)?;
+        self.refuse_dropped(vps, point).map(|()| turn)
+    }
+
+    /// The right to make a snapshot here. A late order must not bring a dropped one back.
+    pub(super) fn reserve(&self, vps: VpsId, point: PointId, work: &Work) -> Result<Turn<'_, Key>, Problem> {
+        let turn = self.turns.wait((vps, point), work)?;
+        self.refuse_dropped(vps, point).map(|()| turn)
+    }
+
+    fn refuse_dropped(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
         if dropped.as_chunks().0.contains(&mark((vps, point))) {
-            let detail =
-                format!("recovery point {point} was removed from the target, and is not taken again");
+            let detail = format!("recovery point {point} was removed from this pool, and is not taken again");
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
-        Ok(turn)
+        Ok(())
     }
 
     /// The file with the bytes that have arrived of a snapshot.

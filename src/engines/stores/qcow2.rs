@@ -108,7 +108,7 @@ impl VolumeStore for Qcow2 {
         running: Option<CopyDisk<'_>>,
         work: &Work,
     ) -> Result<(), Problem> {
-        let _turn = self.inbox().turns().wait((vps, point), work)?;
+        let _turn = self.inbox().reserve(vps, point, work)?;
         if self.tree.point((vps, point)).exists() {
             return Ok(());
         }

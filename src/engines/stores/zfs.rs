@@ -365,6 +365,7 @@ impl VolumeStore for Zfs {
         _: Option<CopyDisk<'_>>,
         work: &Work,
     ) -> Result<(), Problem> {
+        let _turn = self.inbox().reserve(vps, point, work)?;
         self.with(vps, |family| {
             if family.mark(point).is_none() {
                 let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;

@@ -25,6 +25,9 @@ const OBSERVE_EVERY: Duration = Duration::from_secs(2);
 const REST: Duration = Duration::from_secs(15);
 /// Duties of each kind at work at once. A host that boots starts its servers in turns.
 const MAX_AT_WORK: usize = 16;
+/// How long after its start a host without leases waits for a majority before it starts replicated
+/// servers: one of them may have been taken over by force.
+const ALONE_AFTER: Duration = Duration::from_secs(30);
 /// Attempts to report a server's condition. A server must be able to start without a majority.
 const CONDITION_TRIES: u32 = 5;
 
@@ -128,7 +131,9 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
             duty.report(engines.client.order(second.clone()).await)
         }
         Action::StartLeased(order) => {
-            if engines.renew_leases().await.is_err() || !may_start(&engines.host.views().compute, order) {
+            let is_alone = || !engines.has_leases() && ALONE_AFTER <= engines.host.clocks.now().monotonic;
+            let is_allowed = engines.renew_leases().await.is_ok() || is_alone();
+            if !is_allowed || !may_start(&engines.host.views().compute, order) {
                 return false;
             }
             duty.report(give(&engines, &duty, order.clone(), None).await)

@@ -99,8 +99,27 @@ impl EngineHost {
     }
 
     pub(super) async fn tell_survey(&self, survey: Option<Survey>) -> Result<(), String> {
-        let is_known = self.host.views().compute.has_survey(self.this(), survey.as_ref(), self.lease_seconds);
-        if is_known { Ok(()) } else { self.tell(Report::Survey(survey, self.lease_seconds)).await }
+        let lease = self.wanted_lease();
+        if self.host.views().compute.has_survey(self.this(), survey.as_ref(), lease) {
+            return Ok(());
+        }
+        // Other hosts rely on leases from this report on.
+        if survey.is_some() && 0 < lease && !self.has_leases() {
+            self.renew_leases().await.map_err(|problem| problem.detail)?;
+        }
+        self.tell(Report::Survey(survey, lease)).await
+    }
+
+    /// The configured lease, or none while the loss of one voter ends the majority: the failure of
+    /// another host must not stop this one's servers.
+    fn wanted_lease(&self) -> u32 {
+        let is_fragile = self.host.picture().as_ref().is_some_and(|picture| picture.voters.len() <= 2);
+        if is_fragile { 0 } else { self.lease_seconds }
+    }
+
+    /// Whether the log says that this host has leases.
+    pub(super) fn has_leases(&self) -> bool {
+        self.host.views().compute.has_leases(self.this())
     }
 
     /// Renews the leases. They count from before the majority was asked, so they end before a
@@ -110,15 +129,17 @@ impl EngineHost {
         let asked = self.host.clocks.now().monotonic;
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.host.confirm().await.ok_or_else(unconfirmed)?;
+        let (this, wanted) = (self.this(), self.wanted_lease());
         let order = {
-            let views = self.host.views();
-            let lease = views.compute.host(self.this()).map_or(0, |host| host.lease_seconds);
+            let compute = &self.host.views().compute;
             let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
-            duties::lease(
-                &views.compute,
-                self.this(),
-                Duration::from_secs(lease.into()).saturating_sub(passed),
-            )
+            // Leases begin before the log knows of them, and end after it knows of their end.
+            match (compute.host(this).map_or(0, |host| host.lease_seconds), wanted) {
+                (0, 0) => duties::release(compute, this),
+                (0, seconds) | (seconds, _) => {
+                    duties::lease(compute, this, Duration::from_secs(seconds.into()).saturating_sub(passed))
+                }
+            }
         };
         self.look(order).await.map(drop)
     }

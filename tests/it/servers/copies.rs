@@ -99,6 +99,26 @@ fn a_host_that_is_cut_off_stops_its_server_before_another_takes_it_over() {
 }
 
 #[test]
+fn in_a_cluster_of_two_the_loss_of_the_target_does_not_keep_the_source_from_running() {
+    let Some(mut lab) = Lab::start("in_a_cluster_of_two_the_loss_of_the_target") else { return };
+    lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
+    lab.run("replication add offsite --to host2 --every 24h --no-measure");
+    lab.run("replication run offsite");
+    lab.run("cluster remove host3");
+    let dump = || output_of(&mut lab.command(Host1, "log dump"));
+    let is_given_up = |line: &str| line.contains("HostSurveyed host=1 ") && line.contains("lease_seconds=0");
+    wait_until("the first host gives up its leases", || dump().lines().any(is_given_up));
+    let leased = lab.cluster.data(Host1).with_file_name("data-engines/leased.json");
+    wait_until("its engine service has none", || fs::read_to_string(&leased).unwrap().trim() == "[]");
+    lab.kill(Host2);
+    lab.kill(Host1);
+    assert!(lab.shut_down(Host1));
+    lab.revive(Host1);
+    wait_for(2, "it starts its server without a majority", || lab.containers(Host1) == 1);
+    lab.register_at(ADDRESS);
+}
+
+#[test]
 fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     let Some(lab) = Lab::start("a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone") else {
         return;

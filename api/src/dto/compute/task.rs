@@ -88,7 +88,7 @@ impl Shown<'_> {
         if let Some(host) = self.compute.awaited_by(job) {
             return Some(format!("host {} removes an older copy first", self.host_name(host)));
         }
-        let is_lapsing = step == Step::Stop && matches!(job.work, Work::Takeover { is_forced: false, .. });
+        let is_lapsing = step == Step::Stop && matches!(job.work, Work::Takeover { is_forced: false, .. }) && self.compute.has_leases(job.at.host);
         let lapse =
             job.vps().and_then(|id| self.compute.vps(id)).map(|vps| lapse(self.compute, vps).as_secs());
         (!self.is_active(job.host())).then(|| match lapse.filter(|_| is_lapsing) {

@@ -63,7 +63,9 @@ impl Rules<'_> {
         let is_lapse = result == Ok(Output::Lapsed);
         let reporter = if is_lapse { job.work.target()?.host } else { job.host() };
         // A host that reports trouble with the stop is alive, and so may its server be.
-        let may_lapse = matches!(job.work, Work::Takeover { .. }) && step == Step::Stop && job.failures == 0;
+        let has_ended = matches!(job.work, Work::Takeover { is_forced, .. }
+            if is_forced || self.compute.has_leases(job.at.host));
+        let may_lapse = has_ended && step == Step::Stop && job.failures == 0;
         if reporter != self.command.origin.host
             || (is_lapse && !may_lapse)
             || self.removed_target(job).is_some()

@@ -25,7 +25,7 @@ pub struct EngineHost {
     pub survey: Survey,
     /// Whether it answers.
     pub is_answering: bool,
-    /// How long its replicated servers run on without a majority.
+    /// How long its replicated servers run on without a majority; 0: without an end.
     pub lease_seconds: u32,
 }
 
@@ -197,6 +197,12 @@ impl Compute {
     /// The engine service of a host.
     pub fn host(&self, host: HostId) -> Option<&EngineHost> {
         self.hosts.get(&host)
+    }
+
+    /// Whether a host stops its replicated servers when it hears no majority. Otherwise nothing can
+    /// be concluded from its silence.
+    pub fn has_leases(&self, host: HostId) -> bool {
+        self.host(host).is_some_and(|known| 0 < known.lease_seconds)
     }
 
     /// A pool.

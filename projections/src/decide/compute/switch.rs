@@ -48,6 +48,15 @@ impl<'a> Rules<'a> {
         let to = self.place_on(to, Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) })?;
         // A host that answers stops the server itself, which is safe whatever its operator believes.
         let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
+        if !is_forced && self.silent_since(vps.place.host).is_some() && !self.compute.has_leases(vps.place.host) {
+            let detail = format!(
+                "host {} does not answer, and has no lease that would stop {}; switch that machine off, and add \
+                 --force --i-know-the-source-is-off",
+                self.host_name(vps.place.host),
+                vps.profile.name
+            );
+            return Err(Refused::Conflict("host_inactive", detail));
+        }
         // A takeover that waits for a lease can be forced afterwards.
         let gives_way = |job: &Job| match job.work {
             Work::Takeover { .. } => is_forced,

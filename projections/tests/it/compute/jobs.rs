@@ -99,6 +99,38 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
 }
 
 #[test]
+fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.report(ONE, Report::Survey(Some(survey()), 0));
+    cluster.lose(ONE);
+    cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
+    cluster.order(CommandBody::MarkHostActive { host: ONE });
+    cluster.grant(cluster.takeover(false));
+    let (job, step, result) = (cluster.job().id, Step::Stop, Ok(Output::Lapsed));
+    assert_eq!(cluster.actions(TWO), []);
+    assert_eq!(cluster.report(TWO, Report::Step { job, step, failures: 0, result }), []);
+    cluster.lose(ONE);
+    cluster.grant(cluster.takeover(true));
+    let wipe = cluster.duties(TWO, &[]).remove(0);
+    cluster.report(TWO, wipe.report(Ok(Answer::Done)).unwrap());
+    assert!(matches!(cluster.actions(TWO)[..], [Action::Tell(_)]));
+}
+
+#[test]
+fn a_takeover_starts_a_stopped_server_without_waiting() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.grant(Wish::Stop(cluster.pbx, None));
+    let (vps, turn) = (cluster.pbx, cluster.vps("pbx").turn);
+    cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Stopped(None) });
+    cluster.grant(cluster.takeover(false));
+    assert!(cluster.duties(TWO, &[])[0].after.is_zero());
+    cluster.work_until(None);
+    assert!(cluster.vps("pbx").is_on && cluster.vps("pbx").place.host == TWO);
+}
+
+#[test]
 fn a_takeover_fails_if_its_source_has_trouble_with_the_stop_and_then_falls_silent() {
     let mut cluster = Cluster::new();
     cluster.replicate();

@@ -181,6 +181,16 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.start(2);
     assert_eq!(host.read(1, "last"), "stopped\n");
 
+    // The lease of a deleted server is not kept for ever.
+    let leased = || fs::read_to_string(host.client.directory().join("leased.json")).unwrap();
+    let before = leased();
+    host.ok(lease(HOUR, 4, 60));
+    host.ok(Order::Wipe(fence(4)));
+    host.ok(lease(0, 4, 60));
+    assert_ne!(leased(), before);
+    host.ok(lease(HOUR, 1, 60));
+    assert_eq!(leased(), before);
+
     // After a new boot the ends of all leases mean nothing.
     host.ok(lease(HOUR, 3, 0));
     host.kill_service();

@@ -3,6 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
+use engines::stores::Work;
 use log_format::event::{Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::Epoch;
 use projections::plan::orders::{Fence, Order, Shipment};
@@ -212,6 +213,10 @@ async fn resume_failed_due_to_snapshot_mismatch(kind: StoreKind) {
     b.assert_holds(4, &data);
     b.drop_point(3).await;
     assert!(!spool.exists());
+
+    // A late order does not bring it back.
+    let late = a.store.snapshot(VPS, point(3), None, &Work::default()).unwrap_err();
+    assert!(late.detail.contains("is not taken again") && a.points() == [2, 4], "{late}");
 }
 
 async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {

@@ -41,7 +41,7 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
     b.assert_holds(4, &third);
 
     let late = a.ship(&b, &shipment(2, Some(1))).await.unwrap_err();
-    assert!(late.detail.contains("was removed from the target"), "{late}");
+    assert!(late.detail.contains("was removed from this pool"), "{late}");
     assert_eq!(b.points(), [3, 4]);
 }
 
