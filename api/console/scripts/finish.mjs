@@ -13,6 +13,10 @@ const LANGUAGES = ['en', 'de'];
 /** Pages with other texts than those named after their folder. */
 const TEXTS = {
   attacks: ['attack-log'],
+  backups: ['compute', 'jobs', 'backups'],
+  replication: ['compute', 'jobs'],
+  storage: ['compute', 'storage'],
+  vps: ['compute', 'vps'],
   users: ['access', 'users', 'tokens'],
   ...Object.fromEntries(['audit', 'partitions', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]])),
 };

@@ -2,8 +2,12 @@
 
 import type { Component } from 'svelte';
 import Activity from '@lucide/svelte/icons/activity';
+import Archive from '@lucide/svelte/icons/archive';
 import Award from '@lucide/svelte/icons/award';
 import Book from '@lucide/svelte/icons/book';
+import Box from '@lucide/svelte/icons/box';
+import Copy from '@lucide/svelte/icons/copy';
+import Database from '@lucide/svelte/icons/database';
 import Grid from '@lucide/svelte/icons/grid-2x2';
 import History from '@lucide/svelte/icons/history';
 import KeyRound from '@lucide/svelte/icons/key-round';
@@ -59,6 +63,15 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
     ],
   },
   {
+    name: words.nav.compute,
+    places: [
+      { path: '/vps', name: words.titles.servers, Icon: Box, load: withWords(['compute', 'vps'], () => import('./pages/vps/Servers.svelte')), key: 'v', needs: 'vps.read' },
+      { path: '/replication', name: words.titles.replication, Icon: Copy, load: withWords(['compute', 'jobs'], () => import('./pages/replication/Replication.svelte')), key: 'j', needs: 'host.read' },
+      { path: '/backups', name: words.titles.backups, Icon: Archive, load: withWords(['compute', 'jobs', 'backups'], () => import('./pages/backups/Backups.svelte')), key: 'y', needs: 'vps.read' },
+      { path: '/storage', name: words.titles.storage, Icon: Database, load: withWords(['compute', 'storage'], () => import('./pages/storage/Storage.svelte')), key: 'w', needs: 'vps.read' },
+    ],
+  },
+  {
     name: words.nav.cluster,
     places: [
       { path: '/hosts', name: words.titles.hosts, Icon: Server, load: withWords(['hosts'], () => import('./pages/hosts/Hosts.svelte')), key: 'h', needs: 'host.read' },
@@ -93,6 +106,7 @@ const PLACES = GROUPS.flatMap(({ places }) => places);
 /** Pages that other pages lead to. */
 const OTHERS: readonly (Page & { path: RegExp })[] = [
   { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log'], () => import('./pages/ip/Ip.svelte')), needs: 'sip.read' },
+  { path: /^\/vps\/[^/]+$/, load: withWords(['compute', 'vps'], () => import('./pages/vps/Server.svelte')), needs: 'vps.read' },
   { path: /^\/setup$/, load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')), needs: 'settings.edit' },
   { path: /^\/users\/[^/]+$/, load: withWords(['access', 'users', 'tokens'], () => import('./pages/users/User.svelte')), needs: 'user.read' },
   { path: /^\/account$/, load: withWords(['access', 'profile'], () => import('./pages/profile/Profile.svelte')) },
@@ -113,7 +127,8 @@ export function groups(): typeof GROUPS {
 export function destination(path: string): string {
   if (sessions.me?.must_set_up_second_factor) return '/account';
   if (path !== '/') return path;
-  return PLACES.find(({ needs }) => needs !== undefined && may(needs))?.path ?? '/account';
+  // Replication needs only what Hosts needs, which is the better start.
+  return PLACES.find(({ path, needs }) => needs !== undefined && may(needs) && path !== '/replication')?.path ?? '/account';
 }
 
 /** The page of `path`; null if there is none. */

@@ -13,7 +13,7 @@ export const EVERYWHERE = `${ENFORCING} of ${HOSTS}`;
 export const SCREENSHOTS = process.env['PALISADE_SCREENSHOTS'];
 
 /** The session that the tests share. */
-export const SESSION_FILE = new URL('../test-results/session.json', import.meta.url).pathname;
+export const SESSION_FILE = new URL(`../${process.env['PALISADE_RESULTS'] ?? 'test-results'}/session.json`, import.meta.url).pathname;
 
 /** An unused password: removed from a JSON list, or the last line that a command prints. */
 export function oneTimePassword(): string {

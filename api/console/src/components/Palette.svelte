@@ -1,8 +1,10 @@
-<!-- Ctrl K: pages, hosts, and any address typed here. -->
+<!-- Ctrl K: pages, virtual servers, hosts, and any address typed here. -->
 <script lang="ts">
   import Search from '@lucide/svelte/icons/search';
   import { words } from '../words';
   import { isAddress } from '../lib/address';
+  import { getAll } from '../lib/all';
+  import { Problem } from '../lib/problem';
   import { groups } from '../routes';
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
@@ -22,16 +24,18 @@
   let text = $state('');
   let at = $state(0);
   let chord = 0;
+  let servers = $state.raw<Target[]>([]);
 
   const wanted = $derived(text.trim().toLowerCase());
   const found = $derived.by((): Target[] => {
     const matches = ({ name, about }: Target) => `${name} ${about}`.toLowerCase().includes(wanted);
     const pages = groups().flatMap((group) => group.places.map(({ name, path }): Target => ({ name, about: group.name, href: path })));
-    if (!may('sip.read')) return pages.filter(matches);
+    const own = wanted === '' ? [] : servers.filter(matches).slice(0, MOST);
+    if (!may('sip.read')) return [...pages.filter(matches), ...own];
     const isOne = isAddress(wanted);
     const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
     const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({ name: host.name, about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(`host:${host.name}`)}` }));
-    const matching = [...pages, ...all].filter(matches);
+    const matching = [...pages, ...own, ...all].filter(matches);
     const log = wanted === '' || isOne ? [] : [{ name: words.palette.search(text.trim()), about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(text.trim())}` }];
     return [...address, ...matching.slice(0, MOST), ...log];
   });
@@ -40,6 +44,17 @@
     text = '';
     at = 0;
     dialog?.showModal();
+    if (may('vps.read')) void loadServers();
+  }
+
+  async function loadServers(): Promise<void> {
+    try {
+      const all = await getAll<{ id: string; name: string; address: string | null }>('/vps');
+      servers = all.map(({ id, name, address }) => ({ name, about: address ?? words.titles.servers, href: `/vps/${id}` }));
+    } catch (problem) {
+      // Pages and hosts are found without an answer too.
+      if (!(problem instanceof Problem)) throw problem;
+    }
   }
 
   function go(target: Target | undefined): void {

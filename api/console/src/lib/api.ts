@@ -36,7 +36,7 @@ interface Send {
 }
 
 /** What only the present has. */
-const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox)\b/;
+const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|networks|schedules|datasets|backups)\b/;
 /** A host that is still reading its log up to the wanted moment is asked again so many times. */
 const MAX_ASKED_AGAIN = 60;
 /** What it answers meanwhile: `busy` until it has found the moment in its log. */
@@ -60,7 +60,7 @@ export async function get<Answer>(path: string, params: Params = {}, signal?: Ab
 }
 
 /** Changes something; a `Blob` goes as it is, anything else as JSON. The same key makes a repeated request take effect once. */
-export function write<Answer>(method: 'POST' | 'PUT' | 'DELETE', path: string, body?: unknown, headers: Record<string, string> = {}): Promise<Answer> {
+export function write<Answer>(method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path: string, body?: unknown, headers: Record<string, string> = {}): Promise<Answer> {
   const key = method === 'POST' ? { 'idempotency-key': newIdempotencyKey() } : {};
   return send<Answer>(method, path, { body, headers: { ...key, ...headers } });
 }

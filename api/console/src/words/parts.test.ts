@@ -12,6 +12,7 @@ test('every language has the same files', () => {
 const PARTS = {
   attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', notifications: 'notifications', setup: 'setup',
   access: 'access', audit: 'audit', partitions: 'partitions', profile: 'profile', roles: 'roles', signIn: 'sign-in', tokens: 'tokens', users: 'users',
+  backups: 'backups', compute: 'compute', jobs: 'jobs', storage: 'storage', vps: 'vps',
 };
 
 test('each page loads the texts that it reads', () => {

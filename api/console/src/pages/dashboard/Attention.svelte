@@ -1,12 +1,14 @@
 <!-- Everything that needs the administrator, in one list with the way to mend it. -->
 <script lang="ts">
-  import { words } from '../../words';
+  import { loadWords, words } from '../../words';
   import { needs, type Feed, type Need, type Task } from '../../lib/dashboard-needs';
   import type { Host, Outbox, Page } from '../../lib/dto';
   import { clock } from '../../state/clock.svelte';
   import { licensing } from '../../state/license';
+  import { live } from '../../state/live.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
+  import { Later } from './later.svelte';
 
   /** Null until they are known. */
   const { hosts }: { hosts: readonly Host[] | null } = $props();
@@ -17,15 +19,22 @@
   const feeds = new Resource<Page<Feed>>(() => '/feeds', { every: POLL_MS });
   const tasks = new Resource<Page<Task>>(() => '/tasks', { every: POLL_MS });
   const outbox = new Resource<Outbox>(() => '/outbox', { params: () => ({ per: 1 }), every: POLL_MS });
-  const sources = $derived(may('log.read') ? [feeds, tasks, outbox] : [feeds, tasks]);
+  const later = new Later(async () => {
+    await loadWords(['compute']);
+    return import('../compute/attention');
+  });
+  const copies = $derived(later.Component?.());
+  const sources = $derived([feeds, tasks, ...(may('log.read') ? [outbox] : []), ...(copies?.sources ?? [])]);
+  $effect(() => void later.load());
+  $effect(() => copies?.follow());
   $effect(() => feeds.follow());
   $effect(() => tasks.follow());
   $effect(() => (may('log.read') ? outbox.follow() : undefined));
 
   const texts = words.dashboard.needs;
   const failed = $derived(sources.some(({ problem }) => problem !== null));
-  const waiting = $derived(hosts === null || (!failed && sources.some(({ value }) => value === null)));
-  const all = $derived(needs(hosts ?? [], feeds.value?.items ?? [], tasks.value?.items ?? [], clock.now, licensing.value, outbox.value));
+  const waiting = $derived(hosts === null || (copies === undefined && !live.outdated) || (!failed && sources.some(({ value }) => value === null)));
+  const all = $derived([...needs(hosts ?? [], feeds.value?.items ?? [], tasks.value?.items ?? [], clock.now, licensing.value, outbox.value), ...(copies?.needs() ?? [])]);
 
   function retry(): void {
     for (const source of sources) void source.load();

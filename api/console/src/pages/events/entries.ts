@@ -19,6 +19,11 @@ export const KINDS = {
     'JoinTokenIssued', 'JoinTokenRevoked', 'AuthorityAdded', 'AuthorityRetired', 'ClusterForced', 'TailLossAccepted',
     'LicenseApplied', 'LicenseRemoved',
   ],
+  servers: [
+    'HostSurveyed', 'NetworkDefined', 'NetworkRemoved', 'VpsAdded', 'VpsChanged', 'VpsPowerSet', 'VpsObserved', 'VpsMoved', 'VpsRemoved',
+    'JobStarted', 'JobStepDone', 'JobStepFailed', 'JobHandedOver', 'JobEnded', 'LeftoversNoted', 'LeftoverRemoved', 'PointKept',
+    'DatasetDefined', 'DatasetRemoved', 'ScheduleDefined', 'ScheduleRemoved', 'RunClaimed', 'LinkJudged',
+  ],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [
     'MailServerSet', 'NotificationsSet', 'MailChosen', 'LoginMailOrdered',

@@ -15,11 +15,10 @@
   import Head from '../../components/Head.svelte';
   import type { AttackSource } from '../attacks/groups';
   import { term } from '../attacks/query';
+  import { Later } from '../dashboard/later.svelte';
   import Attacks from './Attacks.svelte';
-  import Blocks from './Blocks.svelte';
   import Chain from './Chain.svelte';
   import Enforced from './Enforced.svelte';
-  import Notes from './Notes.svelte';
   import Story from './Story.svelte';
   import { ticket, verdictText } from './ticket';
   import { addressIn, decisive } from './verdict';
@@ -46,6 +45,15 @@
   );
   const isUnknown = $derived(it !== null && it.decision === 'free' && it.attacks_total + it.notes_total + it.blocks.length === 0);
 
+  // Few addresses have these parts.
+  const hasBlocks = $derived(it !== null && (it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)));
+  const blocks = new Later(() => import('./Blocks.svelte'));
+  const notes = new Later(() => import('./Notes.svelte'));
+
+  $effect(() => {
+    if (hasBlocks) void blocks.load();
+    if (it?.notes.length) void notes.load();
+  });
   $effect(() => (isRight ? told.follow() : undefined));
   $effect(() => (isRight ? seen.follow() : undefined));
 
@@ -94,9 +102,9 @@
       <div class="parts">
         <Chain told={it} />
         {#if block !== null && route.at === null && may('host.read')}<Enforced {block} />{/if}
-        {#if it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)}<Blocks blocks={it.blocks} />{/if}
+        {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={it.blocks} />{/if}
         {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
-        {#if it.notes.length > 0}<Notes notes={it.notes} />{/if}
+        {#if it.notes.length > 0 && notes.Component !== null}<notes.Component notes={it.notes} />{/if}
       </div>
       {#if may('log.read')}<Story {address} {changedBy} />{/if}
     </div>

@@ -15,6 +15,7 @@ export const common: typeof english = {
     skip: 'Zum Inhalt',
     label: 'Seiten',
     protect: 'Schutz',
+    compute: 'Virtualisierung',
     cluster: 'Cluster',
     settings: 'Einstellungen',
     access: 'Zugang',
@@ -299,7 +300,7 @@ export const common: typeof english = {
 
   palette: {
     open: 'Suchen oder springen…',
-    hint: 'Eine Seite, ein Host, eine Adresse',
+    hint: 'Eine Seite, ein Server, ein Host, eine Adresse',
     found: 'Gefunden',
     search: (text) => `„${text}“ im Angriffsprotokoll suchen`,
   },

@@ -52,6 +52,7 @@ export const events: Words['events'] = {
     lists: 'Listen und Feeds',
     settings: 'Einstellungen',
     hosts: 'Hosts',
+    servers: 'Virtuelle Server',
     access: 'Anmeldungen',
     mail: 'E-Mail und Webhook',
     log: 'Pflege des Logs',

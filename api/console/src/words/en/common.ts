@@ -15,6 +15,7 @@ export const common = {
     skip: 'Skip to the content',
     label: 'Pages',
     protect: 'Protect',
+    compute: 'Compute',
     cluster: 'Cluster',
     settings: 'Settings',
     access: 'Access',
@@ -301,7 +302,7 @@ export const common = {
 
   palette: {
     open: 'Search or jump to…',
-    hint: 'A page, a host, an address',
+    hint: 'A page, a server, a host, an address',
     found: 'Found',
     search: (text: string) => `Search the attack log for “${text}”`,
   },

@@ -29,6 +29,7 @@ export const events = {
     lists: 'Lists and feeds',
     settings: 'Settings',
     hosts: 'Hosts',
+    servers: 'Virtual servers',
     access: 'Sign-ins',
     mail: 'Mail and webhook',
     log: 'Upkeep of the log',

@@ -3,7 +3,9 @@
 import type { access } from './access';
 import type { attackLog } from './attack-log';
 import type { audit } from './audit';
+import type { backups } from './backups';
 import type { common } from './common';
+import type { compute } from './compute';
 import type { dashboard } from './dashboard';
 import type { endpoints } from './endpoints';
 import type { events } from './events';
@@ -12,6 +14,7 @@ import type { firewall } from './firewall';
 import type { health } from './health';
 import type { hosts } from './hosts';
 import type { ip } from './ip';
+import type { jobs } from './jobs';
 import type { lists } from './lists';
 import type { notifications } from './notifications';
 import type { partitions } from './partitions';
@@ -20,8 +23,10 @@ import type { roles } from './roles';
 import type { sessions } from './sessions';
 import type { setup } from './setup';
 import type { signIn } from './sign-in';
+import type { storage } from './storage';
 import type { tokens } from './tokens';
 import type { users } from './users';
+import type { vps } from './vps';
 
 export type Words = typeof common & {
   dashboard: typeof dashboard;
@@ -45,4 +50,9 @@ export type Words = typeof common & {
   signIn: typeof signIn;
   tokens: typeof tokens;
   users: typeof users;
+  compute: typeof compute;
+  vps: typeof vps;
+  storage: typeof storage;
+  jobs: typeof jobs;
+  backups: typeof backups;
 };

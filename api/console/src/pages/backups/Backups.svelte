@@ -1,0 +1,35 @@
+<!-- Datasets, the jobs that fill them, and the backups in them. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import { words } from '../../words';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import BackupList from '../compute/BackupList.svelte';
+  import type { Dataset } from '../compute/dto';
+  import { Later } from '../dashboard/later.svelte';
+
+  const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
+  $effect(() => datasets.follow());
+
+  /** Users of other partitions see their backups only. */
+  const setup = new Later(() => import('./Setup.svelte'));
+  $effect(() => {
+    if (may('host.read')) void setup.load();
+  });
+  let adding = $state(false);
+</script>
+
+<Head title={words.titles.backups} about={route.at === null ? '' : words.compute.onlyNow}>
+  {#if may('replication.edit') && may('host.read')}
+    <Act kind="main" refused={datasets.value?.total === 0 ? words.backups.datasetFirst : null} onclick={() => (adding = true)}><Plus size={16} strokeWidth={1.75} />{words.jobs.add.backup}</Act>
+  {/if}
+</Head>
+
+{#if may('host.read')}
+  {#if setup.Component === null}<p aria-busy="true"></p>{:else}<setup.Component {datasets} bind:adding />{/if}
+{/if}
+<BackupList datasets={datasets.value?.items ?? []} />

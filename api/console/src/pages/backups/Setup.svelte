@@ -1,0 +1,62 @@
+<!-- The datasets and the backup jobs. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { attempt } from '../../state/attempt';
+  import type { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Dataset } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { done } from '../compute/writes';
+  import Jobs from '../replication/Jobs.svelte';
+  import DatasetForm from './DatasetForm.svelte';
+
+  let { datasets, adding = $bindable() }: { datasets: Polled<Page<Dataset>>; adding: boolean } = $props();
+
+  const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
+  const say = words.backups;
+  const shared = words.compute;
+  let addingDataset = $state(false);
+
+  const retention = (dataset: Dataset) => PERIODS.filter((period) => dataset[`keep_${period}`] > 0).map((period) => say.keeps[period](dataset[`keep_${period}`])).join(', ');
+
+  async function remove({ name, backups }: Dataset): Promise<void> {
+    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeMore(backups), yes: shared.remove, typed: name }))) return;
+    if ((await attempt(name, () => api.write('DELETE', `/datasets/${name}?with_backups=${backups > 0}`))) === null) return;
+    if (route.params.get('dataset') === name) route.filter({ dataset: null });
+    done(name, shared.removed(name));
+  }
+</script>
+
+<Section title={say.datasets}>
+  {#snippet actions()}{#if may('replication.edit')}<Act kind="small" onclick={() => (addingDataset = true)}>{say.add}</Act>{/if}{/snippet}
+  <Loading of={datasets} />
+  {#if datasets.value?.total === 0}
+    <Nothing text={say.none} more={say.noneMore} />
+  {:else if datasets.value !== null}
+    <table class="rows" aria-label={say.datasets}>
+      <thead><tr><th>{shared.dataset}</th><th>{shared.host}</th><th>{say.retention}</th><th>{say.checks}</th><th>{words.titles.backups}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>
+        {#each datasets.value.items as dataset (dataset.name)}
+          <tr>
+            <th scope="row" class="wide"><strong>{dataset.name}</strong></th>
+            <td>{dataset.host.name} <span class="dim">{dataset.pool}</span></td>
+            <td data-label={say.retention}>{retention(dataset)}</td>
+            <td data-label={say.checks}>{dataset.check ? shared.on : shared.off}</td>
+            <td><a href={route.with({ dataset: dataset.name })}>{shared.backups(dataset.backups)}</a></td>
+            <td class="act">{#if may('replication.edit')}<Act kind="small" label={shared.named(shared.remove, dataset.name)} onclick={() => remove(dataset)}>{shared.remove}</Act>{/if}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  {/if}
+</Section>
+
+<Jobs kind="backup" bind:adding />
+{#if addingDataset}<DatasetForm onclose={() => (addingDataset = false)} />{/if}

@@ -1,0 +1,40 @@
+<!-- The backups of all servers or of one, in the dataset that the address bar names. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Dataset, Point } from './dto';
+  import Nothing from './Nothing.svelte';
+  import Points from './Points.svelte';
+  import Turn, { pageIn } from './Turn.svelte';
+
+  const { vps = null, datasets }: { vps?: string | null; datasets: readonly Dataset[] } = $props();
+
+  const PER = 20;
+  const say = words.compute;
+  const dataset = $derived(route.params.get('dataset'));
+  const backups = new Polled<Page<Point>>(() => `/backups${api.query({ dataset, vps, per: PER, page: pageIn('page') })}`);
+  $effect(() => backups.follow());
+
+  // A user who may not list the datasets knows those of the backups.
+  const names = $derived(new Set([...datasets.map(({ name }) => name), ...(backups.value?.items ?? []).map(({ keeper }) => keeper), dataset]));
+  const choices = $derived([...names].filter((name) => name !== null).map((name) => ({ value: name, text: name })));
+</script>
+
+<Section title={vps === null ? say.kept : words.titles.backups} about={backups.value?.total ? say.backups(backups.value.total) : ''}>
+  {#snippet actions()}
+    {#if choices.length > 0}<Choice name="dataset" label={say.dataset} shown choices={[{ value: '', text: say.allDatasets }, ...choices]} />{/if}
+  {/snippet}
+  <Loading of={backups} />
+  {#if backups.value?.total === 0}
+    <Nothing text={dataset === null ? say.noBackups : say.noBackupsIn(dataset)} more={say.noBackupsMore} />
+  {:else if backups.value !== null}
+    <Points points={backups.value.items} label={words.titles.backups} isMixed={vps === null} />
+    <Turn name="page" total={backups.value.total} per={PER} />
+  {/if}
+</Section>

@@ -1,0 +1,54 @@
+<!-- The network of a new server, and its address: the next free one unless another is typed. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import { Polled } from '../../state/polled.svelte';
+  import type { Sending } from '../../state/sending.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Network } from './dto';
+  import Remark from './Remark.svelte';
+
+  interface Props {
+    network: string;
+    address: string;
+    /** Its networks are offered, and those of the partition `system` that the user reaches. */
+    partition: string;
+    /** The network of the original, which a clone may use even if the user cannot list it. */
+    usual?: string | null;
+    sending: Sending;
+  }
+
+  let { network = $bindable(), address = $bindable(), partition, usual = null, sending }: Props = $props();
+
+  const say = words.compute;
+  const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
+  $effect(() => all.follow());
+
+  const known = $derived((all.value ?? []).filter((one) => one.partition === partition || one.partition === 'system' || one.name === usual));
+  const unlisted = $derived(usual === null || all.value === null || known.some(({ name }) => name === usual) ? [] : [{ name: usual, range: null, next_free_address: null }]);
+  const offered = $derived([...known, ...unlisted]);
+  const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
+  let proposed = '';
+
+  $effect(() => {
+    if (all.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
+  });
+  $effect(() => {
+    const next = free;
+    if (next === proposed) return;
+    if (address === proposed) address = next;
+    proposed = next;
+  });
+</script>
+
+<Loading of={all} />
+{#if offered.length > 0}
+  <Select label={say.network} bind:value={network}>
+    {#each offered as { name, range } (name)}<option value={name}>{range === null ? name : `${name} - ${range}`}</option>{/each}
+  </Select>
+  <Field name="address" label={say.address} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />
+{:else if all.value !== null}
+  <Remark>{say.noNetwork} <a href="/storage">{words.titles.storage}</a></Remark>
+{/if}

@@ -1,0 +1,17 @@
+<!-- Stands for an empty list, and says what it is for. -->
+<script lang="ts">
+  const { text, more = '' }: { text: string; more?: string } = $props();
+</script>
+
+<p><strong>{text}</strong> <span class="dim">{more}</span></p>
+
+<style>
+  p {
+    max-width: 80ch;
+    padding-block: 12px;
+  }
+
+  strong {
+    font-weight: 600;
+  }
+</style>

@@ -1,0 +1,75 @@
+<!-- Backups or recovery points, and what can be done with each. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { attempt } from '../../state/attempt';
+  import { questions } from '../../state/questions.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import When from '../../components/When.svelte';
+  import type { Point, Started } from './dto';
+  import RestoreForm from './RestoreForm.svelte';
+  import { act, began } from './writes';
+
+  interface Props {
+    points: readonly Point[];
+    label: string;
+    /** Whether they are of several servers. */
+    isMixed?: boolean;
+    more?: Snippet<[Point]>;
+  }
+
+  const { points, label, isMixed = false, more }: Props = $props();
+
+  const say = words.compute;
+  let restoring = $state.raw<Point | null>(null);
+
+  async function check({ id, vps }: Point): Promise<void> {
+    const started = await attempt(vps.name, () => api.write<Started>('POST', `/points/${id}/check`));
+    if (started !== null) began(vps.name, 'drill', started);
+  }
+
+  async function remove({ id, vps, taken_at: at }: Point): Promise<void> {
+    if (!(await questions.ask({ title: say.removeCopy(vps.name), text: say.removeCopyMore(fullTime(at)), yes: say.remove, typed: vps.name }))) return;
+    await act(vps.name, say.copyRemoved, () => api.write('DELETE', `/points/${id}`));
+  }
+</script>
+
+<table class="rows" aria-label={label}>
+  <thead><tr>{#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+  <tbody>
+    {#each points as point (`${point.id} ${point.host.id} ${point.pool} ${point.kind} ${point.keeper}`)}
+      {@const name = `${point.vps.name}, ${fullTime(point.taken_at)}`}
+      <tr>
+        {#if isMixed}
+          <td class="wide">{#if point.vps_exists}<a href="/vps/{point.vps.id}?part=recovery">{point.vps.name}</a>{:else}{point.vps.name} <span class="dim">{say.deleted}</span>{/if}</td>
+        {/if}
+        <th scope="row" class="wide"><When at={point.taken_at} /></th>
+        <td>{say.pointKinds[point.kind]} {point.keeper ?? ''}</td>
+        <td>{point.host.name} <span class="dim">{point.pool}</span></td>
+        <td class="act wide">
+          <div>
+            {@render more?.(point)}
+            {#if may('vps.edit')}
+              <Act kind="small" label={say.named(say.check, name)} onclick={() => check(point)}>{say.check}</Act>
+              <Act kind="small" label={say.named(say.restore, name)} onclick={() => (restoring = point)}>{say.restore}</Act>
+            {/if}
+            {#if may('replication.edit')}<Act kind="small" label={say.named(say.remove, name)} onclick={() => remove(point)}>{say.remove}</Act>{/if}
+          </div>
+        </td>
+      </tr>
+    {/each}
+  </tbody>
+</table>
+
+{#if restoring !== null}<RestoreForm point={restoring} onclose={() => (restoring = null)} />{/if}
+
+<style>
+  div {
+    display: inline-flex;
+    flex-wrap: wrap;
+    gap: 4px;
+  }
+</style>

@@ -1,0 +1,36 @@
+<!-- Makes a server of a backup or a recovery point. It never replaces one. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Point, Started } from './dto';
+  import { began, given } from './writes';
+
+  const { point, onclose }: { point: Point; onclose: () => void } = $props();
+
+  const say = words.compute;
+  const sending = new Sending();
+  let name = $state(untrack(() => (point.vps_exists ? `${point.vps.name.slice(0, 22)}-restored` : point.vps.name)));
+  let address = $state('');
+  let isolated = $state(false);
+
+  async function send(): Promise<void> {
+    const wish = { name: name.trim(), isolated, address: isolated ? undefined : given(address) };
+    const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, wish));
+    if (started === null) return;
+    began(wish.name, 'restore', started);
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.named(say.restore, point.vps.name)} submit={say.restore} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{say.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
+  <Field name="name" autocapitalize="off" label={say.name} hint={say.nameHint} {sending} bind:value={name} />
+  <Field name="address" label={say.address} hint={say.restoreAddress} disabled={isolated} {sending} bind:value={address} />
+  <Check label={say.isolated} bind:checked={isolated} />
+</DialogForm>

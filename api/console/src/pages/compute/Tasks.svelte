@@ -1,0 +1,71 @@
+<!-- The tasks of all servers or of one: those at work first, then the newest. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import type { Task } from './dto';
+  import Nothing from './Nothing.svelte';
+  import Progress from './Progress.svelte';
+  import State from './State.svelte';
+  import Turn, { pageIn } from './Turn.svelte';
+  import { took } from './units';
+  import { act, findings } from './writes';
+
+  const { vps = null, per }: { vps?: string | null; per: number } = $props();
+
+  const say = words.compute;
+  const tasks = new Polled<Page<Task>>(() => `/vps-tasks${api.query({ vps, per, page: pageIn('tasks') })}`, {
+    isBusy: ({ items }) => items.some((task) => task.state === 'running' || task.cleaning_up),
+  });
+  $effect(() => tasks.follow());
+
+  const nameOf = (task: Task) => `${say.kinds[task.kind]} ${task.vps?.name ?? task.pool}`;
+  const cancel = (task: Task) => act(task.vps?.name ?? task.pool, `${nameOf(task)}: ${say.states.cancelled}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+</script>
+
+<Section title={say.tasks}>
+  <Loading of={tasks} />
+  {#if tasks.value?.total === 0}
+    <Nothing text={say.noTasks} />
+  {:else if tasks.value !== null}
+    <table class="rows" aria-label={say.tasks}>
+      <thead><tr><th>{say.task}</th><th>{say.state}</th><th>{say.host}</th><th>{say.started}</th><th>{say.duration}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>
+        {#each tasks.value.items as task (task.id)}
+          <tr>
+            <th scope="row" class="wide">{say.kinds[task.kind]} <strong>{task.vps?.name ?? task.pool}</strong><div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div></th>
+            <td class="wide state">
+              {#if task.state === 'running'}<Progress {task} />{:else}<State state={task.state} />{/if}
+              {#if task.problem !== null}<div class="small problem">{task.problem.detail}</div>{/if}
+              <div class="dim small">{[...findings(task), task.cancelled_by, task.cleaning_up && say.cleaning].filter(Boolean).join(' ')}</div>
+            </td>
+            <td class="nowrap">{task.host.name}{task.to === null || task.to.id === task.host.id ? '' : ` → ${task.to.name}`}</td>
+            <td><When at={task.started_at} /></td>
+            <td class="figures nowrap" data-label={say.duration}>{took(task.duration_ms)}</td>
+            <td class="act">
+              {#if task.can_cancel && may('vps.operate')}<Act kind="small" label={say.named(say.cancel, nameOf(task))} onclick={() => cancel(task)}>{say.cancel}</Act>{/if}
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="tasks" total={tasks.value.total} {per} />
+  {/if}
+</Section>
+
+<style>
+  .state {
+    width: 38%;
+    overflow-wrap: anywhere;
+  }
+
+  .problem {
+    color: var(--bad);
+  }
+</style>

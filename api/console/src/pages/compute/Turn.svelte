@@ -1,0 +1,23 @@
+<!-- The pages of a list, by a parameter of the address bar. -->
+<script lang="ts" module>
+  import { route } from '../../state/route.svelte';
+  import { readWhole } from './units';
+
+  export const pageIn = (name: string): number => readWhole(route.params.get(name) ?? '', 1, 100_000) ?? 1;
+</script>
+
+<script lang="ts">
+  import Pager from '../../components/Pager.svelte';
+
+  const { name, total, per }: { name: string; total: number; per: number } = $props();
+
+  const pages = $derived(Math.max(Math.ceil(total / per), 1));
+  const turn = (to: number) => route.filter({ page: route.params.get('page'), [name]: to === 1 ? null : to });
+
+  // The last page may have become empty.
+  $effect(() => {
+    if (pageIn(name) > pages) turn(pages);
+  });
+</script>
+
+<Pager page={pageIn(name)} {pages} onturn={turn} />

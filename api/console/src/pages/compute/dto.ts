@@ -1,0 +1,22 @@
+/** The API's types of virtual servers and their copies. */
+
+import type { components } from '$openapi';
+
+type Schemas = components['schemas'];
+
+export type Vps = Schemas['Vps'];
+export type VpsWithUsage = Schemas['VpsWithUsage'];
+export type Task = Schemas['VpsTask'];
+export type Started = Schemas['VpsTaskStarted'];
+export type Point = Schemas['Point'];
+export type Rate = Schemas['TransferRate'];
+export type Lack = Schemas['Lack'];
+export type HostStorage = Schemas['HostStorage'];
+export type Templates = Schemas['TemplateList'];
+export type Network = Schemas['VpsNetwork'];
+export type Job = Schemas['Schedule'];
+export type Run = Schemas['Run'];
+export type RunWithTasks = Schemas['RunWithTasks'];
+export type RunStarted = Schemas['RunStarted'];
+export type Measured = Schemas['LinkMeasured'];
+export type Dataset = Schemas['Dataset'];

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import type { Run, Vps } from './dto';
+import { copyNeeds } from './needs';
+
+const job = { name: 'offsite', kind: 'replication', enabled: true, slow_link: false, cycle_too_short: false, last_run: null } as const;
+const run = (state: Run['state']) => ({ id: 'ab12', state }) as Run;
+const server = (name: string, late: boolean) => ({ id: `id-${name}`, name, state: 'running', recovery: { late } }) as Vps;
+
+test('good runs and fresh recovery points need nothing, nor does a paused job', () => {
+  expect(copyNeeds([{ ...job, last_run: run('completed') }, { ...job, enabled: false, slow_link: true }], [server('pbx1', false)])).toEqual([]);
+});
+
+test('a failed run, a slow link and a late recovery point each lead to their page', () => {
+  const jobs = [{ ...job, slow_link: true }, { ...job, name: 'nightly', kind: 'backup' as const, last_run: run('completed_with_errors') }];
+  expect(copyNeeds(jobs, [server('pbx1', true)]).map(({ href }) => href)).toEqual(['/replication?job=offsite', '/backups?job=nightly&run=ab12', '/vps/id-pbx1?part=recovery']);
+});
+
+test('many late servers are one need', () => {
+  const needs = copyNeeds([], [...'abcde'].map((name) => server(name, true)));
+  expect(needs).toMatchObject([{ what: 'Late recovery point: a, b, c, and 2 more.', href: '/vps' }]);
+});

@@ -1,0 +1,114 @@
+<!-- Adds a job, or changes `job`. The link of a new replication job is measured first. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { hosts } from '../../state/cluster.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import Checks from '../../components/Checks.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Dataset, Job, Measured, Vps } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { done, refuse } from '../compute/writes';
+  import Forecast from './Forecast.svelte';
+  import { CYCLES, selection, settings, SHORTEST_WITH_START, wishOf } from './wish';
+
+  const { kind, job, onclose }: { kind: Job['kind']; job: Job | null; onclose: () => void } = $props();
+
+  const say = words.jobs;
+  const shared = words.compute;
+  const sending = new Sending();
+  const before = untrack(() => wishOf(job, kind));
+  const wish = $state({ ...before });
+  const isBackup = $derived(kind === 'backup');
+  const servers = new Polled<Vps[]>(() => (may('vps.read') ? '/vps' : null), { fetch: getAll });
+  const datasets = new Polled<Page<Dataset>>(() => (isBackup ? '/datasets' : null));
+  $effect(() => servers.follow());
+  $effect(() => datasets.follow());
+
+  const targets = $derived((isBackup ? datasets.value?.items : hosts.cluster?.hosts)?.map(({ name }) => name) ?? []);
+  const hasStart = $derived(wish.every >= SHORTEST_WITH_START);
+  /** A measurement holds for the host and the servers that it was made with. */
+  const link = $derived(JSON.stringify([wish.target, wish.selection, wish.listed]));
+  let measured = $state.raw<{ link: string; answer: Measured | null } | null>(null);
+  const mustMeasure = $derived(job === null && !isBackup && measured?.link !== link);
+
+  function request() {
+    if (job !== null) {
+      const isSame = wish.selection === before.selection && wish.listed.join() === before.listed.join();
+      return { ...settings(wish, kind), ...(isSame ? {} : selection(wish)) };
+    }
+    if (wish.name.trim() === '') refuse('name', say.nameMissing);
+    if (wish.target === '') refuse('to', say.targetMissing[kind]);
+    return { name: wish.name.trim(), [isBackup ? 'dataset' : 'to']: wish.target, ...settings(wish, kind), ...selection(wish) };
+  }
+
+  async function send(): Promise<void> {
+    const body = await sending.run(async () => request());
+    if (body === null) return;
+    if (mustMeasure) {
+      // A link that cannot be measured now does not forbid the job.
+      measured = { link, answer: await sending.run(() => api.write<Measured>('POST', '/links/measure', { to: wish.target, ...selection(wish) })) };
+      return;
+    }
+    const name = wish.name.trim();
+    if ((await sending.run(() => (job === null ? api.write('POST', '/schedules', body) : api.write('PATCH', `/schedules/${name}`, body)))) === null) return;
+    done(name, job === null ? shared.added(name) : shared.saved(name));
+    route.filter({ job: name, runs: null });
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={job === null ? say.add[kind] : shared.named(shared.edit, job.name)}
+  submit={job !== null ? shared.save : !mustMeasure ? shared.add : sending.busy ? say.measuring : say.measure}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  {#if job === null}
+    <Field name="name" autocapitalize="off" placeholder={isBackup ? 'nightly' : 'offsite'} label={shared.name} {sending} bind:value={wish.name} />
+    <Select label={isBackup ? shared.dataset : shared.toHost} bind:value={wish.target}>
+      <option value="">{say.choose}</option>
+      {#each targets as name (name)}<option>{name}</option>{/each}
+    </Select>
+  {/if}
+  <Select label={words.titles.servers} bind:value={wish.selection}>
+    <option value="all">{say.allServers}</option>
+    <option value="listed">{say.listed}</option>
+    {#each sessions.me?.partitions ?? [] as name (name)}<option value="partition {name}">{say.allOf(name)}</option>{/each}
+  </Select>
+  {#if wish.selection === 'listed'}<Checks legend={say.listed} names={(servers.value ?? []).map(({ name }) => name)} bind:chosen={wish.listed} />{/if}
+  <Select label={say.cycle} bind:value={wish.every}>{#each CYCLES as minutes (minutes)}<option value={minutes}>{say.every(minutes)}</option>{/each}</Select>
+  <div class="pair">
+    <Field name="at" placeholder="HH:MM" maxlength={5} disabled={!hasStart} label={say.initial[kind]} hint={hasStart ? say.initialHint : say.initialRefused} {sending} bind:value={wish.at} />
+    <Field name="time_zone" disabled={!hasStart} label={say.zone} {sending} bind:value={wish.zone} />
+  </div>
+  <div class="pair">
+    {#if !isBackup}<Field name="keep" inputmode="numeric" label={say.keep} {sending} bind:value={wish.keep} />{/if}
+    <Field name="limit" inputmode="numeric" placeholder={say.noLimit} label={say.limit} {sending} bind:value={wish.limit} />
+  </div>
+  <Check label={say.enabled} bind:checked={wish.enabled} />
+  <div role="status" class:unseen={measured?.link !== link}>
+    {#if measured?.link === link}
+      {#if measured.answer === null}<Remark>{say.notMeasured}</Remark>{:else}<Forecast measured={measured.answer} {wish} />{/if}
+    {/if}
+  </div>
+</DialogForm>
+
+<style>
+  .pair {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(170px, 1fr));
+    gap: 16px;
+  }
+</style>

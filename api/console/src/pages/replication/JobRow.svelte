@@ -1,0 +1,74 @@
+<!-- A job, how its last run went, and its buttons. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { shortTime } from '../../lib/format';
+  import { attempt } from '../../state/attempt';
+  import { clock } from '../../state/clock.svelte';
+  import { refresh } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import type { Job, RunStarted } from '../compute/dto';
+  import State from '../compute/State.svelte';
+  import { act } from '../compute/writes';
+
+  const { job, onedit }: { job: Job; onedit: () => void } = $props();
+
+  const MAX_NAMES = 3;
+  const say = words.jobs;
+  const shared = words.compute;
+  const name = $derived(job.name);
+  const path = $derived(`/schedules/${name}`);
+  const servers = $derived(job.vps.length > 0 && job.vps.length <= MAX_NAMES ? job.vps.map((vps) => vps.name).join(', ') : shared.servers(job.vps.length));
+  const toggles = $derived(job.enabled ? say.pause : say.resume);
+
+  async function runNow(): Promise<void> {
+    const started = await attempt(name, () => api.write<RunStarted>('POST', `${path}/runs`));
+    if (started === null) return;
+    route.go(route.with({ job: name, run: started.run, runs: null }));
+    await refresh();
+  }
+
+  async function remove(): Promise<void> {
+    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeMore[job.kind], yes: shared.remove, typed: name }))) return;
+    await act(name, shared.removed(name), () => api.write('DELETE', path));
+  }
+</script>
+
+<tr>
+  <th scope="row" class="wide">
+    <a href={route.with({ job: name, runs: null })}><strong>{name}</strong></a>
+    <div class="dim small">{servers} → {job.dataset ?? job.to?.name}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}</div>
+  </th>
+  <td class="wide">{say.every(job.every_minutes)}{#if job.at !== null}<div class="dim small">{say.from(job.at)} {job.time_zone}</div>{/if}</td>
+  <td class="figures" data-label={say.next}>{#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(job.next_run_at, clock.now)}{/if}</td>
+  <td data-label={say.last}>
+    {#if job.last_run === null}<span class="dim">{say.noRun}</span>{:else}<a href={route.with({ job: name, run: job.last_run.id })}><State state={job.last_run.state} isTask /></a>{/if}
+    {#if job.slow_link}<div class="small warn">{say.slowLink}</div>{/if}
+    {#if job.cycle_too_short}<div class="small warn">{say.tooShort}</div>{/if}
+  </td>
+  <td class="act wide">
+    {#if may('replication.edit')}
+      <div class="buttons">
+        <Act kind="small" label="{say.runNow}: {name}" onclick={runNow}>{say.runNow}</Act>
+        <Act kind="small" label={shared.named(toggles, name)} onclick={() => act(name, shared.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}>{toggles}</Act>
+        <Act kind="small" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
+        <Act kind="small" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
+      </div>
+    {/if}
+  </td>
+</tr>
+
+<style>
+  .warn {
+    color: var(--warn-text);
+  }
+
+  .buttons {
+    display: inline-flex;
+    flex-wrap: wrap;
+    gap: 4px;
+  }
+</style>

@@ -1,0 +1,57 @@
+<!-- The jobs of one kind, the next day of all jobs, and the runs of the chosen one. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Job } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { Later } from '../dashboard/later.svelte';
+  import JobRow from './JobRow.svelte';
+  import Runs from './Runs.svelte';
+  import Strip from './Strip.svelte';
+
+  let { kind, adding = $bindable() }: { kind: Job['kind']; adding: boolean } = $props();
+
+  const say = words.jobs;
+  const all = new Polled<Page<Job>>(() => '/schedules', { isBusy: ({ items }) => items.some((job) => job.last_run?.state === 'running') });
+  $effect(() => all.follow());
+
+  const jobs = $derived((all.value?.items ?? []).filter((job) => job.kind === kind));
+  const chosen = $derived(jobs.find(({ name }) => name === route.params.get('job')) ?? jobs[0]);
+  const run = $derived(route.params.get('run'));
+  const form = new Later(() => import('./JobForm.svelte'));
+  const panel = new Later(() => import('./RunPanel.svelte'));
+  let editing = $state.raw<Job | null>(null);
+
+  $effect(() => {
+    if (adding || editing !== null) void form.load();
+    if (run !== null) void panel.load();
+  });
+
+  function close(): void {
+    adding = false;
+    editing = null;
+  }
+</script>
+
+<Section title={say.jobs}>
+  <Loading of={all} />
+  {#if jobs.length > 0}
+    <table class="rows" aria-label={say.jobs}>
+      <thead><tr><th>{say.job}</th><th>{say.cycle}</th><th>{say.next}</th><th>{say.last}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>{#each jobs as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}</tbody>
+    </table>
+  {:else if all.value !== null}
+    <Nothing text={say.none} more={say.noneMore[kind]} />
+  {/if}
+</Section>
+
+{#if all.value !== null && chosen !== undefined}
+  {#if kind === 'replication'}<Strip jobs={all.value.items} now={all.value.now} />{/if}
+  <Runs job={chosen} />
+  {#if run !== null && panel.Component !== null}<panel.Component job={chosen} id={run} />{/if}
+{/if}
+{#if (adding || editing !== null) && form.Component !== null}<form.Component {kind} job={editing} onclose={close} />{/if}

@@ -1,0 +1,18 @@
+<!-- The jobs that keep copies of servers on other hosts. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import { words } from '../../words';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Jobs from './Jobs.svelte';
+
+  let adding = $state(false);
+</script>
+
+<Head title={words.titles.replication} about={route.at === null ? '' : words.compute.onlyNow}>
+  {#if may('replication.edit')}<Act kind="main" onclick={() => (adding = true)}><Plus size={16} strokeWidth={1.75} />{words.jobs.add.replication}</Act>{/if}
+</Head>
+
+<Jobs kind="replication" bind:adding />

@@ -1,0 +1,135 @@
+<!-- A run and its tasks, at the side of the page. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { Job, RunWithTasks, Task } from '../compute/dto';
+  import LowRate from '../compute/LowRate.svelte';
+  import Progress from '../compute/Progress.svelte';
+  import Remark from '../compute/Remark.svelte';
+  import State from '../compute/State.svelte';
+  import { size, speed, took } from '../compute/units';
+  import { act } from '../compute/writes';
+
+  const { job, id }: { job: Job; id: string } = $props();
+
+  const say = words.jobs;
+  const shared = words.compute;
+  const heading = $props.id();
+  const details = new Polled<RunWithTasks>(() => `/schedules/${job.name}/runs/${encodeURIComponent(id)}`, { isBusy: ({ run }) => run.state === 'running' });
+  $effect(() => details.follow());
+
+  let dialog: HTMLDialogElement | undefined;
+  $effect(() => dialog?.showModal());
+
+  const cancel = (task: Task) => act(task.id, `${task.vps?.name}: ${shared.states.cancelled}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+</script>
+
+{#snippet one(task: Task)}
+  <li>
+    <div class="line">
+      <strong>{task.vps?.name}</strong>
+      {#if task.sync !== null}<span class="mono" title={say.syncs[task.sync]}>{task.sync === 'full' ? 'FULL' : 'INCR'}</span>{/if}
+      <span class="dim figures">{shortTime(task.started_at, clock.now)}</span>
+      <span class="end"><State state={task.state} isTask /></span>
+      {#if task.can_cancel && may('vps.operate')}<Act kind="small" label={shared.named(shared.cancel, task.vps?.name ?? '')} onclick={() => cancel(task)}>{shared.cancel}</Act>{/if}
+    </div>
+    {#if task.state === 'running'}<Progress {task} />{/if}
+    <Facts
+      facts={[
+        [shared.address, task.address],
+        [shared.memory, task.memory_bytes === null ? null : size(task.memory_bytes)],
+        [shared.template, task.template],
+        [say.data, task.rate && size(task.rate.bytes)],
+        [say.rate, task.rate && speed(task.rate.mbps)],
+        [shared.duration, took(task.duration_ms)],
+        [say.resumed, task.resumed_from > 0 ? size(task.resumed_from) : null],
+      ]}
+    />
+    {#if task.problem !== null}<Remark tone="bad"><strong>{say.error}:</strong> {task.problem.detail}</Remark>{/if}
+    {#if task.fallback_reason !== null}<Remark tone="plain">{task.fallback_reason}</Remark>{/if}
+    <LowRate rate={task.rate} text={say.lowTask} />
+  </li>
+{/snippet}
+
+<dialog aria-labelledby={heading} bind:this={dialog} onclose={() => route.filter({ run: null })}>
+  <div class="line">
+    <h2 id={heading}>{say.details[job.kind]}</h2>
+    <span class="dim">{job.name}</span>
+    <button type="button" class="button small end" onclick={() => dialog?.close()}>{words.nav.close}</button>
+  </div>
+  <Loading of={details} />
+  {#if details.value !== null}
+    {@const { run, tasks } = details.value}
+    <p class="state" role="status"><State state={run.state} isTask /></p>
+    {#if run.skipped_because !== null}<Remark tone="plain">{say.skips[run.skipped_because]}</Remark>{/if}
+    <LowRate rate={run.rate} text={say.low[job.kind]} />
+    <Facts
+      facts={[
+        [say.startTime, shortTime(run.started_at, clock.now)],
+        [shared.duration, took(run.duration_ms)],
+        [say.data, size(run.bytes)],
+        [say.rate, run.rate && speed(run.rate.mbps)],
+        [say.cycleId, run.id],
+        [say.missed, run.missed > 0 ? String(run.missed) : null],
+      ]}
+    />
+    <h3>{shared.tasks} <span class="dim">{say.tally(run.completed, run.failed, run.waiting)}</span></h3>
+    <ul>{#each tasks as task (task.id)}{@render one(task)}{/each}</ul>
+  {/if}
+</dialog>
+
+<style>
+  dialog {
+    width: min(600px, 100vw);
+    max-width: none;
+    height: 100dvh;
+    max-height: none;
+    margin: 0 0 0 auto;
+    border-width: 0 0 0 1px;
+    border-radius: 0;
+  }
+
+  .line {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 4px 12px;
+    overflow-wrap: anywhere;
+  }
+
+  .end {
+    margin-inline-start: auto;
+  }
+
+  h2,
+  .state {
+    font-size: 16px;
+  }
+
+  .state {
+    margin-top: 16px;
+  }
+
+  h3 {
+    margin: 28px 0 8px;
+    font-size: 14px;
+  }
+
+  h3 span {
+    margin-inline-start: 6px;
+    font-weight: 400;
+  }
+
+  li {
+    padding-block: 12px;
+    border-top: 1px solid var(--line);
+  }
+</style>

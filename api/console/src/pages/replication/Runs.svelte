@@ -1,0 +1,67 @@
+<!-- The runs of a job, the newest first. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import type { Job, Run } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import State from '../compute/State.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { size, speed, took } from '../compute/units';
+
+  const { job }: { job: Job } = $props();
+
+  const say = words.jobs;
+  const shared = words.compute;
+  /** Under the runs of a backup job stand the backups. */
+  const per = $derived(job.kind === 'backup' ? 5 : 10);
+  const runs = new Polled<Page<Run>>(() => `/schedules/${job.name}/runs${api.query({ per, page: pageIn('runs') })}`, { isBusy: ({ items }) => items.some(({ state }) => state === 'running') });
+  $effect(() => runs.follow());
+</script>
+
+<Section title={say.runsOf(job.name)}>
+  <Loading of={runs} />
+  {#if runs.value?.total === 0}
+    <Nothing text={say.noRuns} />
+  {:else if runs.value !== null}
+    <table class="rows" aria-label={say.runsOf(job.name)}>
+      <thead><tr><th>{shared.started}</th><th>{shared.state}</th><th>{words.titles.servers}</th><th>{shared.duration}</th><th>{say.data}</th><th>{say.rate}</th></tr></thead>
+      <tbody>
+        {#each runs.value.items as run (run.id)}
+          <tr>
+            <th scope="row" class="wide"><a href={route.with({ job: job.name, run: run.id })}><When at={run.started_at} /></a></th>
+            <td><State state={run.state} isTask /></td>
+            {#if run.skipped_because !== null}
+              <td colspan="4" class="dim">{say.skips[run.skipped_because]}</td>
+            {:else}
+              <td>{say.tally(run.completed, run.failed, run.waiting)}</td>
+              <td class="figures" data-label={shared.duration}>{took(run.duration_ms)}</td>
+              <td class="figures">{size(run.bytes)}</td>
+              <td class="figures">
+                {run.rate === null ? '' : speed(run.rate.mbps)}
+                {#if run.rate?.warning}<span class="small" class:warn={run.rate.limiter === 'link'}>{say.limiters[run.rate.limiter]}</span>{/if}
+              </td>
+            {/if}
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="runs" total={runs.value.total} {per} />
+  {/if}
+</Section>
+
+<style>
+  span {
+    color: var(--dim);
+  }
+
+  .warn {
+    color: var(--warn-text);
+    font-weight: 600;
+  }
+</style>

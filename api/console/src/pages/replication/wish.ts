@@ -1,0 +1,48 @@
+/** The form of a job, and the request that it makes. A wrong field is thrown as the host would refuse it. */
+
+import { words } from '../../words';
+import type { Job } from '../compute/dto';
+import { given, refuse, whole } from '../compute/writes';
+
+/** In minutes. */
+export const CYCLES = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1440];
+export const SHORTEST_WITH_START = 120;
+const MAX_KEPT = 64;
+const MAX_MBPS = 1_000_000;
+
+export type Wish = ReturnType<typeof wishOf>;
+
+export function wishOf(job: Job | null, kind: Job['kind']) {
+  return {
+    name: job?.name ?? '',
+    target: '',
+    selection: job?.selection === 'partition' ? `partition ${job.partition}` : (job?.selection ?? 'all'),
+    listed: job?.selection === 'listed' ? job.vps.map(({ name }) => name) : [],
+    enabled: job?.enabled ?? true,
+    every: job?.every_minutes ?? (kind === 'backup' ? 1440 : 240),
+    at: job?.at ?? '',
+    zone: job?.time_zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone,
+    keep: String(job?.keep ?? 2),
+    limit: String(job?.limit_mbps ?? ''),
+  };
+}
+
+export function selection({ selection, listed }: Wish): { vps: string[] } | { partition: string } {
+  if (selection === 'all') return { vps: [] };
+  if (selection !== 'listed') return { partition: selection.slice('partition '.length) };
+  // The API takes an empty list for all servers.
+  return listed.length === 0 ? refuse('vps', words.jobs.serversMissing) : { vps: listed };
+}
+
+export function settings(wish: Wish, kind: Job['kind']) {
+  const at = wish.every < SHORTEST_WITH_START ? undefined : given(wish.at);
+  if (at !== undefined && !/^(?:[01]?\d|2[0-3]):[0-5]\d$/.test(at)) refuse('at', words.jobs.notTime(at));
+  return {
+    enabled: wish.enabled,
+    every_minutes: wish.every,
+    at,
+    time_zone: at === undefined ? undefined : given(wish.zone),
+    keep: kind === 'backup' ? undefined : whole('keep', wish.keep, 1, MAX_KEPT),
+    limit_mbps: wish.limit.trim() === '' ? 0 : whole('limit', wish.limit, 1, MAX_MBPS),
+  };
+}

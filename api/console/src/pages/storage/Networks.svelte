@@ -1,0 +1,68 @@
+<!-- The networks from which servers get their addresses. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Network } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { act } from '../compute/writes';
+  import NetworkForm from './NetworkForm.svelte';
+
+  const say = words.storage;
+  const shared = words.compute;
+  const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
+  $effect(() => networks.follow());
+  let adding = $state(false);
+
+  const pathOf = (name: string) => `/networks/${encodeURIComponent(name)}`;
+
+  async function toggle({ name, range, decoys }: Network): Promise<void> {
+    if (!decoys && !(await questions.ask({ title: `${say.decoysOn}: ${range}`, text: say.decoysMore, yes: say.decoysOn }))) return;
+    await act(name, shared.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
+  }
+
+  async function remove({ name, range }: Network): Promise<void> {
+    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeMore(range), yes: shared.remove }))) return;
+    await act(name, shared.removed(name), () => api.write('DELETE', pathOf(name)));
+  }
+</script>
+
+<Section title={say.networks}>
+  {#snippet actions()}{#if may('storage.edit')}<Act kind="small" onclick={() => (adding = true)}>{say.addNetwork}</Act>{/if}{/snippet}
+  <Loading of={networks} />
+  {#if networks.value?.length === 0}
+    <Nothing text={say.noNetworks} more={say.noNetworksMore} />
+  {:else if networks.value !== null}
+    <table class="rows" aria-label={say.networks}>
+      <thead><tr><th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>{words.titles.servers}</th><th>{say.nextFree}</th><th>{say.decoys}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>
+        {#each networks.value as network (network.name)}
+          {@const { name, decoys, servers } = network}
+          {@const toggles = decoys ? say.decoysOff : say.decoysOn}
+          <tr>
+            <th scope="row" class="wide"><strong>{name}</strong><div class="dim small">{network.partition}</div></th>
+            <td><span class="mono">{network.range}</span><div class="dim small">{say.gateway} {network.gateway}</div></td>
+            <td data-label={say.bridge}>{network.bridge}</td>
+            <td><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
+            <td data-label={say.nextFree}><span class="mono">{network.next_free_address ?? say.full}</span></td>
+            <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
+            <td class="act wide">
+              {#if may('storage.edit')}
+                <Act kind="small" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
+                <Act kind="small" label={shared.named(shared.remove, name)} refused={servers > 0 ? say.inUse : null} onclick={() => remove(network)}>{shared.remove}</Act>
+              {/if}
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  {/if}
+</Section>
+
+{#if adding}<NetworkForm onclose={() => (adding = false)} />{/if}

@@ -1,0 +1,24 @@
+<!-- What servers need: pools on the hosts, and networks. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { HostStorage } from '../compute/dto';
+  import HostPools from './HostPools.svelte';
+  import Networks from './Networks.svelte';
+
+  const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
+  $effect(() => storage.follow());
+</script>
+
+<Head title={words.titles.storage} about={route.at === null ? '' : words.compute.onlyNow} />
+
+<Networks />
+{#if may('host.read')}
+  <Loading of={storage} />
+  {#each storage.value?.items ?? [] as row (row.host.id)}<HostPools {row} />{/each}
+{/if}

@@ -1,0 +1,57 @@
+<!-- The attacks on a server, and the rules in which it differs from the cluster. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Attack, Page, Rule } from '../../lib/dto';
+  import { Resource } from '../../state/resource.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import LatestAttacks from '../../components/LatestAttacks.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Vps } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import RulesForm from './RulesForm.svelte';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.vps;
+  const address = $derived(vps.address);
+  const attacks = new Resource<Page<Attack>>(() => '/attacks', {
+    params: () => ({ q: `to:${address}`, per: 10 }),
+    changedBy: (event) => event.kind === 'attack' && event.data.victim === address,
+  });
+  $effect(() => (address === null ? undefined : attacks.follow()));
+
+  const own = $derived(Object.entries(vps.rules).map(([rule, mode]): [string, string] => [words.rules[rule as Rule], say.modes[mode]]));
+  let editing = $state(false);
+</script>
+
+{#if address === null}
+  <Nothing text={say.noCard} />
+{:else}
+  <Loading of={attacks} />
+  {#if attacks.value !== null}
+    <div><LatestAttacks attacks={attacks.value.items} /></div>
+    <p><a href="/attacks?q={encodeURIComponent(`to:${address}`)}">{say.allAttacks(attacks.value.total)}</a></p>
+  {/if}
+{/if}
+
+<Section title={say.ownRules}>
+  {#snippet actions()}
+    {#if may('vps.edit') && may('settings.edit')}<Act kind="small" onclick={() => (editing = true)}>{say.changeRules}</Act>{/if}
+  {/snippet}
+  {#if own.length === 0 && vps.bad_registrations_per_minute === null}
+    <Nothing text={say.noRules} more={say.noRulesMore} />
+  {:else}
+    <Facts facts={[[say.badRegistrations, vps.bad_registrations_per_minute?.toString()], ...own]} />
+  {/if}
+</Section>
+
+{#if editing}<RulesForm {vps} onclose={() => (editing = false)} />{/if}
+
+<style>
+  div {
+    margin-block: 20px 8px;
+  }
+</style>

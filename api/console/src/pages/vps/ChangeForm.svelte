@@ -1,0 +1,61 @@
+<!-- The name of a server, or all its settings beside the storage that it uses. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Resource } from '../../state/resource.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { Vps, VpsWithUsage } from '../compute/dto';
+  import { writeSize } from '../compute/units';
+  import { bytes, done, whole } from '../compute/writes';
+  import Exclusion from './Exclusion.svelte';
+  import { storageFacts } from './facts';
+
+  const { vps, onlyName, onclose }: { vps: Vps; onlyName: boolean; onclose: () => void } = $props();
+
+  const say = words.vps;
+  const shared = words.compute;
+  const sending = new Sending();
+  const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
+  $effect(() => (onlyName ? undefined : usage.follow()));
+
+  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), grace: String(vps.grace_seconds), exclusion: vps.exclude_from_backup })));
+
+  /** Only what differs, so that another user's change of the rest stays. */
+  function changes() {
+    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), grace_seconds: whole('grace', wish.grace, 0, 600), exclude_from_backup: wish.exclusion };
+    return Object.fromEntries(Object.entries(all).filter(([name, value]) => vps[name as keyof typeof all] !== value));
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, changes()))) === null) return;
+    done(vps.name, shared.saved(wish.name.trim()));
+    onclose();
+  }
+</script>
+
+<DialogForm title={shared.named(onlyName ? say.rename : shared.edit, vps.name)} submit={shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
+  {#if !onlyName}
+    <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {say.atNextStart}" {sending} bind:value={wish.memory} />
+    <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
+    <Exclusion bind:value={wish.exclusion} />
+    <div>
+      <h3>{say.parts.storage}</h3>
+      <Loading of={usage} />
+      {#if usage.value !== null}<Facts facts={storageFacts(usage.value)} />{/if}
+    </div>
+  {/if}
+</DialogForm>
+
+<style>
+  h3 {
+    margin: 0 0 -10px;
+    font-size: 14px;
+    font-weight: 600;
+  }
+</style>

@@ -1,0 +1,54 @@
+<!-- A copy of a server under another name and address. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Resource } from '../../state/resource.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { may } from '../../state/session.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import Card from '../compute/Card.svelte';
+  import type { Job, Started, Vps } from '../compute/dto';
+  import { began, given } from '../compute/writes';
+  import Exclusion from './Exclusion.svelte';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const say = words.vps;
+  const shared = words.compute;
+  const sending = new Sending();
+  const mayInclude = may('replication.edit') && may('host.read');
+  const jobs = new Resource<Page<Job>>(() => '/schedules');
+  $effect(() => (mayInclude ? jobs.follow() : undefined));
+
+  const wish = $state(untrack(() => ({ name: `${vps.name.slice(0, 25)}-clone`, network: vps.network ?? '', address: '', replicate: '' })));
+  let exclusion = $state<Vps['exclude_from_backup']>('never');
+
+  const replications = $derived((jobs.value?.items ?? []).filter(({ kind }) => kind === 'replication'));
+  const anyway = $derived(replications.filter((job) => job.selection === 'all' || job.partition === vps.partition).map(({ name }) => name));
+  const hint = $derived(anyway.length > 0 ? say.includedAnyway(anyway.join(', ')) : jobs.value !== null && replications.length === 0 ? say.noJob : '');
+
+  async function send(): Promise<void> {
+    const body = { name: wish.name.trim(), network: given(wish.network), address: given(wish.address), replicate: given(wish.replicate), exclude_from_backup: exclusion };
+    const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/clone`, body));
+    if (started === null) return;
+    began(body.name, 'clone', started);
+    onclose();
+  }
+</script>
+
+<DialogForm title={shared.named(say.clone, vps.name)} submit={say.clone} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{say.basedOn} <strong>{vps.name}</strong></p>
+  <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
+  <Card partition={vps.partition} usual={vps.network} {sending} bind:network={wish.network} bind:address={wish.address} />
+  {#if mayInclude}
+    <Select label={say.include} {hint} bind:value={wish.replicate}>
+      <option value="">{anyway.length > 0 ? say.noFurtherJob : say.notIncluded}</option>
+      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to } (name)}<option value={name}>{name} → {to?.name}</option>{/each}
+    </Select>
+  {/if}
+  <Exclusion bind:value={exclusion} />
+</DialogForm>

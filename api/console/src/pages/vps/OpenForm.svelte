@@ -1,0 +1,16 @@
+<!-- Fetches the forms when the first one is asked for. -->
+<script lang="ts">
+  import { Later } from '../dashboard/later.svelte';
+  import { forms } from './asked.svelte';
+
+  const later = new Later(() => import('./Forms.svelte'));
+
+  $effect(() => {
+    if (forms.open !== null) void later.load();
+  });
+  $effect(() => () => (forms.open = null));
+</script>
+
+{#if later.Component !== null}
+  {#each forms.open === null ? [] : [forms.open] as asked (asked)}<later.Component {asked} onclose={() => (forms.open = null)} />{/each}
+{/if}

@@ -1,0 +1,69 @@
+<!-- The recovery points and backups of a server, and the ways to another host. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { fullTime, shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import BackupList from '../compute/BackupList.svelte';
+  import type { Dataset, Point, Vps } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import Points from '../compute/Points.svelte';
+  import Age from './Age.svelte';
+  import { drill, failBack, forms } from './asked.svelte';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.vps;
+  const all = new Polled<Page<Point>>(() => `/vps/${vps.id}/points${api.query({ per: 200 })}`, { isBusy: () => vps.task !== null });
+  const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
+  $effect(() => all.follow());
+  $effect(() => datasets.follow());
+
+  // Bases only serve the next incremental copy.
+  const points = $derived((all.value?.items ?? []).filter(({ kind }) => kind === 'replica' || kind === 'diverged'));
+  const isElsewhere = (point: Point) => point.kind === 'replica' && point.host.id !== vps.host.id;
+  const newest = $derived(points.find(isElsewhere));
+  const former = $derived(vps.former_host?.name);
+</script>
+
+<Facts
+  facts={[
+    [say.replicatedBy, vps.replication_jobs.join(', ') || say.noJobs],
+    [say.backedUpBy, vps.backup_jobs.join(', ') || say.noJobs],
+    [say.exclude, say.exclusions[vps.exclude_from_backup]],
+    [say.drilled, vps.drilled_at === null ? say.notYet : shortTime(vps.drilled_at, clock.now)],
+  ]}
+/>
+
+<Section title={say.points}>
+  {#snippet actions()}
+    {#if may('vps.takeover')}
+      {#if newest !== undefined}<Act kind="small" onclick={() => drill(vps, newest.host.id)}>{say.drillOn(newest.host.name)}</Act>{/if}
+      {#if former !== undefined}<Act kind="small" onclick={() => failBack(vps, former)}>{say.failBackTo(former)}</Act>{/if}
+    {/if}
+  {/snippet}
+  <Loading of={all} />
+  {#if points.length > 0}
+    <p><Age recovery={vps.recovery} /></p>
+    <p class="dim small">{say.drillMore}</p>
+    <Points {points} label={say.points}>
+      {#snippet more(point)}
+        {#if may('vps.takeover') && isElsewhere(point)}
+          <Act kind="small" label={words.compute.named(say.takeOver, fullTime(point.taken_at))} onclick={() => (forms.open = { form: 'takeover', vps, point })}>{say.takeOver}</Act>
+        {/if}
+      {/snippet}
+    </Points>
+  {:else if all.value !== null}
+    <Nothing text={say.noPoints} more={say.noPointsMore} />
+    {#if may('host.read')}<p><a href="/replication">{say.toReplication}</a></p>{/if}
+  {/if}
+</Section>
+
+<BackupList vps={vps.id} datasets={datasets.value?.items ?? []} />

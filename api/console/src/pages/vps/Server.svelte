@@ -1,0 +1,72 @@
+<!-- One virtual server, by its id or its name. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Tabs from '../../components/Tabs.svelte';
+  import type { VpsWithUsage } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import Tasks from '../compute/Tasks.svelte';
+  import { Later } from '../dashboard/later.svelte';
+  import Actions from './Actions.svelte';
+  import { storageFacts } from './facts';
+  import Network from './Network.svelte';
+  import OpenForm from './OpenForm.svelte';
+  import Overview from './Overview.svelte';
+  import { isAtWork } from './servers';
+
+  const say = words.vps;
+  const typed = $derived(/^\/vps\/([^/]+)$/.exec(route.path)?.[1]);
+  const parts = $derived((Object.keys(say.parts) as (keyof typeof say.parts)[]).filter((name) => name !== 'attacks' || may('sip.read')));
+  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
+  const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), { isBusy: isAtWork });
+  $effect(() => server.follow());
+
+  const vps = $derived(server.value);
+  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const recovery = new Later(() => import('./Recovery.svelte'));
+  const attacks = new Later(() => import('./Attacks.svelte'));
+
+  $effect(() => {
+    if (part === 'recovery') void recovery.load();
+    if (part === 'attacks') void attacks.load();
+  });
+  // A name in the address would lead nowhere after a rename.
+  $effect(() => {
+    if (vps !== null && vps.id !== typed) route.replace(`/vps/${vps.id}${route.search}`);
+  });
+</script>
+
+<Head title={vps?.name ?? words.compute.server} about={route.at === null ? '' : words.compute.onlyNow}>
+  {#if vps !== null}<Actions {vps} />{/if}
+</Head>
+
+<Loading of={server} />
+{#if vps !== null}
+  <Tabs label={vps.name} {tabs} />
+  {#if vps.problem !== null}<Remark tone="bad">{vps.problem.detail}</Remark>{/if}
+  {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
+  {#if part === 'overview'}<Overview {vps} />
+  {:else if part === 'network'}<Network {vps} />
+  {:else if part === 'storage'}
+    <Facts facts={[[words.compute.host, vps.host.name], ...storageFacts(vps)]} />
+    <p class="dim more">{say.storageMore}</p>
+  {:else if part === 'recovery'}{#if recovery.Component !== null}<recovery.Component {vps} />{/if}
+  {:else if part === 'attacks'}{#if attacks.Component !== null}<attacks.Component {vps} />{/if}
+  {/if}
+  {#if part === 'tasks'}<Tasks vps={vps.id} per={25} />{:else if vps.task !== null}<Tasks vps={vps.id} per={3} />{/if}
+{:else if server.problem !== null}
+  <p><a href="/vps">{say.toList}</a></p>
+{/if}
+<OpenForm />
+
+<style>
+  .more {
+    max-width: 80ch;
+    margin-top: 16px;
+  }
+</style>

@@ -1,0 +1,48 @@
+/** The open form about a server, and the actions that need none. */
+
+import { words } from '../../words';
+import * as api from '../../lib/api';
+import { attempt } from '../../state/attempt';
+import { questions } from '../../state/questions.svelte';
+import { route } from '../../state/route.svelte';
+import type { Point, Started, Vps } from '../compute/dto';
+import { act, began } from '../compute/writes';
+
+export type Asked =
+  | { form: 'create' }
+  | { form: 'clone' | 'rename' | 'move' | 'stop' | 'edit' | 'mac'; vps: Vps }
+  | { form: 'takeover'; vps: Vps; point: Point };
+
+class Forms {
+  open = $state.raw<Asked | null>(null);
+  /** When the grace time ends of each server that this browser has stopped. */
+  deadlines = $state<Record<string, number>>({});
+}
+
+export const forms = new Forms();
+
+export function start({ id, name }: Vps): Promise<void> {
+  delete forms.deadlines[id];
+  return act(name, words.vps.starts(name), () => api.write('POST', `/vps/${id}/start`));
+}
+
+export async function remove({ id, name }: Vps): Promise<void> {
+  const say = words.vps;
+  if (!(await questions.ask({ title: words.compute.named(say.delete, name), text: say.deleteMore, yes: say.delete, typed: name }))) return;
+  const started = await attempt(name, () => api.write<Started>('DELETE', `/vps/${id}`));
+  if (started === null) return;
+  if (route.path !== '/vps') route.go('/vps');
+  began(name, 'delete', started);
+}
+
+export async function failBack({ id, name }: Vps, host: string): Promise<void> {
+  const say = words.vps;
+  if (!(await questions.ask({ title: say.failBackTo(host), text: say.moveMore, yes: say.failBack }))) return;
+  const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/failback`));
+  if (started !== null) began(name, 'move', started);
+}
+
+export async function drill({ id, name }: Vps, to: string): Promise<void> {
+  const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/drill`, { to }));
+  if (started !== null) began(name, 'drill', started);
+}

@@ -1,0 +1,20 @@
+/** Datasets, in German. */
+import type { Words } from '../en';
+import { many } from './counts';
+
+export const backups: Words['backups'] = {
+  datasets: 'Datasets',
+  add: 'Dataset anlegen',
+  datasetFirst: 'Legen Sie zuerst ein Dataset an',
+  none: 'Es gibt noch kein Dataset.',
+  noneMore: 'Ein Dataset bestimmt, in welchem Pool Sicherungen liegen und wie lange.',
+  poolHint: 'Am besten auf einem anderen Host als die Server.',
+  poolMissing: 'Wählen Sie den Pool, der die Sicherungen bekommt.',
+  retention: 'Behält',
+  retentionMore: 'So viele Sicherungen jedes Servers bleiben:',
+  periods: { last: 'Neueste', daily: 'Tägliche', weekly: 'Wöchentliche', monthly: 'Monatliche' },
+  keeps: { last: (n) => `${n} neueste`, daily: (n) => `${n} tägliche`, weekly: (n) => `${n} wöchentliche`, monthly: (n) => `${n} monatliche` },
+  checks: 'Prüfung',
+  check: 'Jede neue Sicherung prüfen: isoliert starten',
+  removeMore: (n) => (n === 0 ? 'Es hat keine Sicherungen.' : `Das entfernt ${many(n, 'Sicherung', 'Sicherungen')} endgültig.`),
+};

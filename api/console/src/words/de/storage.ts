@@ -1,0 +1,38 @@
+/** Pools and networks, in German. */
+import type { Words } from '../en';
+
+export const storage: Words['storage'] = {
+  poolsOf: (host) => `Pools von ${host}`,
+  has: (names) => `hat ${names}`,
+  lacks: (names) => `So bekommt er ${names}`,
+  cannotRun: 'Dieser Host kann keine Server betreiben',
+  addPool: 'Pool anlegen',
+  kind: 'Art',
+  kindHint: 'Container nutzen btrfs oder zfs, virtuelle Maschinen qcow2.',
+  location: 'Ort',
+  sites: { usual: 'Der Ordner des Engine-Dienstes', loop: 'Eine neue Datei mit fester Größe', existing: 'Vorhandener Speicher' },
+  size: 'Größe',
+  path: 'Pfad',
+  pathHint: 'Ein leerer Ordner oder ein ZFS-Dataset.',
+  space: 'Platz',
+  used: 'Belegter Platz',
+  free: (free, total) => `${free} frei von ${total}`,
+
+  networks: 'Netze',
+  addNetwork: 'Netz anlegen',
+  noNetworks: 'Es gibt noch kein Netz.',
+  noNetworksMore: 'Jeder neue Server bekommt die nächste freie Adresse seines Netzes.',
+  range: 'Bereich',
+  bridge: 'Bridge',
+  bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',
+  gateway: 'Gateway',
+  gatewayHint: 'Leer: die erste Adresse des Bereichs.',
+  nextFree: 'Nächste freie',
+  full: 'keine',
+  inUse: 'Löschen Sie zuerst seine Server',
+  removeMore: (range) => `Neue Server bekommen dann keine Adresse aus ${range} mehr.`,
+  decoys: 'Köder',
+  decoysOn: 'Köder einschalten',
+  decoysOff: 'Köder ausschalten',
+  decoysMore: 'SIP an eine ungenutzte Adresse des Bereichs gilt dann als Angriff. Nur sinnvoll, wenn der Bereich keine anderen Telefonanlagen hat.',
+};

@@ -1,0 +1,19 @@
+/** Datasets, in English. */
+import { many } from './counts';
+
+export const backups = {
+  datasets: 'Datasets',
+  add: 'Add a dataset',
+  datasetFirst: 'Add a dataset first',
+  none: 'There is no dataset yet.',
+  noneMore: 'A dataset says in which pool backups are kept, and for how long.',
+  poolHint: 'Best on another host than the servers.',
+  poolMissing: 'Choose the pool that gets the backups.',
+  retention: 'Keeps',
+  retentionMore: 'How many backups of each server stay:',
+  periods: { last: 'Newest', daily: 'Daily', weekly: 'Weekly', monthly: 'Monthly' },
+  keeps: { last: (n: number) => `${n} newest`, daily: (n: number) => `${n} daily`, weekly: (n: number) => `${n} weekly`, monthly: (n: number) => `${n} monthly` },
+  checks: 'Checks',
+  check: 'Check each new backup: start it in isolation',
+  removeMore: (n: number) => (n === 0 ? 'It has no backups.' : `This removes ${many(n, 'backup', 'backups')} for good.`),
+};

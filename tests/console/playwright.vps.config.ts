@@ -1,0 +1,16 @@
+import { defineConfig } from '@playwright/test';
+import base from './playwright.config.ts';
+
+// The other tests may run at the same time: they empty their own folder, and have their own session.
+const RESULTS = 'vps/test-results';
+process.env['PALISADE_RESULTS'] = RESULTS;
+
+/** The tests in `vps`, for hosts that run containers. README.md says what the cluster must have. */
+export default defineConfig(base, {
+  testDir: 'vps',
+  expect: { timeout: 60_000 },
+  timeout: 240_000,
+  // Each test builds on the one before.
+  maxFailures: 1,
+  outputDir: RESULTS,
+});

@@ -1,0 +1,133 @@
+import type { Page } from '@playwright/test';
+import { forward, read, write } from '../support/api.ts';
+import { checkLooks } from '../support/looks.ts';
+import { expect, loaded, test } from '../support/test.ts';
+
+const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
+const dialog = (page: Page) => page.getByRole('dialog');
+const servers = (page: Page) => page.getByRole('table', { name: 'Servers' }).locator('tbody tr');
+
+async function submit(page: Page, name: string): Promise<void> {
+  await dialog(page).getByRole('button', { name, exact: true }).click();
+  await expect(dialog(page)).toBeHidden();
+}
+
+test('a clone gets the next free address and its choice about backups', async ({ watch }) => {
+  const page = await watch.open('/vps');
+  const free = (await read(page, '/networks')).items[0].next_free_address;
+  await press(page, 'Clone pbx1');
+  await expect(dialog(page).getByLabel('Network').locator(':checked')).toHaveText('LAN - 10.77.0.0/24');
+  await expect(dialog(page).getByLabel('IP address')).toHaveValue(free);
+  await expect(dialog(page).getByLabel('Include in geo-redundancy')).toBeVisible();
+  await dialog(page).getByLabel('Name').fill('pbx2');
+  await dialog(page).getByLabel('Exclude from backup').selectOption('Always');
+  await submit(page, 'Clone');
+  await expect(servers(page).filter({ hasText: 'pbx2' })).toContainText(free);
+  await expect(page.getByRole('table', { name: 'Tasks' }).getByRole('row', { name: /^Clone pbx2/ })).toContainText('Completed');
+  expect(await read(page, '/vps/pbx2')).toMatchObject({ address: free, exclude_from_backup: 'always' });
+});
+
+test('a MAC conflict names the other server', async ({ watch }) => {
+  watch.expectError(/status of 409/);
+  const page = await watch.open('/vps/pbx2?part=network');
+  const { mac } = await read(page, '/vps/pbx1');
+  await press(page, 'Change the MAC address');
+  const field = dialog(page).getByRole('textbox', { name: 'MAC address' });
+  await expect(dialog(page)).toContainText('Licences of telephone systems are often bound');
+  await field.fill('01:00:5e:00:00:01');
+  await expect(dialog(page).getByRole('alert')).toContainText('multicast');
+  await field.fill(mac.toUpperCase());
+  await press(page, 'Save');
+  await expect(dialog(page).getByRole('alert')).toContainText(new RegExp(`${mac} is in use by .*pbx1`));
+  await press(page, 'Generate one');
+  const generated = await field.inputValue();
+  await submit(page, 'Save');
+  await expect(page.getByRole('definition').filter({ hasText: generated })).toBeVisible();
+});
+
+test('edit VPS lacks storage info', async ({ watch }) => {
+  const page = await watch.open('/vps/pbx1');
+  const { pool } = await read(page, '/vps/pbx1');
+  await press(page, 'Edit pbx1');
+  await expect(dialog(page).getByRole('term')).toHaveText(['Pool', 'Provisioned', 'In use', 'Exclusive']);
+  await expect(dialog(page).getByRole('definition')).toContainText([pool, /\d\s[KMGT]iB/, /\d\s[KMGT]iB/]);
+});
+
+test('VPS list breaks during rename/move', async ({ watch }) => {
+  const page = await watch.open('/vps');
+  await expect(servers(page)).toContainText(['pbx1', 'pbx2']);
+  await loaded(page);
+  // A handle stays with its element, so a row that is built again would fail below.
+  const row = await servers(page).nth(1).elementHandle();
+  await press(page, 'Rename pbx2');
+  await dialog(page).getByLabel('Name').fill('office');
+  await submit(page, 'Save');
+  await expect(servers(page)).toContainText(['pbx1', 'office']);
+  await press(page, 'Move office');
+  await dialog(page).getByLabel('To host').selectOption('host2');
+  await submit(page, 'Move');
+  await expect(servers(page)).toContainText([/pbx1.*Running.*host1/s, /office.*host2.*10\.77\.0\./s]);
+  await expect(servers(page)).toHaveCount(2);
+  expect(await row?.evaluate((element) => element.isConnected && element.textContent)).toMatch(/office.*host2/s);
+});
+
+test('a job is measured before it is added, and the panel of its run warns of a low rate', async ({ watch }) => {
+  const page = await watch.open('/replication');
+  await press(page, 'Add a replication job');
+  await dialog(page).getByLabel('Name').fill('offsite');
+  await dialog(page).getByLabel('To host').selectOption('host2');
+  await dialog(page).getByRole('combobox', { name: 'Cycle' }).selectOption('Every hour');
+  await expect(dialog(page).getByLabel('Initial replication')).toBeDisabled();
+  await expect(dialog(page)).toContainText('Needs a cycle of two hours or more.');
+  await dialog(page).getByRole('combobox', { name: 'Cycle' }).selectOption('Every 4 hours');
+  // Two hours from now, so that the schedule starts no run during the test.
+  const at = new Date(Date.now() + 7_200_000).toISOString().slice(11, 16);
+  await dialog(page).getByLabel('Initial replication').fill(at);
+  await dialog(page).getByLabel('Time zone').fill('UTC');
+  await dialog(page).getByLabel('Limit in Mbps').fill('20');
+  await press(page, 'Measure the link');
+  await expect(dialog(page).getByRole('status')).toContainText(/The link from host1 to host2 carries .*The first copy has/s);
+  await submit(page, 'Add');
+  await expect(page.getByRole('table', { name: 'Jobs' })).toContainText(`from ${at} UTC`);
+
+  await press(page, 'Run now: offsite');
+  const panel = page.getByRole('dialog', { name: 'Replication details' });
+  await expect(panel.getByRole('status')).toHaveText('Completed');
+  await expect(panel).toContainText('Replication transfer rate low.');
+  await expect(panel).toContainText((await read(page, '/schedules/offsite')).last_run.id);
+  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\..*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
+  await checkLooks(page, 'run');
+});
+
+test('backups list not refreshed when switching datasets', async ({ watch }) => {
+  const page = await watch.open('/backups');
+  for (const name of ['full', 'empty']) await write(page, 'POST', '/datasets', { name, host: 'host1' });
+  await write(page, 'POST', '/schedules', { name: 'nightly', dataset: 'full', every_minutes: 1440, enabled: false });
+  await write(page, 'POST', '/schedules/nightly/runs', {});
+  await expect.poll(async () => (await read(page, '/schedules/nightly')).last_run?.state).toBe('completed');
+  await page.goto('/backups?dataset=full');
+  const list = page.getByRole('region', { name: 'Kept backups' });
+  await expect(list.getByRole('row', { name: /pbx1.*Backup in full/ })).toBeVisible();
+
+  // From here on, answers wait until the test releases them.
+  const held = new Map<string | null, () => Promise<void>>();
+  await page.route(/\/api\/v1\/backups\?/, async (route) => {
+    const response = await forward(route);
+    held.set(new URL(route.request().url()).searchParams.get('dataset'), () => route.fulfill({ response }));
+  });
+  const choose = async (dataset: string) => {
+    held.delete(dataset);
+    await list.getByLabel('Dataset').selectOption(dataset);
+    await expect.poll(() => held.has(dataset)).toBe(true);
+  };
+  await choose('empty');
+  await expect(page).toHaveURL(/dataset=empty/);
+  await expect(list.getByRole('row')).toHaveCount(0);
+  await choose('full');
+  await choose('empty');
+  await held.get('empty')?.();
+  await expect(list).toContainText('No backup in empty.');
+  await held.get('full')?.();
+  await page.evaluate(() => new Promise(requestAnimationFrame));
+  expect(await list.getByRole('row').count()).toBe(0);
+});
