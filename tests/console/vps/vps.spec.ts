@@ -84,7 +84,6 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   const at = new Date(Date.now() + 7_200_000).toISOString().slice(11, 16);
   await dialog(page).getByLabel('Initial replication').fill(at);
   await dialog(page).getByLabel('Time zone').fill('UTC');
-  await dialog(page).getByLabel('Limit in Mbps').fill('20');
   await press(page, 'Measure the link');
   await expect(dialog(page).getByRole('status')).toContainText(/The link from host1 to host2 carries .*The first copy has/s);
   await submit(page, 'Add');
@@ -93,9 +92,18 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await press(page, 'Run now: offsite');
   const panel = page.getByRole('dialog', { name: 'Replication details' });
   await expect(panel.getByRole('status')).toHaveText('Completed');
+  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL/]);
+  await submit(page, 'Close');
+
+  // The limit makes the rate low on every machine, and the few changes keep the run short.
+  await press(page, 'Edit offsite');
+  await dialog(page).getByLabel('Limit in Mbps').fill('10');
+  await submit(page, 'Save');
+  await press(page, 'Run now: offsite');
+  await expect(panel.getByRole('status')).toHaveText('Completed');
   await expect(panel).toContainText('Replication transfer rate low.');
   await expect(panel).toContainText((await read(page, '/schedules/offsite')).last_run.id);
-  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\..*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
+  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+INCR.*Completed.*10\.77\.0\..*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
   await checkLooks(page, 'run');
 });
 

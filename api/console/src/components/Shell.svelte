@@ -37,7 +37,7 @@
     <ul aria-label={group.name}>
       {#each group.places as { path, name, Icon } (path)}
         <li>
-          <a class="page" href={path} aria-current={route.path === path ? 'page' : undefined}>
+          <a class="page" href={path} aria-current={route.path === path ? 'page' : route.path.startsWith(`${path}/`) ? 'true' : undefined}>
             <Icon size={16} strokeWidth={1.75} />{name}
           </a>
         </li>

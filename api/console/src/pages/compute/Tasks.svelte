@@ -26,7 +26,7 @@
   $effect(() => tasks.follow());
 
   const nameOf = (task: Task) => `${say.kinds[task.kind]} ${task.vps?.name ?? task.pool}`;
-  const cancel = (task: Task) => act(task.vps?.name ?? task.pool, `${nameOf(task)}: ${say.states.cancelled}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+  const cancel = (task: Task) => act(task.vps?.name ?? task.pool, `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
 </script>
 
 <Section title={say.tasks}>

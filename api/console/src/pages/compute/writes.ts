@@ -47,10 +47,10 @@ async function watch(about: string, name: string, id: string): Promise<void> {
     const task = await api.get<Task>(`/vps-tasks/${id}`).catch(() => null);
     if (task === null) return;
     if (task.state === 'running') continue;
-    const text = [`${name}: ${words.compute.states[task.state]}.`, task.problem?.detail, ...findings(task)].filter(Boolean).join(' ');
+    const text = [`${name}: ${words.compute.states[task.state].toLowerCase()}.`, task.problem?.detail, ...findings(task)].filter(Boolean).join(' ');
     if (task.state === 'failed' || task.answers_sip === false) toasts.complain(about, text);
     else toasts.say(about, text);
-    return;
+    return refresh();
   }
 }
 

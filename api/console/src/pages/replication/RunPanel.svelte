@@ -17,6 +17,7 @@
   import State from '../compute/State.svelte';
   import { size, speed, took } from '../compute/units';
   import { act } from '../compute/writes';
+  import { rateOf } from './rate';
 
   const { job, id }: { job: Job; id: string } = $props();
 
@@ -29,10 +30,11 @@
   let dialog: HTMLDialogElement | undefined;
   $effect(() => dialog?.showModal());
 
-  const cancel = (task: Task) => act(task.id, `${task.vps?.name}: ${shared.states.cancelled}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+  const cancel = (task: Task) => act(task.id, `${task.vps?.name}: ${shared.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
 </script>
 
 {#snippet one(task: Task)}
+  {@const rate = rateOf(job, task)}
   <li>
     <div class="line">
       <strong>{task.vps?.name}</strong>
@@ -47,15 +49,15 @@
         [shared.address, task.address],
         [shared.memory, task.memory_bytes === null ? null : size(task.memory_bytes)],
         [shared.template, task.template],
-        [say.data, task.rate && size(task.rate.bytes)],
-        [say.rate, task.rate && speed(task.rate.mbps)],
+        [say.data, rate && size(rate.bytes)],
+        [say.rate, rate && speed(rate.mbps)],
         [shared.duration, took(task.duration_ms)],
         [say.resumed, task.resumed_from > 0 ? size(task.resumed_from) : null],
       ]}
     />
     {#if task.problem !== null}<Remark tone="bad"><strong>{say.error}:</strong> {task.problem.detail}</Remark>{/if}
     {#if task.fallback_reason !== null}<Remark tone="plain">{task.fallback_reason}</Remark>{/if}
-    <LowRate rate={task.rate} text={say.lowTask} />
+    <LowRate {rate} text={say.lowTask} />
   </li>
 {/snippet}
 
@@ -68,15 +70,16 @@
   <Loading of={details} />
   {#if details.value !== null}
     {@const { run, tasks } = details.value}
+    {@const rate = rateOf(job, run)}
     <p class="state" role="status"><State state={run.state} isTask /></p>
     {#if run.skipped_because !== null}<Remark tone="plain">{say.skips[run.skipped_because]}</Remark>{/if}
-    <LowRate rate={run.rate} text={say.low[job.kind]} />
+    <LowRate {rate} text={say.low[job.kind]} />
     <Facts
       facts={[
         [say.startTime, shortTime(run.started_at, clock.now)],
         [shared.duration, took(run.duration_ms)],
         [say.data, size(run.bytes)],
-        [say.rate, run.rate && speed(run.rate.mbps)],
+        [say.rate, rate && speed(rate.mbps)],
         [say.cycleId, run.id],
         [say.missed, run.missed > 0 ? String(run.missed) : null],
       ]}

@@ -13,6 +13,7 @@
   import State from '../compute/State.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { size, speed, took } from '../compute/units';
+  import { rateOf } from './rate';
 
   const { job }: { job: Job } = $props();
 
@@ -33,6 +34,7 @@
       <thead><tr><th>{shared.started}</th><th>{shared.state}</th><th>{words.titles.servers}</th><th>{shared.duration}</th><th>{say.data}</th><th>{say.rate}</th></tr></thead>
       <tbody>
         {#each runs.value.items as run (run.id)}
+          {@const rate = rateOf(job, run)}
           <tr>
             <th scope="row" class="wide"><a href={route.with({ job: job.name, run: run.id })}><When at={run.started_at} /></a></th>
             <td><State state={run.state} isTask /></td>
@@ -43,8 +45,8 @@
               <td class="figures" data-label={shared.duration}>{took(run.duration_ms)}</td>
               <td class="figures">{size(run.bytes)}</td>
               <td class="figures">
-                {run.rate === null ? '' : speed(run.rate.mbps)}
-                {#if run.rate?.warning}<span class="small" class:warn={run.rate.limiter === 'link'}>{say.limiters[run.rate.limiter]}</span>{/if}
+                {rate === null ? '' : speed(rate.mbps)}
+                {#if rate?.warning}<span class="small" class:warn={rate.limiter === 'link'}>{say.limiters[rate.limiter]}</span>{/if}
               </td>
             {/if}
           </tr>

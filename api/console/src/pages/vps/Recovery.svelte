@@ -52,7 +52,7 @@
   <Loading of={all} />
   {#if points.length > 0}
     <p><Age recovery={vps.recovery} /></p>
-    <p class="dim small">{say.drillMore}</p>
+    <p class="dim small about">{say.drillMore}</p>
     <Points {points} label={say.points}>
       {#snippet more(point)}
         {#if may('vps.takeover') && isElsewhere(point)}
@@ -67,3 +67,9 @@
 </Section>
 
 <BackupList vps={vps.id} datasets={datasets.value?.items ?? []} />
+
+<style>
+  .about {
+    margin-block: 4px 10px;
+  }
+</style>
