@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -15,11 +15,13 @@ help:
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
 	@echo 'make chaos    70 pauses, partitions and losses;  make powercuts    20 machines without power, in QEMU;  make diskfull    3 full disks'
 	@echo 'make million  hosts come and go under a million events;  make erasure    erased attacks are in no file'
+	@echo 'make transfers  1,050 copies of snapshots that are cut, changed, stalled or killed'
 	@echo 'make syscalls 300 writes and syncs that fail;  make bench-log    the log alone, and three hosts beside etcd'
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
-	@echo 'make fuzz     10 minutes of fuzzing for each of 10 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
+	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover'
+	@echo 'make fuzz     10 minutes of fuzzing for each of 11 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
 	scripts/setup.sh build
@@ -44,6 +46,7 @@ test-package: release
 
 # In its own profile-independent folder, so that the demo starts what was built from this tree.
 demo: console
+	scripts/setup.sh demo
 	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked -p palisade
 	target/debug/palisade demo $(DEMO)
 
@@ -63,6 +66,7 @@ advisories:
 
 seeds:
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001
+	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --servers
 
 # In a folder of its own: no other build may contain a planted defect.
 bugs:
@@ -71,7 +75,10 @@ bugs:
 
 kills: setup-test
 	cargo build --locked --workspace --all-targets
-	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost --nocapture --test-threads=1
+	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost servers::kills --nocapture --test-threads=1
+
+transfers: setup-test
+	PALISADE_TRANSFER_ROUNDS=50 cargo test --locked --workspace --test stores no_fault -- --nocapture
 
 syscalls: setup-test
 	cargo build --locked --workspace --all-targets
@@ -132,6 +139,12 @@ bench-query:
 bench-console: build setup-test
 	tests/bench/console.sh target/release/palisade
 
+# Needs root. A full copy of a virtual server beside `btrfs send | nc`, and the time of a takeover.
+bench-replication:
+	scripts/packages.sh lxc busybox-static btrfs-progs netcat-openbsd
+	cargo build --locked --release -p palisade
+	tests/bench/replication.py --palisade target/release/palisade
+
 # Pages of long lists, and writes beside 40 readers.
 bench-lists:
 	cargo build --locked --release -p palisade
@@ -145,12 +158,13 @@ linearity:
 # `rustup toolchain install nightly`, `cargo install cargo-fuzz --locked`. What is found goes to sensors/fuzz/artifacts; what is new to
 # a corpus goes to target/fuzz/corpus, from where a small input may be taken into sensors/fuzz/corpus.
 FUZZ_SECONDS ?= 600
-FUZZ_TARGETS ?= authorization datagram dns hep mmdb packet reassembly stream tftp websocket
+FUZZ_TARGETS ?= authorization datagram dns hep list mmdb packet reassembly stream tftp websocket
 fuzz:
 	for name in $(FUZZ_TARGETS); do \
 	    mkdir -p target/fuzz/corpus/$$name; \
 	    CARGO_TARGET_DIR=$(CURDIR)/target/fuzz cargo +nightly fuzz run --fuzz-dir sensors/fuzz $$name \
-	        target/fuzz/corpus/$$name sensors/fuzz/corpus/$$name -- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 -timeout=10 -print_final_stats=1; \
+	        target/fuzz/corpus/$$name $$([ $$name = list ] && echo projections/golden/lists || echo sensors/fuzz/corpus/$$name) \
+	        -- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 -timeout=10 -print_final_stats=1; \
 	done
 
 # With fail2ban, python3-pyinotify, crowdsec and crowdsec-firewall-bouncer installed, beside those, too.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
 #   scripts/setup.sh build    what `make demo` needs
+#   scripts/setup.sh demo     what the demo needs beside that for its virtual server
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
@@ -69,6 +70,24 @@ need_cargo_deb() {
     cargo install --quiet --locked --debug --no-default-features --root "$root" --version 3.8.0 cargo-deb
 }
 
+# A small kernel of Debian and a few of its modules, which a test boots in QEMU. Nothing is installed.
+need_guest_kernel() {
+    local folder=target/tools/guest-kernel package module
+    [ -e $folder/vmlinuz ] && return
+    package=$(apt-cache depends linux-image-cloud-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p') || true
+    [ -n "$package" ] || { say "apt knows no linux-image-cloud-amd64: no test boots a virtual machine"; return; }
+    say "fetching $package (about 30 MB) into $folder"
+    rm -rf $folder
+    mkdir -p $folder/package $folder/modules
+    (cd $folder/package && apt-get download -qq "$package" 2>/dev/null && dpkg -x ./*.deb .)
+    for module in 'virtio*' failover net_failover button evdev; do
+        find $folder/package -name "$module.ko*" -exec cp -t $folder/modules {} +
+    done
+    find $folder/modules -name '*.xz' -exec xz -d {} +
+    mv $folder/package/boot/vmlinuz-* $folder/vmlinuz
+    rm -rf $folder/package
+}
+
 need_rust
 need_node
 case "${1:-build}" in
@@ -76,6 +95,10 @@ build)
     need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux
     need_modules api/console
     need_countries
+    ;;
+demo)
+    # As root the demo has a virtual server; without these it says what is missing, and goes on.
+    [ "$(id -u)" -ne 0 ] || need_packages lxc busybox-static btrfs-progs || true
     ;;
 test)
     need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux kamailio python3-venv strace faketime
@@ -87,6 +110,9 @@ test)
     need_packages netbase procps openssl
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
+    # The engines and stores of virtual servers.
+    need_packages lxc busybox-static btrfs-progs zfs-fuse qemu-system-x86 qemu-utils cpio xz-utils
+    need_guest_kernel
     need_modules api/console
     need_modules tests/console
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack
@@ -98,7 +124,7 @@ package)
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, test or package)"
+    say "unknown: $1 (build, demo, test or package)"
     exit 2
     ;;
 esac

@@ -56,12 +56,16 @@ pub struct Config {
     pub geo: GeoConfig,
     /// The licence server.
     pub license_url: Option<String>,
+    /// The folder of the engine service.
+    pub engines: PathBuf,
     /// How long replicated virtual servers run on while this host hears no majority.
     pub lease_seconds: u32,
     /// From where files of others may come.
     pub outside: Outside,
     /// What messages to the webhook are signed with.
     pub webhook_key: Option<SharedKey>,
+    /// What stands for `{key}` in the URL of a feed, by the name of its server.
+    pub feed_keys: BTreeMap<String, SharedKey>,
     /// When the log's chapters are cut, and what stays.
     pub log: ChapterSettings,
     /// What this host protects, and whether it tests that by itself.

@@ -1,5 +1,6 @@
 //! The configuration file as it is written: its sections and keys, before they are checked.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -140,6 +141,7 @@ pub(super) struct GeoSection {
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct VpsSection {
+    pub(super) engines: Option<PathBuf>,
     pub(super) lease_seconds: Option<Spanned<u32>>,
 }
 
@@ -155,6 +157,7 @@ pub(super) struct OutsideSection {
     pub(super) allow: Vec<Spanned<String>>,
     pub(super) ca: Option<PathBuf>,
     pub(super) webhook_key: Option<Spanned<String>>,
+    pub(super) feed_keys: BTreeMap<String, Spanned<toml::Value>>,
 }
 
 /// The leader's are in force: the same on every host is best.

@@ -2,7 +2,7 @@
 //! peers, the API, and last the sensors, since an attack can only be stopped once the firewall
 //! runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, TcpListener};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
@@ -67,7 +67,8 @@ use super::storage::spool;
 use super::system::{StopSignals, kernel_release, random};
 use super::tasks::alerts::AlertTask;
 use super::tasks::country_blocks::CountryBlocks;
-use super::tasks::feeds::{FeedDownloadTask, FeedTask};
+use super::tasks::feed_downloads::FeedDownloadTask;
+use super::tasks::feeds::FeedTask;
 use super::tasks::geoip::{Examiner, GeoIpTask};
 use super::tasks::host_status::StatusReporter;
 use super::tasks::members::MemberList;
@@ -78,7 +79,7 @@ use super::tasks::syslog::Syslog;
 use super::{api_server, twin};
 use crate::config::{Config, HostConfig};
 use crate::exemptions::networks;
-use crate::runtime::sensing::policy::{policy_of, ports_beside_sip};
+use crate::runtime::sensing::policy::{Servers, policy_of, ports_beside_sip};
 use crate::secret_files::SecretFiles;
 use crate::shared_files::SharedFiles;
 
@@ -307,13 +308,7 @@ impl Startup<'_> {
             firewall: orders.clone(),
             applied: None,
         });
-        self.start_task(FeedDownloadTask {
-            host: host(),
-            files: Arc::clone(&services.files),
-            outside: self.config.outside.clone(),
-            tried: BTreeMap::new(),
-            term: None,
-        });
+        self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), self.config));
         self.start_task(MailTask::new(Arc::clone(&services.post)));
         self.start_task(WebhookTask::new(Arc::clone(&services.post)));
         if let Some(syslog) = &self.config.syslog {
@@ -381,6 +376,7 @@ impl Startup<'_> {
         let never_block = networks(&firewall.spared.now([]));
         let surroundings = &self.config.surroundings;
         let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, surroundings);
+        let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = sensor::SensorTools {
             shared: Arc::clone(&sensors),
@@ -415,6 +411,7 @@ impl Startup<'_> {
             own: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
             surroundings: self.config.surroundings.clone(),
+            servers: Servers::default(),
         });
         self.start_task(StatusReporter {
             host: host(),

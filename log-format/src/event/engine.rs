@@ -123,7 +123,7 @@ pub enum PoolSite {
     Existing(String),
 }
 
-/// What a host's engine service can do. It holds nothing that changes by itself, such as free space.
+/// What a host's engine service can do. Nothing in it changes by itself, as free space does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
     /// Every engine, with what the host lacks for it.

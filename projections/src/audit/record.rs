@@ -11,7 +11,9 @@ use log_format::event::{
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
-use super::action::{Target, account, action, audited, events, mail, main_event, partition_of_vps, targets};
+use super::action::{
+    Target, account, action, events, is_audited, mail, main_event, partition_of_vps, targets,
+};
 use super::change::{Change, without_keys};
 use super::values::Values;
 use super::who::{Author, Who};
@@ -120,8 +122,8 @@ impl Record {
     pub fn of(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
         let main = main_event(envelope)?;
         let author = Author::of(envelope, main);
-        let is_told = |kind| audited(kind).is_some() && kind != Kind::ChangeRequested;
-        let mut told: Vec<&Event> = events(envelope).filter(|event| is_told(event.kind())).collect();
+        let is_told = |event: &&Event| is_audited(event) && event.kind() != Kind::ChangeRequested;
+        let mut told: Vec<&Event> = events(envelope).filter(is_told).collect();
         told.sort_by_key(|event| event.kind() != main.kind());
         let mut seen = BTreeSet::new();
         let targets =

@@ -35,7 +35,8 @@ pub enum Name {
 pub enum Action {
     /// By an order. The secret is root's password for [`Order::MakeVolume`].
     Order(Order, Option<Sealed>),
-    /// By [`Order::Start`], once a majority has confirmed this state and the lease is renewed.
+    /// By [`Order::Start`], once a majority has confirmed the host's state, the lease is renewed,
+    /// and that state still allows it: see [`may_start`].
     StartLeased(Order),
     /// By two orders, the second whatever the first answers.
     Both(Order, Order),
@@ -119,15 +120,31 @@ pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> Order {
     };
     let own = compute.servers().filter(|vps| vps.place.host == host && !is_taken(vps));
     let (leased, free): (Vec<_>, Vec<_>) = own.partition(|vps| compute.is_leased(vps));
+    // An old lease would stay for ever, and refuse the first start if the server comes back.
+    let has_left = |vps: &&Vps| {
+        let is_here = |(left, _): (&Leftover, _)| (left.vps, left.place.host) == (vps.id, host);
+        vps.former_place.as_ref().is_some_and(|place| place.host == host) && !compute.leftovers().any(is_here)
+    };
     Order::Lease {
         millis: u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX),
         renewed: leased.into_iter().map(|vps| (vps.id, vps.profile.grace_seconds)).collect(),
-        released: free.into_iter().map(|vps| vps.id).collect(),
+        released: free.into_iter().chain(compute.servers().filter(has_left)).map(|vps| vps.id).collect(),
     }
+}
+
+/// Whether the state from which [`lease`] was just computed allows the order of an
+/// [`Action::StartLeased`]. A takeover may have begun since the duty did; then the server got no
+/// lease, and an engine that has never had one for it would run it without an end.
+pub fn may_start(compute: &Compute, start: &Order) -> bool {
+    matches!(start, Order::Start(given, _) if fence(compute, given.vps) == Some(*given))
 }
 
 /// How long a takeover waits for a silent host until the server is surely stopped.
 pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
+    // Its host has confirmed the stop, and starts it again only with a majority.
+    if !vps.is_on && vps.is_settled && matches!(vps.condition.0, Condition::Stopped(_)) {
+        return Duration::ZERO;
+    }
     let lease = compute.host(vps.place.host).map_or(0, |host| host.lease_seconds);
     Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + MARGIN
 }
@@ -144,7 +161,7 @@ pub fn shipment(compute: &Compute, job: &Job) -> Option<Shipment> {
     };
     Some(Shipment {
         job: job.id,
-        fence: Fence { vps, epoch: job.epoch },
+        fence: fence(compute, vps)?,
         point,
         from_pool: job.at.pool.clone(),
         to_host: to.host,
@@ -161,6 +178,8 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
         && (step, to.host, job.failures) == (Step::Stop, host, 0)
     {
         let after = if *is_forced { Duration::ZERO } else { lapse(compute, compute.vps(job.vps()?)?) };
+        #[cfg(bug = "lease_not_awaited")]
+        let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(Duty { after, ..Duty::new(name, Action::Tell(lapsed)) });
     }
@@ -173,22 +192,21 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
 }
 
 fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let fence = || Some(Fence { vps: job.vps()?, epoch: job.epoch });
+    let own = || fence(compute, job.vps()?);
     let order = match (step, &job.work) {
         (Step::MakePool, Work::MakePool { kind, site }) => {
             Order::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
         }
-        (Step::Snapshot, Work::Clone { original }) => {
-            Order::Snapshot(Fence { vps: *original, epoch: compute.vps(*original)?.epoch }, job.point())
-        }
-        (Step::Snapshot, _) => Order::Snapshot(fence()?, job.point()),
-        (Step::LastSnapshot, _) => Order::Snapshot(fence()?, job.last_point()),
+        (Step::Snapshot, _) => Order::Snapshot(fence(compute, job.reads()?)?, job.point()),
+        (Step::LastSnapshot, _) => Order::Snapshot(own()?, job.last_point()),
         (Step::Send | Step::LastSend, _) => return shipment(compute, job).map(Action::Ship),
-        (Step::Stop, _) => Order::Stop(fence()?, compute.vps(job.vps()?)?.profile.grace_seconds),
-        (Step::Wipe, _) => Order::Wipe(fence()?),
+        (Step::Stop, _) => Order::Stop(own()?, compute.vps(job.vps()?)?.profile.grace_seconds),
+        (Step::Wipe, _) => Order::Wipe(own()?),
         (Step::MakeVolume, _) => return make_volume(job),
         (Step::Try, Work::Drill { point }) => {
-            let profile = &compute.point(job.vps()?, *point, &job.at)?.profile;
+            // The point goes when its server is deleted meanwhile.
+            let then = compute.point(job.vps()?, *point, &job.at).map(|point| &point.profile);
+            let profile = then.or(job.profile.as_ref())?;
             let mut definition = definition(compute, profile, &job.at.pool);
             definition.card.iter_mut().for_each(|card| card.bridge = None);
             Order::Try(stand_in(job), definition)
@@ -196,6 +214,10 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::MakePool | Step::Try, _) => return None,
     };
     Some(Action::Order(order, None))
+}
+
+fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
+    Some(Fence { vps, epoch: compute.vps(vps)?.epoch })
 }
 
 const fn stand_in(job: &Job) -> Fence {
@@ -251,17 +273,9 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Duty
             return None;
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        // It ended by itself, or its lease ran out. That is written down before it starts again.
-        (true, None, _) if matches!(known, Condition::Running(_)) => tell(Condition::Stopped(None)),
         (true, None, _) => {
             let start = Order::Start(fence, definition(compute, &vps.profile, &vps.place.pool));
-            // During a move this state may be old, and the server at its new host.
-            let is_moving = compute.open_jobs().any(|job| job.vps() == Some(vps.id) && job.is_switching());
-            if is_moving || compute.is_leased(vps) {
-                Action::StartLeased(start)
-            } else {
-                Action::Order(start, None)
-            }
+            if compute.is_leased(vps) { Action::StartLeased(start) } else { Action::Order(start, None) }
         }
         (false, None, _) if vps.is_settled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) => Action::Order(Order::Stop(fence, vps.stop_grace), None),

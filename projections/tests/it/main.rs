@@ -10,8 +10,10 @@
 
 mod acceptance;
 mod attacks;
+mod compute;
 mod explain;
 mod golden;
+mod lists;
 mod once;
 mod properties;
 mod removal;

@@ -17,6 +17,7 @@ bind --rbind /proc/self/fd/5 /run/cgroup
 exec 3<&- 4<&- 5<&-
 
 # LXC looks for the bridge in /sys, which after `unshare --net` shows another network.
+umount --no-mtab --lazy /sys
 mount --no-mtab -t sysfs sysfs /sys
 mount --no-mtab -t securityfs securityfs /sys/kernel/security 2>/dev/null || true
 
@@ -48,5 +49,12 @@ for helper in newuidmap newgidmap; do
     if path=$(command -v $helper); then bind --bind /dev/null "$(realpath "$path")"; fi
 done
 
-exec lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
-    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR -- "$@"
+lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
+    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR -- "$@" && exit
+
+# A monitor whose container did not start ends a moment later, and leaves its cgroups behind.
+for _ in $(seq 100); do
+    find /sys/fs/cgroup -maxdepth 2 -depth -type d -name "lxc.monitor.$name" -delete 2>/dev/null && break
+    sleep 0.1
+done
+exit 1

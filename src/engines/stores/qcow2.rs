@@ -1,7 +1,8 @@
 //! The store `qcow2`: a volume is a folder with a disk image, on any file system.
 //!
-//! A snapshot is a copy of that folder with the disk as a sparse raw file. So it depends on no other
-//! file, two of them are compared block by block, and no image from another host is ever parsed.
+//! A snapshot is a copy of that folder with the disk as a sparse raw file. So it depends on no
+//! other file, two of them are compared block by block, and no image from another host is ever
+//! parsed.
 
 mod stream;
 
@@ -149,6 +150,11 @@ impl VolumeStore for Qcow2 {
         }
         let mut scale = Scale(0);
         self.send(cargo, &mut scale, work).map(|()| scale.0)
+    }
+
+    /// The snapshot starts as a copy of its base.
+    fn overhead(&self, cargo: &Cargo) -> Result<u64, Problem> {
+        self.base(cargo)?.map_or(Ok(0), |base| allocated(&base))
     }
 
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {

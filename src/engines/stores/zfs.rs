@@ -1,13 +1,15 @@
 //! The store `zfs`, for OpenZFS and for zfs-fuse.
 //!
-//! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as soon
-//! as it can be. A clone for another virtual server is a copy.
+//! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as
+//! soon as it can be. A clone for another virtual server is a copy.
 
 mod family;
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
@@ -20,6 +22,12 @@ use super::{Cargo, CopyDisk, Inbox, Incoming, Room, Snapshot, VolumeSize, Volume
 
 /// Maximum chores in a row; the rest waits for the next call.
 const MAX_CHORES: usize = 1_000;
+/// So much of a stream is kept to repeat it. It is more than a pipe holds, so ZFS has accepted the
+/// stream before the rest is read.
+const START_BYTES: u64 = 2 << 20;
+/// How often a stream is offered to a busy dataset, and the pause between two offers.
+const MAX_TRIES: usize = 150;
+const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// The first word of a stream's first record after its type.
 const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
 
@@ -32,6 +40,9 @@ pub(super) struct Zfs {
     changing: Turns<VpsId>,
     /// Held while a stream arrives, and by everything that would move or destroy its line.
     receiving: Turns<VpsId>,
+    /// One entry for each stream that leaves. Destroying or moving its snapshots would fail on
+    /// OpenZFS, and wait for its end on zfs-fuse.
+    sending: Mutex<Vec<VpsId>>,
 }
 
 fn zfs(arguments: &[&str]) -> Result<String, Problem> {
@@ -86,7 +97,22 @@ impl Zfs {
         mount(root, &home)?;
         files::make_folder(&mounts)?;
         let inbox = Inbox::open(&home, records)?;
-        Ok(Self { root: root.to_owned(), mounts, inbox, changing: Turns::new(), receiving: Turns::new() })
+        Ok(Self {
+            root: root.to_owned(),
+            mounts,
+            inbox,
+            changing: Turns::new(),
+            receiving: Turns::new(),
+            sending: Mutex::default(),
+        })
+    }
+
+    fn sending(&self) -> MutexGuard<'_, Vec<VpsId>> {
+        self.sending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_sending(&self, vps: VpsId) -> bool {
+        self.sending().contains(&vps)
     }
 
     fn parent(&self, vps: VpsId) -> String {
@@ -135,7 +161,7 @@ impl Zfs {
         Ok(())
     }
 
-    /// Destroys what is not needed. While a stream arrives, that is left to its end.
+    /// Destroys what is not needed. While a stream arrives or leaves, that is left to its end.
     fn collect(&self, vps: VpsId) {
         if let Some(_turn) = self.receiving.if_free(vps) {
             self.collect_in_turn(vps);
@@ -144,6 +170,7 @@ impl Zfs {
 
     fn collect_in_turn(&self, vps: VpsId) {
         let step = |family: &Family| match family.chore() {
+            _ if self.is_sending(vps) => Ok(false),
             Some(Chore::Destroy(name)) => zfs(&["destroy", name]).map(|_| true),
             Some(Chore::Promote(name)) => zfs(&["promote", name]).map(|_| true),
             None if family.exists && family.lines.is_empty() => {
@@ -181,28 +208,59 @@ impl Zfs {
         if is_last && family.line_of(mark).is_some_and(|line| line.role == Role::Carrier) {
             return Ok(mark.line.clone());
         }
+        if self.is_sending(cargo.vps) {
+            let detail =
+                "the target is sending a recovery point of the same server; try again when it is done";
+            return Err(Problem::new(ProblemCode::EngineFailed, detail));
+        }
         let line = self.new_line(cargo.vps, family)?;
         zfs(&["clone", &mark.name, &line])?;
         zfs(&["promote", &line])?;
         Ok(line)
     }
 
-    fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
-        let line = self.with(cargo.vps, |family| self.line_for(cargo, family))?;
-        let part = format!("{line}@part-{}", cargo.snapshot.point);
-        let mut receive = command("zfs");
-        receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(&part);
-        program::write_to(&mut receive, work, |pipe| {
-            let mut start = [0; 56];
-            input.read_exact(&mut start)?;
-            check_start(&start, cargo).map_err(io::Error::other)?;
-            pipe.write_all(&start)?;
-            while let piece @ [_, ..] = input.fill_buf()? {
-                let count = pipe.write(piece)?;
-                input.consume(count);
+    /// Feeds `zfs receive`, and returns the line.
+    fn feed(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<String, Problem> {
+        let (mut start, mut tries) = (Vec::new(), 0);
+        loop {
+            self.collect_in_turn(cargo.vps);
+            let mut can_repeat = true;
+            let result = self.with(cargo.vps, |family| self.line_for(cargo, family)).and_then(|line| {
+                if start.is_empty() {
+                    input
+                        .take(START_BYTES)
+                        .read_to_end(&mut start)
+                        .map_err(files::failed("read the stream"))?;
+                    check_start(&start, cargo)?;
+                }
+                let mut receive = command("zfs");
+                receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(part_name(&line, cargo));
+                let fed = program::write_to("zfs receive", &mut receive, work, |pipe| {
+                    pipe.write_all(&start)?;
+                    while let piece @ [_, ..] = input.fill_buf()? {
+                        can_repeat = false;
+                        let count = pipe.write(piece)?;
+                        input.consume(count);
+                    }
+                    Ok(())
+                });
+                fed.map(|()| line)
+            });
+            tries += 1;
+            match result {
+                // ZFS goes on for a moment with the stream of a service that was killed.
+                Err(problem) if can_repeat && tries < MAX_TRIES && problem.detail.contains("is busy") => {
+                    std::thread::sleep(BUSY_PAUSE);
+                    work.check()?;
+                }
+                result => return result,
             }
-            Ok(())
-        })?;
+        }
+    }
+
+    fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+        let line = self.feed(cargo, input, work)?;
+        let part = part_name(&line, cargo);
         input.approve()?;
         self.with(cargo.vps, |_| {
             zfs(&["rename", &part, &format!("{line}@{}", cargo.snapshot.point)]).map(drop)
@@ -216,6 +274,7 @@ impl Zfs {
         let total = self.estimate(&cargo, work)?;
         let line = self.with(vps, |family| self.new_line(vps, family))?;
         program::write_to(
+            "zfs receive",
             command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
             work,
             |pipe| {
@@ -334,11 +393,12 @@ impl VolumeStore for Zfs {
         self.with(vps, |family| Ok(family.marks.iter().filter_map(Mark::snapshot).collect()))
     }
 
-    /// A base is an earlier snapshot of the same line. Promoting a line moves its ancestors into it.
+    /// A base is an earlier snapshot of the same line. Promoting a line moves its ancestors into
+    /// it.
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &Family| {
             let line = family.mark(point).and_then(|mark| family.line_of(mark));
-            let clone = line.filter(|line| line.origin.is_some());
+            let clone = line.filter(|line| line.origin.is_some() && !self.is_sending(vps));
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
         if let Some(_turn) = self.receiving.if_free(vps) {
@@ -368,14 +428,19 @@ impl VolumeStore for Zfs {
     }
 
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
-        let result = program::pour(&mut self.send_command(cargo, &[])?, out, work);
+        self.sending().push(cargo.vps);
+        let result = self.send_command(cargo, &[]).and_then(|mut send| program::pour(&mut send, out, work));
+        let mut sending = self.sending();
+        if let Some(place) = sending.iter().position(|vps| *vps == cargo.vps) {
+            sending.swap_remove(place);
+        }
+        drop(sending);
         self.collect(cargo.vps);
         result
     }
 
     fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
         let _turn = self.receiving.wait(cargo.vps, work)?;
-        self.collect_in_turn(cargo.vps);
         let result = self.receive_in_turn(cargo, input, work);
         self.collect_in_turn(cargo.vps);
         result
@@ -402,10 +467,15 @@ impl VolumeStore for Zfs {
     }
 }
 
+/// The name of a snapshot until it is committed.
+fn part_name(line: &str, cargo: &Cargo) -> String {
+    format!("{line}@part-{}", cargo.snapshot.point)
+}
+
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
-fn check_start(start: &[u8; 56], cargo: &Cargo) -> Result<(), Problem> {
-    let words: Vec<u64> = start.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect();
+fn check_start(start: &[u8], cargo: &Cargo) -> Result<(), Problem> {
+    let words: Vec<u64> = start.as_chunks().0.iter().take(7).map(|word| u64::from_le_bytes(*word)).collect();
     let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
     let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
         return Err(bad_stream("it is not from `zfs send`, or has properties"));

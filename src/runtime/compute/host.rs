@@ -56,7 +56,7 @@ impl EngineHost {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
         Self {
             host,
-            client: Client::beside(&config.data),
+            client: Client::at(config.engines.clone()),
             secrets,
             lease_seconds: config.lease_seconds,
             progress: Mutex::default(),
@@ -124,7 +124,9 @@ impl EngineHost {
     }
 
     pub(super) async fn ship(&self, shipment: &Shipment) -> Result<Transfer, Problem> {
-        let report = |progress| drop(self.progress().insert(shipment.job, progress));
+        let report = |progress| {
+            self.progress().insert(shipment.job, progress);
+        };
         if shipment.to_host == self.this() {
             return streams::copy(&self.client, shipment, report).await;
         }

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     Actor, Destination, Ending, EndpointUnnamed, Event, JobEnded, Keeper, Leftover, Place, Point, PointKept,
-    Privilege, Remains, VpsChanged, VpsMoved, VpsRemoved, Work,
+    Privilege, Remains, VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved, Work,
 };
 use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
@@ -108,6 +108,10 @@ impl Rules<'_> {
             }
             Work::Takeover { to, point, .. } => {
                 events.extend(self.continue_from(vps, to, *point));
+                // Stopping a server is the way to prepare its takeover.
+                let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
+                events
+                    .extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
                 leftovers.push(left(&job.at, vps.id, Remains::Diverged(job.epoch, job.point())));
             }
         }
@@ -118,8 +122,7 @@ impl Rules<'_> {
     fn continue_from(&self, vps: &Vps, to: &Place, point: PointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         let then = self.compute.point(vps.id, point, to).and_then(|point| point.profile.nic.as_ref());
-        let holder =
-            then.and_then(|nic| self.compute.holder_of(nic.mac)).filter(|holder| holder.id != vps.id);
+        let holder = then.and_then(|nic| self.compute.other_holder(nic.mac, Some(vps.id)));
         if let (Some(nic), Some(then)) = (&mut after.nic, then) {
             nic.mac = if holder.is_some() { self.new_mac() } else { then.mac };
         }

@@ -21,7 +21,7 @@ pub struct Job {
     pub subject: Option<Subject>,
     /// That server's settings at the start.
     pub profile: Option<VpsProfile>,
-    /// That server's epoch during the job.
+    /// That server's epoch during the job; of a move, from its stop on.
     pub epoch: Epoch,
     /// The place of the server, of the new pool, or of the point of a drill.
     pub at: Place,
@@ -45,13 +45,15 @@ pub struct Job {
 
 impl Job {
     /// All its steps. None of them starts the server for good, so an undone job has never run one.
-    pub const fn steps(&self) -> &'static [Step] {
+    pub fn steps(&self) -> &'static [Step] {
         use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
-        match self.work {
+        match &self.work {
             Work::MakePool { .. } => &[MakePool],
             Work::Create { .. } | Work::Restore { .. } => &[MakeVolume],
             Work::Clone { .. } => &[Snapshot, MakeVolume],
             Work::Delete => &[Stop, Wipe],
+            // A backup in the server's own pool is its snapshot.
+            Work::Copy { to, .. } if *to == self.at => &[Snapshot],
             Work::Copy { .. } => &[Snapshot, Send],
             Work::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
             Work::Takeover { .. } => &[Stop, MakeVolume],
