@@ -1,7 +1,7 @@
 import { defineConfig } from '@playwright/test';
 import base from './playwright.config.ts';
 
-// The other tests may run at the same time: they empty their own folder, and have their own session.
+// The other tests may run at the same time: they have their own folder and session.
 const RESULTS = 'vps/test-results';
 process.env['PALISADE_RESULTS'] = RESULTS;
 

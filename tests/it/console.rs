@@ -1,5 +1,5 @@
 //! The console in a real browser: Playwright drives Chromium with the tests in `tests/console`,
-//! against a real demo and against a cluster that loses a host.
+//! against a real demo, a cluster that loses a host, and hosts that run containers.
 
 #![cfg(test)]
 #![expect(
@@ -14,16 +14,20 @@ use std::process::{Command, Stdio};
 
 use palisade::config;
 use serde_json::{Value, json};
+use traffic::namespaces::Place::Host1;
 
 use crate::cluster::Cluster;
 use crate::demo::Demo;
+use crate::servers::Lab;
 use crate::support::{KilledOnDrop, may_make_namespaces, not_run, output_of, print_last_lines};
+use crate::wire_cluster::binary;
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/console");
 const CHROMIUM: &str = "/usr/bin/chromium";
 const HEADLESS_SHELL: &str = "/usr/bin/chromium-headless-shell";
 const TEST: &str = "the_console_shows_an_attacker_blocked_on_three_hosts";
 const ON_A_WIRE: &str = "the_console_shows_an_attacker_blocked_on_three_hosts, on a wire";
+const OF_SERVERS: &str = "the_console_clones_replicates_and_restores_a_server";
 const OF_A_CLUSTER: &str = "the_consoles_of_a_cluster_agree_and_outlive_the_leader";
 
 #[test]
@@ -69,6 +73,23 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
             .args(["playwright", "test", "--config", "playwright.cluster.config.ts"])
             .env("PALISADE_CONSOLE", described[0]["console"].as_str().unwrap())
             .env("PALISADE_CLUSTER", Value::from(described).to_string()),
+    );
+}
+
+#[test]
+fn the_console_clones_replicates_and_restores_a_server() {
+    let Some(lab) = has_browser(OF_SERVERS).then(|| Lab::start(OF_SERVERS)).flatten() else { return };
+    lab.run("vps create pbx1");
+    let configuration = lab.cluster.data(Host1).with_file_name("palisade.toml");
+    let command =
+        format!("{} user one-time-password --config {}", binary().display(), configuration.display());
+    run_browser_tests(
+        lab.cluster
+            .network
+            .run_in(Host1, "npx")
+            .args(["playwright", "test", "--config", "playwright.vps.config.ts"])
+            .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
+            .env("PALISADE_ONE_TIME_PASSWORDS", command),
     );
 }
 

@@ -1,5 +1,5 @@
-//! Virtual servers on real hosts: LXC, btrfs in a loop file and ZFS in a file, three hosts in network
-//! namespaces, and phones that call across the wire. `src/engines/tests` has the engines alone.
+//! Virtual servers on real hosts: LXC, btrfs in a loop file and ZFS in a file, three hosts in
+//! network namespaces, and phones on the wire. `src/engines/tests` has the engines alone.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]

@@ -1,5 +1,5 @@
-//! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has real
-//! engines; here the test reports for the host.
+//! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has
+//! real engines; here the test reports for the host.
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;

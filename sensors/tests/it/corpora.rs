@@ -57,7 +57,8 @@ fn the_fuzz_package_has_these_targets() {
         let stem = |path: &std::path::PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
         files(&self::folder().join(folder)).iter().map(stem).collect()
     };
-    assert_eq!(stems("fuzz_targets"), names);
+    // The reader of lists belongs to `projections`, which has its corpus and its seeded share.
+    assert_eq!(Vec::from_iter(stems("fuzz_targets").into_iter().filter(|name| name != "list")), names);
     assert_eq!(stems("corpus"), names);
     let package = std::fs::read_to_string(folder().join("Cargo.toml")).unwrap();
     for line in ["sensors = { path = \"..\" }", "sip = { path = \"../sip\" }"] {

@@ -60,7 +60,8 @@ impl Service {
             }
             Order::Lease { millis, renewed, released } => {
                 // No order names a deleted server, whose lease has outlasted its wipe.
-                let mut wiped = self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
+                let mut wiped =
+                    self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
                 wiped.try_for_each(|(vps, _)| self.leases.forget_if_expired(vps))?;
                 self.leases.renew(Duration::from_millis(millis), &renewed, &released).map(done)
             }

@@ -13,7 +13,8 @@ const LOW_RATE: &str = "Replication transfer rate low.";
 /// A rate. The warning follows the average alone; `cause` says what is to blame.
 pub(crate) fn rate(rate: &Rate) -> Value {
     let average = mbps(rate.bytes, rate.millis);
-    let is_low = average < LOW_MBPS;
+    // A backup within one pool sends nothing.
+    let is_low = 0 < rate.bytes && average < LOW_MBPS;
     json!({
         "bytes": rate.bytes,
         "duration_ms": rate.millis,
@@ -88,7 +89,9 @@ impl Shown<'_> {
         if let Some(host) = self.compute.awaited_by(job) {
             return Some(format!("host {} removes an older copy first", self.host_name(host)));
         }
-        let is_lapsing = step == Step::Stop && matches!(job.work, Work::Takeover { is_forced: false, .. }) && self.compute.has_leases(job.at.host);
+        let is_lapsing = step == Step::Stop
+            && matches!(job.work, Work::Takeover { is_forced: false, .. })
+            && self.compute.has_leases(job.at.host);
         let lapse =
             job.vps().and_then(|id| self.compute.vps(id)).map(|vps| lapse(self.compute, vps).as_secs());
         (!self.is_active(job.host())).then(|| match lapse.filter(|_| is_lapsing) {

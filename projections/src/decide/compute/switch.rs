@@ -48,7 +48,10 @@ impl<'a> Rules<'a> {
         let to = self.place_on(to, Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) })?;
         // A host that answers stops the server itself, which is safe whatever its operator believes.
         let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
-        if !is_forced && self.silent_since(vps.place.host).is_some() && !self.compute.has_leases(vps.place.host) {
+        if !is_forced
+            && self.silent_since(vps.place.host).is_some()
+            && !self.compute.has_leases(vps.place.host)
+        {
             let detail = format!(
                 "host {} does not answer, and has no lease that would stop {}; switch that machine off, and add \
                  --force --i-know-the-source-is-off",
