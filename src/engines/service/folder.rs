@@ -59,7 +59,7 @@ fn check_above(above: &Path, user: User) -> Result<(), Problem> {
     if user.uid != 0 && (found.uid() == user.uid || (found.is_dir() && is_writable && !is_sticky)) {
         return Err(invalid(format!(
             "the host's user can change {}, so the engine service's folder cannot be below it; \
-             use a place like /var/lib",
+             set vps.engines to a place like /var/lib/palisade-engines",
             quoted(above.display())
         )));
     }

@@ -23,7 +23,9 @@
   const mayWrite = $derived(hosts.writesRefused === null);
   $effect(() => (mayWrite ? test.follow() : undefined));
 
-  const running = $derived(test.value?.running ?? false);
+  /** A busy host may answer only when the test is over. */
+  let asking = $state(false);
+  const running = $derived(asking || (test.value?.running ?? false));
   const refused = $derived(hosts.writesRefused ?? (running ? say.testing : null));
   const tester = $derived(hosts.cluster?.hosts.find((other) => other.id === test.value?.tester)?.name ?? null);
   /** Systems whose packets take another way: the log has no result of them. */
@@ -32,10 +34,12 @@
 
   async function start(): Promise<void> {
     if (refused !== null) return;
+    asking = true;
     const started = await attempt(host.id, () => api.write<Test>('POST', '/selftest', { host: host.id }));
     // After a refusal, the host may just have begun its daily test.
     if (started === null) await test.load();
     else test.set(started);
+    asking = false;
   }
 </script>
 
