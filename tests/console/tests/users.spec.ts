@@ -65,6 +65,8 @@ test('a colleague is invited to one partition, and sees nothing outside it', asy
   await fill(ben, { 'New password': PASSWORD, 'Repeat the password': PASSWORD });
   await checkLooks(ben, 'set-password');
   await press(ben, 'Set the password');
+  await expect(heading(ben)).toHaveText('Servers');
+  await link(ben, 'Users').click();
   await expect(rowOf(ben, BEN)).toContainText('acme');
   await expect(rowOf(ben, ANA)).toBeHidden();
   await expect(link(ben, 'Dashboard')).toBeHidden();
