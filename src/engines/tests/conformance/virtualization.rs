@@ -7,6 +7,8 @@ const INTEL: &str =
 const AMD: &str = "flags\t\t: fpu vme de pse tsc msr pae lm lahf_lm cmp_legacy svm extapic npt svm_lock";
 /// A guest without nested virtualization. `svm_lock` alone is not `svm`.
 const GUEST: &str = "flags\t\t: fpu vme de pse tsc msr pae lm pni x2apic hypervisor svm_lock";
+/// A part of the flags that a Ryzen 7 PRO 7840HS with working KVM shows (karmab/kcli, issue 667).
+const RYZEN: &str = "flags\t\t: avx f16c rdrand lahf_lm cmp_legacy svm extapic cr8_legacy abm skinit vmmcall";
 const ENOENT: i32 = 2;
 const EACCES: i32 = 13;
 const EBUSY: i32 = 16;
@@ -17,6 +19,9 @@ fn virtualization_check_is_active_only_with_hardware_and_names_each_reason() {
         (INTEL, "kvm kvm_intel", Ok(()), Some(Ok(())), "active"),
         (INTEL, "kvm kvm_intel kvmgt", Ok(()), None, "active"),
         (AMD, "kvm kvm_amd", Ok(()), Some(Ok(())), "active"),
+        (RYZEN, "kvm kvm_amd", Ok(()), None, "active"),
+        // As platform9/express, issue 206, reports of a processor that the firmware has locked.
+        (INTEL, "kvm", Err(ENOENT), None, "kvm_device_missing"),
         (GUEST, "", Err(ENOENT), None, "cpu_flag_missing"),
         // Turned off in the firmware: the flag shows, and the module does not load.
         (AMD, "kvm", Err(ENOENT), None, "kvm_device_missing"),
