@@ -15,7 +15,7 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::route::Route;
-use super::{past, respond};
+use super::{consistency, past, respond};
 use crate::app::App;
 use crate::dto::block::{BatchBlocked, Blocked, PostBatch, PostBlock, PostUnblocked, Unblocked};
 use crate::dto::list_entry::parse_network;
@@ -97,7 +97,11 @@ async fn unblock_all(mut call: Call) -> Result<Response, ApiError> {
     let write = call.write()?;
     let command = CommandBody::UnblockAddresses { networks: networks.clone() };
     let (index, released) = match write.submit(&call.app.ports, command).await {
-        Ok(index) => (Some(index), released_by(&*call.app.ports.reads, index).await?),
+        Ok(index) => {
+            // The answer to a write can come a moment before its entry can be read.
+            consistency::catch_up(&call.app, index).await?;
+            (Some(index), released_by(&*call.app.ports.reads, index).await?)
+        }
         Err(error) if error.code() == "not_listed" => (None, BTreeSet::new()),
         Err(error) => return Err(error),
     };
