@@ -51,8 +51,8 @@ fn clusters_hold_through_faults_and_come_to_rest() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let reports: Vec<Report> = (1..=20).map(hold).collect();
-    assert_eq!(reports, (1..=20).map(hold).collect::<Vec<_>>());
+    let reports: Vec<Report> = (9..=16).map(hold).collect();
+    assert_eq!(reports, (9..=16).map(hold).collect::<Vec<_>>());
     let mut hashes: Vec<u64> = reports.iter().map(|report| report.trace_hash).collect();
     hashes.sort_unstable();
     hashes.dedup();

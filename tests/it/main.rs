@@ -3,12 +3,12 @@
 mod architecture;
 mod attacks;
 mod audit;
+mod browser;
 mod captures;
 mod chaos;
 mod chapters;
 mod clocks;
 mod cluster;
-mod console;
 mod daily;
 mod demo;
 mod detection;

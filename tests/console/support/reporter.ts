@@ -7,7 +7,7 @@ const MAX_SHOWN = 700;
 
 /**
  * Prints one line per test, and the totals as the last line. Failures are repeated before the
- * totals, one line each, because CI may show only the end. `tests/it/console.rs` reads these lines.
+ * totals, one line each, because CI may show only the end. `tests/it/browser.rs` reads these lines.
  */
 export default class Lines implements Reporter {
   private passed = 0;

@@ -1,5 +1,6 @@
 //! The console in a real browser: Playwright drives Chromium with the tests in `tests/console`,
 //! against a real demo, a cluster that loses a host, and hosts that run containers.
+//! Tests start in the order of their names, and these take longest.
 
 #![cfg(test)]
 #![expect(
