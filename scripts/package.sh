@@ -31,7 +31,7 @@ fill_stage() {
     install -D -s "$binary" $stage/bin/palisade
     install -D -m 644 -t $stage/share/palisade "$countries"
     install -D -m 644 -t $stage/lib/systemd/system packaging/*.service
-    install -D -m 644 -t $doc README.md ARCHITECTURE.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
+    install -D -m 644 -t $doc README.md ARCHITECTURE.md SECURITY.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
     cp -r --no-preserve=mode docs $doc/docs
     "$binary" manual --out $stage/share/man/man1
     gzip -9n $stage/share/man/man1/*.1

@@ -11,7 +11,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,6 +19,7 @@ use projections::read::ReadModels;
 use thiserror::Error;
 
 use self::parts::Parts;
+use crate::panics;
 
 mod parts;
 
@@ -175,7 +175,7 @@ impl Checkpoints {
     fn restore<P: Projection>(&self, held: &[Part]) -> P {
         let Some(database) = &self.database else { return P::default() };
         let parts = Parts::of::<P>(&self.path(DIRECTORY));
-        match catch_unwind(AssertUnwindSafe(|| get::<P>(database, &parts, held))) {
+        match panics::contain(|| get::<P>(database, &parts, held)) {
             Ok(Ok(Some(state))) => {
                 tracing::debug!(projection = P::NAME, applied = %state.applied(), "read a checkpoint");
                 state
@@ -246,7 +246,7 @@ fn open_database(path: &Path) -> Option<sled::Db> {
         }
         opened
     };
-    match catch_unwind(AssertUnwindSafe(open)) {
+    match panics::contain(open) {
         Ok(Ok(database)) => {
             // sled creates its files with the umask.
             if let Err(error) = std::fs::set_permissions(path, PermissionsExt::from_mode(0o700)) {

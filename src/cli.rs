@@ -68,6 +68,7 @@ pub use client::{Answer, Client, ClientError};
 use self::host::Host;
 use crate::config::ConfigError;
 use crate::provision::ProvisionError;
+use crate::runtime;
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("PALISADE_COMMIT"), ")");
 
@@ -298,14 +299,22 @@ impl From<ProvisionError> for Failure {
 
 /// Runs the command line of this process.
 pub fn run() -> ExitCode {
-    let arguments = Arguments::parse();
-    match dispatch(arguments.command) {
+    crate::panics::abort_on_panic();
+    match work().unwrap_or_else(|| dispatch(Arguments::parse().command)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             failure.print();
             ExitCode::from(failure.exit_code())
         }
     }
+}
+
+/// Runs a worker of a host, if this process is one. It is no command for people, and does without
+/// the memory that the description of all commands takes.
+fn work() -> Option<Result<(), Failure>> {
+    let mut arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
+    arguments.next().filter(|command| command == runtime::WORKER)?;
+    Some(runtime::work(&arguments.collect::<Vec<_>>()).map_err(Failure::Failed))
 }
 
 fn dispatch(command: Command) -> Result<(), Failure> {

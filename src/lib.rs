@@ -9,6 +9,7 @@ pub mod cli;
 pub mod config;
 mod exemptions;
 mod installation;
+mod panics;
 pub mod provision;
 pub mod recover;
 pub mod runtime;

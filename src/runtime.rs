@@ -1,7 +1,7 @@
 //! The shell around the node: owns sockets, timers, threads and the disk, and drives `node.rs`.
 //!
 //! ```text
-//!  sensor threads ──provisional──────────────────────────────> firewall thread ──> kernel
+//!  sensors (processes) ──provisional─────────────────────────> firewall thread ──> its process
 //!        └──observation──> ┌────────┐ ──changes, plans───────────────^
 //!  API (tokio) ──command──>│ driver │ ──jobs──> WAL writer ──> disk
 //!  peers (tokio) ─────────>│ thread │ ──messages──> peers (tokio)
@@ -22,7 +22,7 @@ mod audit_log;
 mod clocks;
 mod cluster_view;
 mod compute;
-mod confinement;
+pub(crate) mod confinement;
 mod driver;
 mod firewall;
 mod handle;
@@ -49,10 +49,14 @@ mod supervisor;
 pub(crate) mod system;
 pub(crate) mod tasks;
 mod twin;
+mod urgent;
+mod workers;
 
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use consensus::core::Role;
 use log_format::ids::HostId;
 use node::{HostPicture, Input};
@@ -63,8 +67,15 @@ use self::hangups::{Hangup, Hangups};
 use self::reload::Reloader;
 use self::start::Host;
 use self::storage::data_dir::{DataDirectory, LOCAL_TOKEN};
+use self::urgent::Urgent;
+use self::workers::job::Job;
+pub(crate) use self::workers::worker::COMMAND as WORKER;
+use self::workers::{Workers, launcher};
 use crate::config::{Config, ConsoleSecurity};
+use crate::panics;
 
+/// Threads that run tasks.
+const TASK_THREADS: usize = 2;
 /// How often a running host checks that its threads run.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 /// How often a host that stops checks whether another leads.
@@ -77,20 +88,25 @@ const DRAIN: Duration = Duration::from_secs(3);
 /// Runs this host until a signal ends it. `announce` is called with the console's address and
 /// its server, `reopen_log` at each SIGHUP.
 pub fn run(
-    config: Config,
+    config: &Config,
+    log_file: Option<&Path>,
     announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
     let company = compute::tasks::start_service(&config.engines);
-    confinement::confine(&config)?;
-    sensing::sensor::check(&config)?;
-    let tokio = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    confinement::prepare()?;
+    sensing::sensor::check(config)?;
+    let workers = Workers::launch(config).context("start the launcher of workers")?;
+    let rights = confinement::host::rights(config, log_file);
+    let (urgent, process) = Urgent::across(|| confinement::confine("host".to_owned(), &rights))?;
+    workers.note(process);
+    let tokio = start_tokio()?;
     // Caught before the start, which may take long: it would end the process.
     let hangups = Hangups::listen(&tokio)?;
-    let reloader = Reloader::new(&config);
+    let reloader = Reloader::new(config);
     supervisor::status("reading the log");
     let company = company.map(|company| tokio.spawn(company));
-    let mut host = Host::start(&config, &tokio)?;
+    let mut host = Host::start(config, &tokio, &workers, urgent)?;
     company.inspect(tokio::task::JoinHandle::abort);
     let scheme = match config.console.security {
         ConsoleSecurity::PlainOnLoopback => "http",
@@ -100,17 +116,52 @@ pub fn run(
     announce(&console, &host.server)?;
     supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
-    let ended = tokio.block_on(host.wait_for_end(hangups, |host| {
+    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, |host| {
         reopen_log();
         reloader.reload(host);
     }));
-    host.stop(tokio)?;
-    ended
+    let stopped = host.stop(tokio);
+    workers.end();
+    stopped.and(ended)
+}
+
+/// The runtime starts its threads for tasks first; all later ones run blocking jobs.
+fn start_tokio() -> std::io::Result<Runtime> {
+    let started = AtomicUsize::new(0);
+    let name =
+        move || if started.fetch_add(1, Ordering::Relaxed) < TASK_THREADS { "tasks" } else { panics::JOB };
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(TASK_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
+}
+
+/// Runs a worker of a host: `palisade worker JOB`, or `palisade worker launcher JOB...`.
+pub(crate) fn work(arguments: &[String]) -> anyhow::Result<()> {
+    let job =
+        |argument: &String| Job::from_argument(argument).context("only `palisade serve` starts workers");
+    match arguments {
+        [name, jobs @ ..] if name == launcher::NAME => {
+            launcher::run(&jobs.iter().map(job).collect::<Result<Vec<_>, _>>()?)
+        }
+        other => match job(&other.join(" "))? {
+            Job::Sensor(device) => sensing::process::watch(&device),
+            Job::Playback => sensing::process::play_back(),
+            Job::Reports => sensing::process::listen(),
+            Job::Selftest(device) => selftest::watch::look(&device),
+            Job::Firewall(table) => firewall::process::serve(&table),
+            Job::Flows => firewall::conntrack::serve(),
+            Job::Survey => machine::survey(),
+        },
+    }
 }
 
 impl Host {
     /// Waits for a signal, or for a thread that must not end.
-    async fn wait_for_end(&mut self, mut hangups: Hangups, reload: impl Fn(&Self)) -> anyhow::Result<()> {
+    async fn wait_for_end(
+        &mut self,
+        mut hangups: Hangups,
+        workers: &Workers,
+        reload: impl Fn(&Self),
+    ) -> anyhow::Result<()> {
         let mut check = tokio::time::interval(CHECK_EVERY);
         loop {
             tokio::select! {
@@ -122,6 +173,9 @@ impl Host {
                 _ = check.tick() => {
                     if self.driver.is_finished() || self.firewall.is_finished() {
                         bail!("a thread that must not end has ended");
+                    }
+                    if workers.have_ended() {
+                        bail!("the launcher of workers has ended");
                     }
                 }
             }

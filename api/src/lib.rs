@@ -49,6 +49,6 @@ pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
 pub use console::has_console;
 pub use limits::Limits;
-pub use server::{CertificateSetter, Server, SessionSources, StartError};
+pub use server::{CertificateSetter, Server, SessionSources, StartError, is_serving_a_connection};
 pub use sign_in_reporter::SignInReporter;
 pub use tls::{Transport, TransportError};

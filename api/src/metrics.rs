@@ -145,7 +145,7 @@ fn host(to: &mut Exposition, own: &HostView) {
 
 fn sensor(to: &mut Exposition, measures: &Measures) {
     use Kind::{Counter, Gauge};
-    let Measures { rules, tables, evicted, .. } = measures;
+    let Measures { rules, tables, evicted, panics, .. } = measures;
     to.family(Counter, "palisade_rule_verdicts_total", "Verdicts of this host's sensor, by rule.")
         .each("rule", rules.iter().map(|rule| (rule.name, rule.verdicts)));
     let idle = |since: Option<Duration>| since.map_or("+Inf".to_owned(), |since| since.as_secs().to_string());
@@ -160,11 +160,13 @@ fn sensor(to: &mut Exposition, measures: &Measures) {
         "palisade_sensor_table_entries",
         "Entries in the sensor's tables; bytes where the name says so.",
     )
-    .each("table", tables.iter().map(|table| (table.name, table.held)));
+    .each("table", tables.iter().map(|table| (table.name.as_str(), table.held)));
     to.family(Gauge, "palisade_sensor_table_capacity", "Capacity of the sensor's tables.")
-        .each("table", tables.iter().map(|table| (table.name, table.capacity)));
+        .each("table", tables.iter().map(|table| (table.name.as_str(), table.capacity)));
     to.family(Counter, "palisade_sensor_evicted_total", "Entries evicted from full tables of the sensor.")
         .value(evicted);
+    to.family(Counter, "palisade_sensor_panics_total", "Packets that were skipped since a reader panicked.")
+        .value(panics);
 }
 
 fn firewall(to: &mut Exposition, measures: &Measures) {
@@ -175,9 +177,9 @@ fn firewall(to: &mut Exposition, measures: &Measures) {
     to.family(Counter, "palisade_firewall_dropped_bytes_total", "Bytes of these packets.")
         .each("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
     to.family(Gauge, "palisade_firewall_set_entries", "Entries in the firewall's sets of single addresses.")
-        .each("set", sets.iter().map(|set| (set.name, set.held)));
+        .each("set", sets.iter().map(|set| (set.name.as_str(), set.held)));
     to.family(Gauge, "palisade_firewall_set_capacity", "Capacity of these sets.")
-        .each("set", sets.iter().map(|set| (set.name, set.capacity)));
+        .each("set", sets.iter().map(|set| (set.name.as_str(), set.capacity)));
     to.family(
         Counter,
         "palisade_firewall_drift_total",

@@ -14,6 +14,7 @@ mod machine;
 mod metrics;
 mod past;
 mod post;
+mod processes;
 mod secrets;
 mod tasks;
 
@@ -44,6 +45,7 @@ pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
 pub use self::post::{MAIL_PASSWORD, MAILED_LINK, Post, Trial};
+pub use self::processes::{Guard, ProcessView};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
 
@@ -149,6 +151,9 @@ pub trait Reads: Send + Sync + 'static {
 
     /// The background tasks of the host that answers, by name.
     fn tasks(&self) -> Vec<TaskView>;
+
+    /// The processes of the host that answers.
+    fn processes(&self) -> Vec<ProcessView>;
 
     /// The network devices and SIP ports of this host's machine.
     fn machine(&self) -> BoxFuture<'_, MachineView>;

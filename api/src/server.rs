@@ -160,6 +160,16 @@ impl std::fmt::Debug for Server {
     }
 }
 
+tokio::task_local! {
+    /// Set in the tasks that serve a connection.
+    static CONNECTION: ();
+}
+
+/// Whether the calling task serves one connection. A panic there ends only that connection.
+pub fn is_serving_a_connection() -> bool {
+    CONNECTION.try_with(|()| ()).is_ok()
+}
+
 /// What each connection needs from the accept loop.
 #[derive(Clone)]
 struct AcceptLoop {
@@ -196,7 +206,7 @@ impl AcceptLoop {
                 continue;
             }
             let (accept_loop, service, app) = (self.clone(), service.clone(), Arc::clone(&app));
-            tokio::spawn(async move {
+            tokio::spawn(CONNECTION.scope((), async move {
                 let _held = held;
                 let known =
                     Connection { remote, is_local, cut: Arc::new(Notify::new()), spare: spare.clone() };
@@ -209,7 +219,7 @@ impl AcceptLoop {
                 if !spare.is_kept() {
                     app.count_refused(remote);
                 }
-            });
+            }));
         }
         drop(listener);
         let all = u32::try_from(self.limits.connections).unwrap_or(u32::MAX);

@@ -1,32 +1,38 @@
 //! Live capture from a network device through libpcap.
 //!
-//! The capture runs in immediate mode, which delivers each packet as it arrives. A buffer that
-//! waits would delay the defence. The kernel's buffer is large for bursts, when detection matters
-//! most. libpcap ignores its timeout in immediate mode, so this module polls. Under load it does
-//! not wait for each packet, because a wake-up costs the kernel more than the packet. It reads
-//! again after a short pause.
+//! The capture runs in immediate mode, which delivers each packet as it arrives: a buffer that
+//! waits would delay the defence. In this mode every frame takes a slot of the greatest length, so
+//! there are two buffers. One has many short slots and the start of every frame; the other has a
+//! few long ones for the rare frames that need them ([`long`]). libpcap ignores its timeout in
+//! immediate mode, so this module waits itself ([`pace`]).
+
+mod long;
+mod pace;
 
 use log_format::event::PortRange;
 use pcap::{Active, Capture, Precision};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 
+use self::long::LongFrames;
+use self::pace::Pace;
 use crate::frame::{Frame, LinkType};
 use crate::pcap_file::frame;
 use crate::policy::TFTP;
 
-/// Buffer sizes to try in turn, in MiB. The largest lost nothing at a million frames a second; the
-/// smallest is for small machines.
-const BUFFERS_MIB: [i32; 4] = [64, 16, 4, 2];
-/// Captured bytes of each frame. The kernel's buffer reserves this much for a frame, 4,096 times in
-/// the largest. So a host that is busy elsewhere for 10 ms loses nothing at 400,000 frames a
-/// second. Longer UDP messages come in fragments. Of TCP segments that the kernel has merged, the
-/// end is lost.
-const SNAP_LENGTH: i32 = 16_384;
-/// Frames between two empty reads from which on there is load.
-const BUSY: u32 = 4;
-/// Pause under load. At a million frames a second, it fills an eighth of the largest buffer.
-const PAUSE: Timespec = Timespec { tv_sec: 0, tv_nsec: 500_000 };
+/// Captured bytes of each frame: with libpcap's header, half a page.
+const SHORT: i32 = 1_900;
+/// Their buffer's sizes to try in turn, in MiB. The largest has 6,000 slots, so a host that is busy
+/// elsewhere for 10 ms loses nothing at 500,000 frames a second.
+const SHORT_MIB: [i32; 3] = [12, 4, 2];
+/// Captured bytes of a long frame: with libpcap's header, four pages. Longer UDP messages come in
+/// fragments. Of TCP segments that the kernel has merged, the end is lost.
+const LONG: i32 = 16_256;
+/// The same for these: 256 slots.
+const LONG_MIB: [i32; 2] = [4, 1];
+/// Longer frames go to both buffers. The kernel counts without the VLAN tag and the header that
+/// libpcap may add.
+const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
 /// How long [`LiveCapture::next`] waits for a frame.
 const WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
@@ -67,37 +73,38 @@ pub enum OpenCapture {
     },
 }
 
-/// Packets that were lost since the start.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Drops {
-    /// Packets that passed the filter.
-    pub received: u32,
-    /// Lost because the buffer was full.
-    pub by_buffer: u32,
-    /// Lost by the device.
-    pub by_device: u32,
-}
-
 /// An open capture on a device.
 pub struct LiveCapture {
-    capture: Capture<Active>,
+    short: Capture<Active>,
+    long: Capture<Active>,
+    /// Frames that were read from `long` ahead of their turn.
+    ahead: LongFrames,
     device: String,
     link: LinkType,
     count: u64,
     buffer_mib: i32,
     /// Whether the last read returned nothing. Only then does the next one wait.
     is_dry: bool,
-    /// Frames since the last empty read.
-    since_dry: u32,
+    pace: Pace,
 }
 
 impl LiveCapture {
     /// Opens a device (`any` for all) for SIP on these ports.
     pub fn open(device: &str, ports: &[PortRange]) -> Result<Self, OpenCapture> {
-        let (capture, buffer_mib) = activate(device)?;
-        let link = LinkType::from_number(capture.get_datalink().0);
-        let device = device.to_owned();
-        let mut opened = Self { capture, device, link, count: 0, buffer_mib, is_dry: true, since_dry: 0 };
+        // The kernel serves the newest capture first, so a long frame is there when its start is.
+        let (short, short_mib) = activate(device, SHORT, &SHORT_MIB)?;
+        let (long, long_mib) = activate(device, LONG, &LONG_MIB)?;
+        let mut opened = Self {
+            link: LinkType::from_number(short.get_datalink().0),
+            short,
+            long,
+            ahead: LongFrames::default(),
+            device: device.to_owned(),
+            count: 0,
+            buffer_mib: short_mib + long_mib,
+            is_dry: true,
+            pace: Pace::default(),
+        };
         opened.set_ports(ports)?;
         Ok(opened)
     }
@@ -105,8 +112,8 @@ impl LiveCapture {
     /// Changes the ports while capturing.
     pub fn set_ports(&mut self, ports: &[PortRange]) -> Result<(), OpenCapture> {
         let program = filter(self.link, ports);
-        self.capture
-            .filter(&program, true)
+        let long = self.long.filter(&format!("greater {LONG_FROM} and ({program})"), true);
+        long.and_then(|()| self.short.filter(&program, true))
             .map_err(|source| OpenCapture::Filter { device: self.device.clone(), source })
     }
 
@@ -118,14 +125,21 @@ impl LiveCapture {
     pub fn next(&mut self) -> Result<Option<Frame<'_>>, OpenCapture> {
         if self.is_dry {
             self.wait()?;
-            self.since_dry = 0;
         }
-        match self.capture.next_packet() {
+        match self.short.next_packet() {
             Ok(packet) => {
                 self.is_dry = false;
                 self.count += 1;
-                self.since_dry = self.since_dry.saturating_add(1);
-                Ok(Some(frame(&packet, self.link, self.count)))
+                let mut start = frame(&packet, self.link, self.count);
+                self.pace.note(start.at);
+                if LONG_FROM <= start.original_length {
+                    let read = || {
+                        let packet = self.long.next_packet().ok()?;
+                        Some(frame(&packet, self.link, 0).into())
+                    };
+                    start.bytes = self.ahead.complete(&start, read).unwrap_or(start.bytes);
+                }
+                Ok(Some(start))
             }
             Err(pcap::Error::TimeoutExpired) => {
                 self.is_dry = true;
@@ -136,11 +150,10 @@ impl LiveCapture {
     }
 
     /// Waits for a packet, but only for a moment.
-    fn wait(&self) -> Result<(), OpenCapture> {
-        let waited = if BUSY <= self.since_dry {
-            poll(&mut [], Some(&PAUSE))
-        } else {
-            poll(&mut [PollFd::new(&self.capture, PollFlags::IN)], Some(&WAIT))
+    fn wait(&mut self) -> Result<(), OpenCapture> {
+        let waited = match self.pace.pause() {
+            Some(pause) => poll(&mut [], Some(&Timespec { tv_sec: 0, tv_nsec: pause.subsec_nanos().into() })),
+            None => poll(&mut [PollFd::new(&self.short, PollFlags::IN)], Some(&WAIT)),
         };
         match waited {
             Ok(_) | Err(Errno::INTR) => Ok(()),
@@ -148,33 +161,28 @@ impl LiveCapture {
         }
     }
 
-    /// Packets lost so far.
-    pub fn drops(&mut self) -> Result<Drops, OpenCapture> {
-        let statistics = self
-            .capture
-            .stats()
-            .map_err(|source| OpenCapture::Read { device: self.device.clone(), source })?;
-        Ok(Drops {
-            received: statistics.received,
-            by_buffer: statistics.dropped,
-            by_device: statistics.if_dropped,
-        })
+    /// Packets so far that were lost or cut, because a buffer was full.
+    pub fn lost(&mut self) -> Result<u64, OpenCapture> {
+        let lost = self.short.stats().and_then(|short| Ok([short, self.long.stats()?]));
+        let lost = lost.map_err(|source| OpenCapture::Read { device: self.device.clone(), source })?;
+        Ok(lost.iter().map(|statistics| u64::from(statistics.dropped)).sum())
     }
 
-    /// The size of the kernel's buffer in MiB.
+    /// The size of the kernel's buffers in MiB.
     pub const fn buffer_mib(&self) -> i32 {
         self.buffer_mib
     }
 }
 
-fn activate(device: &str) -> Result<(Capture<Active>, i32), OpenCapture> {
+/// Opens a capture of so many bytes of each frame, with the first of these sizes that it can get.
+fn activate(device: &str, bytes: i32, sizes_mib: &[i32]) -> Result<(Capture<Active>, i32), OpenCapture> {
     let mut refused = pcap::Error::InvalidString;
-    for mib in BUFFERS_MIB {
+    for &mib in sizes_mib {
         let opened = Capture::from_device(device).and_then(|capture| {
             capture
                 .immediate_mode(true)
                 .buffer_size(mib * 1024 * 1024)
-                .snaplen(SNAP_LENGTH)
+                .snaplen(bytes)
                 .promisc(is_promiscuous(device))
                 .precision(Precision::Nano)
                 .open()?

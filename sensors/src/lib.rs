@@ -40,7 +40,7 @@ mod transaction;
 mod tunnel;
 mod websocket;
 
-pub use capture::{Drops, LiveCapture, OpenCapture, filter};
+pub use capture::{LiveCapture, OpenCapture, filter};
 pub use countries::sample::database as sample_countries;
 pub use countries::{Countries, CountriesError, MAX_COUNTRIES_BYTES, Networks, Unfit};
 pub use engine::Engine;

@@ -2,9 +2,10 @@
 
 use log_format::event::{AttackObserved, NoteObserved};
 use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
 
 /// A finding.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Finding {
     /// A rule was triggered.
     Attack(Verdict),
@@ -13,7 +14,7 @@ pub enum Finding {
 }
 
 /// An attack and the proposed sanction.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
     /// The attack.
     pub observed: AttackObserved,
@@ -26,7 +27,7 @@ pub struct Verdict {
 }
 
 /// Information that leads to no block.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
     /// The observation.
     pub observed: NoteObserved,

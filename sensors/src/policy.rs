@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{PortRange, Rule, Text};
+use serde::{Deserialize, Serialize};
 
 pub use crate::detect::meter::Rate;
 
@@ -15,7 +16,7 @@ pub(crate) const TFTP: u16 = 69;
 pub(crate) const DNS: u16 = 53;
 
 /// What follows from a rule's verdicts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
     /// The rule is off.
     Off,
@@ -26,7 +27,7 @@ pub enum Mode {
 }
 
 /// A mode for every rule.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Modes([Mode; Rule::ALL.len()]);
 
 impl Modes {
@@ -55,7 +56,7 @@ impl Default for Modes {
 }
 
 /// A count within a time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limit {
     /// The count that triggers the rule; 0 counts as 1.
     pub count: u32,
@@ -68,7 +69,7 @@ const fn limit(count: u32, seconds: u64) -> Limit {
 }
 
 /// The settings of the sensor. `default()` has the product's.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// SIP ports over UDP and TCP.
     pub sip_ports: Vec<PortRange>,
@@ -110,7 +111,7 @@ pub struct Policy {
 }
 
 /// What differs for attacks on one protected system.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SystemRules {
     /// Modes of rules.
     pub modes: Vec<(Rule, Mode)>,
@@ -119,7 +120,7 @@ pub struct SystemRules {
 }
 
 /// The limits of the rules.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     /// Bad registrations of a source within an hour.
     pub slow: Limit,

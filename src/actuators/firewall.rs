@@ -47,6 +47,8 @@ use coverage::{Coverage, Names, Places};
 use kernel::Kernel;
 pub use links::{Device, devices};
 pub(super) use links::{Link, links};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A provisional block lasts no longer: by then the cluster has decided, or the sensor decides
 /// again.
@@ -55,8 +57,18 @@ pub const PROVISIONAL_LONGEST: Duration = Duration::from_secs(600);
 /// A probe lasts no longer: nothing of it is left when a test is killed halfway.
 pub const PROBE_LONGEST: Duration = Duration::from_secs(30);
 
+/// The name of a set in the kernel.
+pub type SetName = &'static str;
+
+/// Decodes the name of one of the table's sets.
+fn set_name<'de, D: Deserializer<'de>>(from: D) -> Result<SetName, D::Error> {
+    let name = String::deserialize(from)?;
+    let known = script::definitions().map(|(known, _)| known).find(|known| *known == name);
+    known.ok_or_else(|| D::Error::custom("no set has this name"))
+}
+
 /// What the firewall does, fit for the log, the command line and the console.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Enforcement {
     /// Blocked addresses are dropped.
     Enforcing {
@@ -80,7 +92,7 @@ pub enum Enforcement {
 }
 
 /// Why nothing is dropped.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WatchReason {
     /// The process lacks `CAP_NET_ADMIN`.
     NoCapability,
@@ -187,7 +199,7 @@ impl FirewallError {
 }
 
 /// Whether the table was as it should be.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableState {
     /// It was.
     Intact,
@@ -197,7 +209,7 @@ pub enum TableState {
 }
 
 /// An address that is not in the set that was asked for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
     /// The address; of a network its lowest.
     pub address: IpAddr,
@@ -206,16 +218,16 @@ pub struct Refused {
 }
 
 /// Why an address is not in a set.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Refusal {
     /// It is never blocked, or allowed.
     Allowed,
     /// The set of this name has no room.
-    Full(&'static str),
+    Full(#[serde(deserialize_with = "set_name")] SetName),
 }
 
 /// What [`Firewall::apply`] did.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applied {
     /// Elements that are new.
     pub added: usize,
@@ -230,7 +242,7 @@ pub struct Applied {
 }
 
 /// What [`Firewall::converge`] found different and repaired.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drift {
     /// Elements that were missing.
     pub added: usize,
@@ -258,10 +270,11 @@ impl Drift {
 
 /// Drops by one set: by the drop rules since the table was made, and by the fast path since it was
 /// opened.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DropCount {
     /// The set's name in the kernel.
-    pub set: &'static str,
+    #[serde(deserialize_with = "set_name")]
+    pub set: SetName,
     /// Packets.
     pub packets: u64,
     /// Their bytes.
@@ -269,10 +282,11 @@ pub struct DropCount {
 }
 
 /// How full a set of single addresses is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetFill {
     /// The set's name in the kernel.
-    pub set: &'static str,
+    #[serde(deserialize_with = "set_name")]
+    pub set: SetName,
     /// What it holds.
     pub held: usize,
     /// What it can hold.

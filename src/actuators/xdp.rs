@@ -26,6 +26,7 @@ use log_format::event::PortRange;
 
 use super::firewall::DeviceName;
 use program::Program;
+use serde::{Deserialize, Serialize};
 
 /// Why an address is held; each reason has an end of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,7 +91,7 @@ pub enum Verdict {
 }
 
 /// How a device runs the program.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attachment {
     /// In its driver.
     Native,
@@ -104,7 +105,7 @@ pub enum Attachment {
 }
 
 /// What the fast path does, fit for the log, the command line and the console.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FastPathState {
     /// It is switched off, or there is no device to put it on.
     Off,

@@ -6,6 +6,8 @@
     reason = "indexing a JSON value gives null where nothing is, and never panics"
 )]
 
+mod privileges;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Instant, SystemTime};
@@ -63,6 +65,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         sync_finding(&data),
         console_finding(),
     ];
+    findings.extend(privileges::findings(config.as_ref()));
     findings.extend(this.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
     findings.extend(config.as_ref().and_then(keys_finding));

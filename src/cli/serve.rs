@@ -63,7 +63,8 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
         }
         Ok(())
     };
-    let ended = runtime::run(config, announce, || output.reopen()).context("run the host");
+    let ended = runtime::run(&config, arguments.log_file.as_deref(), announce, || output.reopen())
+        .context("run the host");
     if let (Err(error), Output::File { .. }) = (&ended, &output) {
         tracing::error!("{error:#}");
     }

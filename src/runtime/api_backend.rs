@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use api::ports::{
     Accepted, At, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
-    LicenseFetchError, MachineView, Measures, NamedBy, OnDoubt, Past, PastError, ProjectionView, Reads,
-    RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
+    LicenseFetchError, MachineView, Measures, NamedBy, OnDoubt, Past, PastError, ProcessView, ProjectionView,
+    Reads, RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
 };
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -27,7 +27,7 @@ use tokio::sync::watch;
 use super::compute::host::EngineHost;
 use super::handle::HostHandle;
 use super::license_server::LicenseServer;
-use super::machine::Machine;
+use super::machine::{Machine, Survey};
 use super::peers::bulk;
 use super::peers::enrolment::EnrolmentService;
 use super::post::office::PostOffice;
@@ -38,6 +38,7 @@ use super::storage::checkpoints;
 use super::storage::history::HistoryCache;
 use super::storage::log_search::LogSearch;
 use super::tasks::geoip::Examiner;
+use super::workers::Workers;
 use crate::exemptions::sparing;
 
 /// How long the driver may take to hash the state.
@@ -56,6 +57,8 @@ pub(crate) struct ApiBackend {
     pub(crate) log_search: LogSearch,
     pub(crate) selftest: Arc<SelfTest>,
     pub(crate) machine: Machine,
+    pub(crate) survey: Arc<Survey>,
+    pub(crate) workers: Arc<Workers>,
     pub(crate) vault: Vault,
     pub(crate) post: Arc<PostOffice>,
     pub(crate) engines: Arc<EngineHost>,
@@ -227,10 +230,16 @@ impl Reads for ApiBackend {
         tasks.values().cloned().collect()
     }
 
+    fn processes(&self) -> Vec<ProcessView> {
+        self.workers.processes()
+    }
+
     fn machine(&self) -> BoxFuture<'_, MachineView> {
         let (machine, sip_ports) = (self.machine.clone(), self.views().settings.current().sip_ports.clone());
+        let survey = Arc::clone(&self.survey);
         async move {
-            let looked = tokio::task::spawn_blocking(move || machine.look(&sip_ports)).await;
+            let look = move || machine.look(&sip_ports, |sockets| survey.programs(&sockets));
+            let looked = tokio::task::spawn_blocking(look).await;
             looked.unwrap_or_default()
         }
         .boxed()

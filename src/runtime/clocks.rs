@@ -26,7 +26,12 @@ pub(crate) struct Clocks {
 impl Clocks {
     /// Starts both with the system's time.
     pub(crate) fn start() -> Self {
-        let wall = Arc::new(Mutex::new(Wall { read_at: Duration::ZERO, nanos: system_nanos() }));
+        Self::start_at(Timestamp::from_nanos(u64::try_from(system_nanos()).unwrap_or_default()))
+    }
+
+    /// Starts both with the wall clock of another process.
+    pub(crate) fn start_at(now: Timestamp) -> Self {
+        let wall = Arc::new(Mutex::new(Wall { read_at: Duration::ZERO, nanos: now.nanos().into() }));
         Self { started: Instant::now(), wall }
     }
 

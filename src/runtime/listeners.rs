@@ -2,7 +2,7 @@
 //! process on the same ports must not disturb the first.
 
 use std::io::ErrorKind;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
@@ -23,7 +23,7 @@ pub(crate) struct Listeners {
     pub(crate) peers: TcpListener,
     pub(crate) console: TcpListener,
     /// For reports of telephone systems.
-    pub(crate) reports: Option<hep::Listener>,
+    pub(crate) reports: Option<UdpSocket>,
 }
 
 impl Listeners {
@@ -31,14 +31,12 @@ impl Listeners {
     pub(crate) fn bind(config: &Config) -> anyhow::Result<Self> {
         await_address("cluster.listen", config.cluster.listen, ADDRESS_PATIENCE)?;
         await_address("console.listen", config.console.listen, ADDRESS_PATIENCE)?;
-        let reports = config.hep.as_ref().map(|hep| {
-            hep::Listener::bind(hep)
-                .with_context(|| format!("listen for reports on {} (sensor.hep)", hep.listen))
-        });
+        let tcp = |service, key, address| bind(service, key, address, BIND_PATIENCE, TcpListener::bind);
+        let udp = |address| bind("reports", "sensor.hep", address, BIND_PATIENCE, hep::bind);
         Ok(Self {
-            peers: bind("peers", "cluster.listen", config.cluster.listen, BIND_PATIENCE)?,
-            console: bind("the console", "console.listen", config.console.listen, BIND_PATIENCE)?,
-            reports: reports.transpose()?,
+            peers: tcp("peers", "cluster.listen", config.cluster.listen)?,
+            console: tcp("the console", "console.listen", config.console.listen)?,
+            reports: config.hep.as_ref().map(|hep| udp(hep.listen)).transpose()?,
         })
     }
 }
@@ -63,16 +61,17 @@ fn await_address(key: &'static str, address: SocketAddr, patience: Duration) -> 
 }
 
 /// Binds a socket. A previous process may need a moment to release it.
-fn bind(
+fn bind<T>(
     service: &str,
     key: &'static str,
     address: SocketAddr,
     patience: Duration,
-) -> anyhow::Result<TcpListener> {
+    socket: impl Fn(SocketAddr) -> std::io::Result<T>,
+) -> anyhow::Result<T> {
     let started = Instant::now();
     let mut has_waited = false;
     loop {
-        let error = match TcpListener::bind(address) {
+        let error = match socket(address) {
             Ok(listener) => return Ok(listener),
             Err(error) => error,
         };
@@ -98,7 +97,9 @@ mod tests {
     fn an_error_names_the_taken_port_and_what_to_do() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap();
-        let error = bind("peers", "cluster.listen", address, Duration::ZERO).unwrap_err().to_string();
+        let error = bind("peers", "cluster.listen", address, Duration::ZERO, TcpListener::bind)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains(&format!("for peers on {address} (cluster.listen)")), "{error}");
         assert!(error.contains("stop that one or change the port"), "{error}");
     }

@@ -7,11 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use actuators::firewall;
 use api::ports::{DeviceView, ListenerProtocol, MachineView, SipListener};
 use log_format::event::PortRange;
 
+use super::workers::Workers;
+use super::workers::job::Job;
+use super::workers::worker::Starting;
 use crate::config::{Config, SensorConfig, Surroundings};
 
 /// Where telephone systems usually listen.
@@ -24,6 +29,8 @@ const MAX_LISTENERS: usize = 256;
 const MAX_TABLE_BYTES: u64 = 4 << 20;
 /// Open files of all programs that are compared with the listeners: a second's work.
 const MAX_OPEN_FILES: usize = 1 << 18;
+/// How long the search for programs may take.
+const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The tables of sockets with their protocol, and the state of a socket that listens.
 const TABLES: [(&str, ListenerProtocol, &str); 4] = [
@@ -53,9 +60,13 @@ impl Machine {
         Self { watched, ports: configured.copied().chain([USUAL_PORTS]).collect() }
     }
 
-    /// Asks the kernel; `sip_ports` are those of the cluster. It may take a second, since it looks
-    /// through the open files of all programs.
-    pub(crate) fn look(&self, sip_ports: &[PortRange]) -> MachineView {
+    /// Asks the kernel; `sip_ports` are those of the cluster. `programs` names the programs that
+    /// have sockets open, which may take a second.
+    pub(crate) fn look(
+        &self,
+        sip_ports: &[PortRange],
+        programs: impl FnOnce(BTreeSet<u64>) -> BTreeMap<u64, String>,
+    ) -> MachineView {
         let devices = firewall::devices().unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot list the network devices");
             Vec::new()
@@ -113,6 +124,38 @@ fn listeners(
     };
     let rows: BTreeSet<SipListener> = sockets.iter().map(listener).collect();
     rows.into_iter().take(MAX_LISTENERS).collect()
+}
+
+/// Names programs through a worker: the host itself may not look at the open files of others.
+pub(crate) struct Survey(Mutex<Arc<Workers>>);
+
+impl Survey {
+    pub(crate) const fn new(workers: Arc<Workers>) -> Self {
+        Self(Mutex::new(workers))
+    }
+
+    /// The programs that have these sockets open. One worker runs at a time.
+    pub(crate) fn programs(&self, sockets: &BTreeSet<u64>) -> BTreeMap<u64, String> {
+        let ask = || -> anyhow::Result<_> {
+            let workers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut worker = workers.start(&Job::Survey, sockets, None)?;
+            worker.reports.set_patience(Some(PATIENCE))?;
+            Ok(worker.reports.receive()?)
+        };
+        if sockets.is_empty() {
+            return BTreeMap::new();
+        }
+        ask().unwrap_or_else(|error| {
+            tracing::warn!(error = format!("{error:#}"), "cannot name the programs on SIP ports");
+            BTreeMap::new()
+        })
+    }
+}
+
+/// The worker's side of [`Survey`].
+pub(crate) fn survey() -> anyhow::Result<()> {
+    let (starting, sockets) = Starting::begin(&Job::Survey)?;
+    Ok(starting.confine()?.reports.send(&programs(sockets))?)
 }
 
 /// The programs that have these sockets open. Without privileges the kernel shows only those of the
@@ -179,7 +222,7 @@ mod tests {
         let ports = [udp.local_addr().unwrap().port(), tcp.local_addr().unwrap().port()];
         let sip_ports = ports.map(|port| PortRange { first: port, last: port });
         let machine = Machine { watched: vec!["any".to_owned()], ports: Vec::new() };
-        let MachineView { devices, listeners } = machine.look(&sip_ports);
+        let MachineView { devices, listeners } = machine.look(&sip_ports, programs);
         assert!(devices.iter().all(|device| device.is_watched && device.name != "lo"), "{devices:?}");
         for (port, protocol) in ports.into_iter().zip([ListenerProtocol::Udp, ListenerProtocol::Tcp]) {
             let own = listeners.iter().find(|row| (row.port, row.protocol) == (port, protocol));

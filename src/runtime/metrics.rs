@@ -2,6 +2,7 @@
 //! them.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -23,16 +24,14 @@ pub(crate) struct Measures {
     rules: Mutex<BTreeMap<Rule, (u64, Duration)>>,
     /// By sensor.
     tables: Mutex<BTreeMap<String, Tables>>,
+    evicted: AtomicU64,
+    panics: AtomicU64,
     firewall: Mutex<FirewallMeasures>,
     delays: Mutex<Delays>,
 }
 
-/// The tables of one sensor.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Tables {
-    pub(crate) fills: Vec<(&'static str, Fill)>,
-    pub(crate) evicted: u64,
-}
+/// The tables of one sensor, by name.
+type Tables = Vec<(String, Fill)>;
 
 /// What the firewall's thread counts.
 #[derive(Debug, Clone, Default)]
@@ -53,6 +52,12 @@ impl Measures {
     /// Replaces the fill levels of a sensor's tables.
     pub(crate) fn set_tables(&self, sensor: &str, tables: Tables) {
         lock(&self.tables).insert(sensor.to_owned(), tables);
+    }
+
+    /// Counts entries that a sensor has evicted, and packets that made it panic.
+    pub(crate) fn add_losses(&self, evicted: u64, panics: u64) {
+        self.evicted.fetch_add(evicted, Ordering::Relaxed);
+        self.panics.fetch_add(panics, Ordering::Relaxed);
     }
 
     /// Adds the time from the packet that triggered a rule until the kernel dropped its source.
@@ -78,7 +83,8 @@ impl Measures {
         api::ports::Measures {
             started: now.wall.before(now.monotonic),
             rules: Rule::ALL.into_iter().map(|rule| measure(rule, rules.get(&rule), now)).collect(),
-            evicted: tables.values().fold(0, |sum, tables| sum.saturating_add(tables.evicted)),
+            evicted: self.evicted.load(Ordering::Relaxed),
+            panics: self.panics.load(Ordering::Relaxed),
             tables: together(tables.into_values()),
             sets,
             drops,
@@ -98,8 +104,8 @@ fn measure(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleMeasu
 
 /// Sums the tables of all sensors by name.
 fn together(sensors: impl Iterator<Item = Tables>) -> Vec<TableMeasure> {
-    let mut sums: BTreeMap<&'static str, (usize, usize)> = BTreeMap::new();
-    for (name, Fill { held, capacity }) in sensors.flat_map(|tables| tables.fills) {
+    let mut sums: BTreeMap<String, (usize, usize)> = BTreeMap::new();
+    for (name, Fill { held, capacity }) in sensors.flatten() {
         let (all_held, all_capacity) = sums.entry(name).or_default();
         (*all_held, *all_capacity) = (all_held.saturating_add(held), all_capacity.saturating_add(capacity));
     }
@@ -174,8 +180,8 @@ mod tests {
 
     #[test]
     fn tables_of_several_sensors_count_as_one() {
-        let tables = |held| Tables { fills: vec![("sources", Fill { held, capacity: 10 })], evicted: 0 };
+        let tables = |held| vec![("sources".to_owned(), Fill { held, capacity: 10 })];
         let sum = together([tables(1), tables(2)].into_iter());
-        assert_eq!(sum, [TableMeasure { name: "sources", held: 3, capacity: 20 }]);
+        assert_eq!(sum, [TableMeasure { name: "sources".to_owned(), held: 3, capacity: 20 }]);
     }
 }

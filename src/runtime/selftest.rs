@@ -16,7 +16,7 @@
 pub(crate) mod asker;
 mod candidates;
 mod rounds;
-mod watch;
+pub(super) mod watch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -45,7 +45,9 @@ use super::handle::HostHandle;
 use super::runner::{Next, Ran, Task};
 use super::sensing::sensor;
 use super::system;
-use crate::config::{Config, SelfTestConfig, SensorConfig};
+use super::workers::Workers;
+use super::workers::job::tested_devices;
+use crate::config::{Config, SelfTestConfig};
 use crate::exemptions;
 
 /// Prefix of requests about tests.
@@ -68,6 +70,7 @@ pub(crate) struct SelfTest {
     own: Vec<IpAddr>,
     devices: Vec<String>,
     host: Arc<HostHandle>,
+    workers: Arc<Workers>,
     orders: FirewallHandle,
     asker: Arc<Asker>,
     /// Set once the sensors run.
@@ -76,13 +79,19 @@ pub(crate) struct SelfTest {
 }
 
 impl SelfTest {
-    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, orders: FirewallHandle) -> Arc<Self> {
+    pub(crate) fn new(
+        config: &Config,
+        host: Arc<HostHandle>,
+        workers: Arc<Workers>,
+        orders: FirewallHandle,
+    ) -> Arc<Self> {
         let own = config.cluster.hosts.get(&config.host);
         Arc::new(Self {
             config: config.selftest.clone(),
             own: own.map(|own| own.addresses().collect()).unwrap_or_default(),
-            devices: devices(config),
+            devices: tested_devices(config).to_vec(),
             host,
+            workers,
             orders,
             asker: Arc::default(),
             sensors: OnceLock::new(),
@@ -190,7 +199,9 @@ impl SelfTest {
         self.report().tester = Some(tester);
         let token = system::random()?;
         let (devices, ports) = (self.devices.clone(), watched(&sip_ports, &candidates));
-        let watch = tokio::task::spawn_blocking(move || Watch::open(&devices, &ports, token)).await?;
+        let workers = Arc::clone(&self.workers);
+        let watch =
+            tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token)).await?;
         let mut hands = LiveActions { client, token, watch, orders: self.orders.clone() };
         let numbered: Vec<_> =
             (0_u32..).zip(&candidates).map(|(number, known)| (number, known.system)).collect();
@@ -288,14 +299,6 @@ impl Drop for Ended<'_> {
     }
 }
 
-/// The devices on which to look for the requests.
-fn devices(config: &Config) -> Vec<String> {
-    match &config.sensor {
-        SensorConfig::Devices(devices) => devices.clone(),
-        SensorConfig::Playback(_) | SensorConfig::Off => config.firewall.devices.clone(),
-    }
-}
-
 /// The ports of all requests.
 fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> {
     let is_sip = |port: &u16| sip_ports.iter().any(|range| (range.first..=range.last).contains(port));
@@ -329,7 +332,7 @@ impl TestActions for LiveActions {
     }
 
     async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
-        if !self.watch.is_open {
+        if !self.watch.is_open() {
             // Without a capture only the tester knows its source address.
             let told = answered.iter().filter_map(|heard| Some((heard.number, heard.source?)));
             return told.map(|(number, source)| (number, [source].into())).collect();

@@ -1,6 +1,9 @@
-//! Sensors: the threads that watch packets and reports, and the policy that they follow.
+//! Sensors: the processes that watch packets and reports, and the policy that they follow.
 
 pub(crate) mod hep;
+mod messages;
 pub(crate) mod partners;
 pub(crate) mod policy;
+pub(crate) mod process;
+pub(crate) mod relay;
 pub(crate) mod sensor;

@@ -3,7 +3,7 @@
 //! runs.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, TcpListener};
+use std::net::{IpAddr, TcpListener, UdpSocket};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -40,7 +40,7 @@ use super::identity::{Addresses, CertificateFiles};
 use super::inbox::Inbox;
 use super::license_server::LicenseServer;
 use super::listeners::Listeners;
-use super::machine::Machine;
+use super::machine::{Machine, Survey};
 use super::peers::authority::KeyFile;
 use super::peers::bulk;
 use super::peers::ca_key::CaKeyTask;
@@ -54,8 +54,8 @@ use super::runner::{self, Task};
 use super::secrets::upkeep::SecretKeyTask;
 use super::secrets::vault::Vault;
 use super::selftest::{DailySelfTest, SelfTest};
-use super::sensing::hep::Listener;
 use super::sensing::partners::Partners;
+use super::sensing::relay;
 use super::sensing::sensor;
 use super::state::SharedState;
 use super::storage::chapters;
@@ -76,6 +76,8 @@ use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
 use super::tasks::support::SupportNotes;
 use super::tasks::syslog::Syslog;
+use super::urgent::Urgent;
+use super::workers::Workers;
 use super::{api_server, twin};
 use crate::config::{Config, HostConfig};
 use crate::exemptions::networks;
@@ -103,7 +105,12 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn start(config: &Config, tokio: &Runtime) -> anyhow::Result<Self> {
+    pub(crate) fn start(
+        config: &Config,
+        tokio: &Runtime,
+        workers: &Arc<Workers>,
+        urgent: Urgent,
+    ) -> anyhow::Result<Self> {
         let clocks = Clocks::start();
         let layout = layout(&config.firewall).context("firewall configuration")?;
         let restored = RestoredHost::open(config, &clocks, tokio)?;
@@ -121,7 +128,7 @@ impl Host {
             log: wal.reader(),
             clocks,
         });
-        let startup = Startup { config, tokio, host: &host };
+        let startup = Startup { config, tokio, host: &host, workers, urgent };
         let Listeners { peers, console, reports } = Listeners::bind(config)?;
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
         let (orders, spared) = (firewall.orders.clone(), firewall.spared.clone());
@@ -165,6 +172,8 @@ struct Startup<'a> {
     config: &'a Config,
     tokio: &'a Runtime,
     host: &'a Arc<HostHandle>,
+    workers: &'a Arc<Workers>,
+    urgent: Urgent,
 }
 
 /// The firewall, for the services that use it.
@@ -200,12 +209,14 @@ impl Startup<'_> {
             self.start_task(resolve);
         }
         let setup = worker::Setup {
+            workers: Arc::clone(self.workers),
             layout,
             block_ports: ports_beside_sip(&self.config.surroundings),
             never_block: networks(&spared.now([])),
         };
         let block_feed = BlockFeed::default();
-        let started = worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone());
+        let started =
+            worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.urgent);
         let (orders, status, thread) = started.context("start the firewall's thread")?;
         Ok((Firewall { orders, status, decided, block_feed, spared }, thread))
     }
@@ -224,7 +235,7 @@ impl Startup<'_> {
             enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
             files,
             geo,
-            selftest: SelfTest::new(self.config, host(), orders.clone()),
+            selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
             post: Arc::new(PostOffice::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
@@ -293,6 +304,8 @@ impl Startup<'_> {
             log_search: LogSearch::new(host()),
             selftest: Arc::clone(&services.selftest),
             machine: Machine::new(self.config),
+            survey: Arc::new(Survey::new(Arc::clone(self.workers))),
+            workers: Arc::clone(self.workers),
             vault: services.vault.clone(),
             post: Arc::clone(&services.post),
             engines: Arc::clone(&services.engines),
@@ -366,7 +379,7 @@ impl Startup<'_> {
         firewall: &Firewall,
         geo: &Geo,
         warnings: Warnings,
-        reports: Option<Listener>,
+        reports: Option<UdpSocket>,
     ) -> anyhow::Result<Arc<sensor::SensorState>> {
         let decided = firewall.decided;
         if !firewall.status.wait_for(decided, KERNEL_PATIENCE) {
@@ -378,7 +391,8 @@ impl Startup<'_> {
         let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, surroundings);
         let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
-        let tools = sensor::SensorTools {
+        let tools = relay::SensorTools {
+            workers: Arc::clone(self.workers),
             shared: Arc::clone(&sensors),
             host: Arc::clone(self.host),
             actuator: firewall.orders.clone(),
@@ -387,7 +401,7 @@ impl Startup<'_> {
             geo: geo.clone(),
             secret: random()?,
         };
-        sensor::start(self.config, reports, &tools).context("start the sensors")?;
+        relay::start(self.config, reports, &tools, &self.urgent).context("start the sensors")?;
         Ok(sensors)
     }
 

@@ -89,10 +89,26 @@ class Cluster:
             self.kill(n)
 
 
+def stat(process):
+    """The fields of proc(5) from the state on; none if the process has ended."""
+    try:
+        return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
+    except OSError:
+        return []
+
+
+def family(process):
+    """The ids of a process and of all that descend from it: a host and its workers."""
+    parents = {int(entry): stat(entry)[1:2] for entry in os.listdir("/proc") if entry.isdigit()}
+    found = [process]
+    for parent in found:
+        found += [child for child, of in parents.items() if of == [str(parent)]]
+    return found
+
+
 def processor_seconds(process):
-    """Processor time of a process, which depends less on other load than the elapsed time."""
-    fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    """Processor time of a process and its workers, also of ended ones. It depends less on other load than the elapsed time."""
+    return sum(int(ticks) for member in family(process.pid) for ticks in stat(member)[11:15]) / os.sysconf("SC_CLK_TCK")
 
 
 def measure_failover(program, folder, kills):

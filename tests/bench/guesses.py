@@ -6,7 +6,7 @@
 
 Each address guesses twice and is rejected twice, so none is blocked, and all are counted. tcpreplay
 sends the registrations and responses into one end of a veth pair; a running host captures on the
-other end (`veth.py`). Prints the processor time of the host's process from the first packet until a
+other end (`veth.py`). Prints the processor time of the host's processes from the first packet until a
 second after the last, the processor time of an idle host over the same period, and the peak growth
 of its memory. Each round starts a new host. Needs root and `apt-get install tcpreplay`. Prints one
 JSON object.
@@ -24,7 +24,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from failover import WAIT, Cluster, processor_seconds, until
+from failover import WAIT, Cluster, family, processor_seconds, until
 from veth import HERE, INSIDE, PORT, THERE, Wire, counts, settled
 
 SOURCES, GUESSES = 50_000, 2
@@ -56,14 +56,14 @@ def write_capture(path):
 
 
 def memory(process, field):
-    text = Path(f"/proc/{process.pid}/status").read_text()
-    return int(text.split(field)[1].split()[0]) / 1_024
+    texts = [Path(f"/proc/{member}/status").read_text() for member in family(process.pid)]
+    return sum(int(text.split(field)[1].split()[0]) for text in texts) / 1_024
 
 
 def threads(process):
     """Processor seconds by thread name."""
     sums = {}
-    for task in Path(f"/proc/{process.pid}/task").iterdir():
+    for task in [task for member in family(process.pid) for task in Path(f"/proc/{member}/task").iterdir()]:
         name = (task / "comm").read_text().strip()
         sums[name] = sums.get(name, 0) + int((task / "schedstat").read_text().split()[0]) / 1e9
     return sums
@@ -84,7 +84,8 @@ def measure(arguments, folder, wire, capture):
         time.sleep(seconds)
         idle = processor_seconds(process) - used
         before, held, used, by_thread = counts(cluster), memory(process, "VmRSS:"), processor_seconds(process), threads(process)
-        Path(f"/proc/{process.pid}/clear_refs").write_text("5")  # Resets the peak.
+        for member in family(process.pid):
+            Path(f"/proc/{member}/clear_refs").write_text("5")  # Resets the peak.
         wire.run("tcpreplay", "--quiet", "--preload-pcap", "--pps", str(arguments.rate), "--intf1", THERE, capture)
         time.sleep(1)
         used, grown = processor_seconds(process) - used, memory(process, "VmHWM:") - held

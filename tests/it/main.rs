@@ -42,3 +42,4 @@ mod webhook;
 mod wire;
 mod wire_cluster;
 mod words;
+mod workers;

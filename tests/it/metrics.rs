@@ -50,6 +50,11 @@ pub(crate) fn verdicts_on_guesses(cluster: &WireCluster) -> f64 {
     sum(&of_first_host(cluster), VERDICTS)
 }
 
+/// The sum of a metric of the first host.
+pub(crate) fn of_host(cluster: &WireCluster, name: &str) -> f64 {
+    sum(&of_first_host(cluster), name)
+}
+
 fn of_first_host(cluster: &WireCluster) -> String {
     let data = cluster.data(Place::Host1);
     thread_in(&cluster.network, Place::Host1, move || scrape(&data)).join().unwrap()

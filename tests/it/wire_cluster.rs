@@ -64,10 +64,7 @@ impl WireCluster {
         });
         let cluster = Self { hosts: hosts.collect(), network, folder };
         for place in Place::HOSTS {
-            let log = cluster.folder.path().join(format!("{place}.log"));
-            wait_until("the sensor captures", || {
-                fs::read_to_string(&log).unwrap().contains("capture started")
-            });
+            wait_until("the sensor captures", || cluster.log(place).contains("capture started"));
         }
         wait_until("the hosts have a leader and enforce blocks", || cluster.is_whole());
         cluster
@@ -105,9 +102,19 @@ impl WireCluster {
         self.host(place).provisioned.configuration.with_file_name("data")
     }
 
+    /// What a host has logged since its last start.
+    pub(crate) fn log(&self, place: Place) -> String {
+        fs::read_to_string(self.folder.path().join(format!("{place}.log"))).unwrap()
+    }
+
+    /// The id of a host's main process.
+    pub(crate) fn process_id(&self, place: Place) -> u32 {
+        self.host(place).process.id()
+    }
+
     /// Sends a signal to a host's process.
     pub(crate) fn signal(&self, place: Place, name: &str) {
-        let process = self.host(place).process.id().to_string();
+        let process = self.process_id(place).to_string();
         output_of(Command::new("/usr/bin/kill").args(["-s", name, &process]));
     }
 

@@ -175,7 +175,10 @@ def inspect(world):
     assert one.sh("systemd-analyze verify --man=no palisade.service") == ""
     assert one.sh("ps -o user= -C palisade; ls /etc/palisade") == "palisade\npalisade.toml\n"
     has(one.sh("ip link show eth0"), "xdp")
-    has(one.sh("palisade doctor --config /etc/palisade/palisade.toml"), "good     countries", "good     console")
+    has(one.sh("palisade doctor --config /etc/palisade/palisade.toml"), "good     countries", "good     console", "good     sandbox")
+    confined = one.sh("palisade doctor --config /etc/palisade/palisade.toml | grep -E '^[a-z]+ +process '")
+    has(confined, "host (", "sensor eth0 (", "firewall palisade (", "no capabilities; seccomp, Landlock")
+    assert "limited" not in confined, confined
     has(one.sh("curl -sS --cacert /var/lib/palisade/keys/ca.pem https://10.0.0.1:8443/"), "/assets/")
     memory = one.sh("grep -E '^(VmRSS|Rss)' /proc/$(pgrep -x palisade)/status; du -sm /var/lib/palisade")
     print(f"    exposure {rating}; {' '.join(memory.split())}")

@@ -16,6 +16,8 @@ pub struct Measures {
     pub tables: Vec<TableMeasure>,
     /// Entries evicted from full tables.
     pub evicted: u64,
+    /// Packets that made the sensor's readers panic.
+    pub panics: u64,
     /// The firewall's sets of single addresses.
     pub sets: Vec<TableMeasure>,
     /// Packets that the sets dropped.
@@ -41,7 +43,7 @@ pub struct RuleMeasure {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableMeasure {
     /// Its name.
-    pub name: &'static str,
+    pub name: String,
     /// Its entries.
     pub held: u64,
     /// Its capacity.

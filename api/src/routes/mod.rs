@@ -34,6 +34,7 @@ mod outbox;
 mod partitions;
 mod past;
 mod preview;
+mod processes;
 mod projections;
 mod read_context;
 mod respond;
@@ -68,7 +69,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 41] = [
+const RESOURCES: [&[Route]; 42] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -99,6 +100,7 @@ const RESOURCES: [&[Route]; 41] = [
     license::ROUTES,
     projections::ROUTES,
     tasks::ROUTES,
+    processes::ROUTES,
     settings::ROUTES,
     mail::ROUTES,
     notifications::ROUTES,

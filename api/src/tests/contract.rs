@@ -148,6 +148,7 @@ const READS: [(&str, &str); 53] = [
     ("/cluster", "Cluster"),
     ("/projections", "ProjectionList"),
     ("/tasks", "TaskList"),
+    ("/processes", "ProcessList"),
     ("/setup", "Setup"),
     ("/geo", "Geo"),
     ("/license", "Licensing"),

@@ -44,9 +44,8 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "cluster" | "projections" | "selftest" => (by_method(VIEW, OPERATE), true),
         "summary" | "attacks" | "stats" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks"
-        | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox" | "webhook" => {
-            (by_method(VIEW, "A"), true)
-        }
+        | "processes" | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox"
+        | "webhook" => (by_method(VIEW, "A"), true),
         other => panic!("say who may call /{other}"),
     }
 }

@@ -36,9 +36,10 @@ use tokio::sync::watch;
 
 use crate::ports::{
     Accepted, At, Backtested, ClusterView, DeviceView, DropDelays, EntriesFound, EntryQuery, ExemptBecause,
-    ExemptNetwork, GeoDatabase, GeoSource, HostView, ListenerProtocol, MachineView, Measures, OnDoubt, Past,
-    PastError, Ports, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleMeasure, RunsOn,
-    SipListener, StateHash, Submit, SubmitError, TableMeasure, Tail, TaskActivity, TaskView, TestStep,
+    ExemptNetwork, GeoDatabase, GeoSource, Guard, HostView, ListenerProtocol, MachineView, Measures, OnDoubt,
+    Past, PastError, Ports, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleMeasure,
+    RunsOn, SipListener, StateHash, Submit, SubmitError, TableMeasure, Tail, TaskActivity, TaskView,
+    TestStep,
 };
 use crate::{Config, Limits, LocalToken, Server, Transport};
 
@@ -529,7 +530,7 @@ impl Reads for World {
                 RuleMeasure { name: "decoy", verdicts: 0, idle: None },
                 RuleMeasure { name: "sweep", verdicts: 2, idle: Some(Duration::from_secs(60)) },
             ],
-            tables: vec![TableMeasure { name: "sources", held: 7, capacity: 8 }],
+            tables: vec![TableMeasure { name: "sources".to_owned(), held: 7, capacity: 8 }],
             drop_delays: DropDelays {
                 buckets: vec![(Duration::from_millis(1), 3), (Duration::from_millis(10), 2)],
                 longer: 1,
@@ -537,6 +538,16 @@ impl Reads for World {
             },
             ..Measures::default()
         }
+    }
+
+    fn processes(&self) -> Vec<crate::ports::ProcessView> {
+        vec![crate::ports::ProcessView {
+            name: "firewall palisade".to_owned(),
+            id: 4_711,
+            capabilities: vec!["CAP_NET_ADMIN".to_owned()],
+            seccomp: Guard::InForce,
+            landlock: Guard::Unavailable,
+        }]
     }
 
     fn tasks(&self) -> Vec<TaskView> {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
 
 use super::Named;
 use super::named::{MAX_ADDRESSES, MAX_NETWORKS};
 
 /// A range of addresses as numbers, first and last included.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Span {
     /// The first.
     pub first: u128,
@@ -18,7 +19,7 @@ pub struct Span {
 }
 
 /// The addresses that feeds block, sorted and without overlaps.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
     /// Single addresses.
     pub v4: Vec<u32>,

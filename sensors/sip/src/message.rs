@@ -51,6 +51,9 @@ pub struct CSeq<'a> {
 
 /// Reads one datagram.
 pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
+    // A test shows with this that a host survives a defect here. A release does not have it.
+    #[cfg(not(fuzzing))]
+    debug_assert!(!datagram.starts_with(b"OPTIONS sip:planted-panic@"), "a planted panic");
     let (scanned, beyond) = scan::split(datagram, MAX_SCANNED);
     // Line ends before the start line are ignored (RFC 3261, 7.5).
     let blank = scan::find_where(scanned, |byte| !matches!(byte, b'\r' | b'\n'))

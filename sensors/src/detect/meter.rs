@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
 
 /// A rate limit by the generic cell rate algorithm: a burst, then one event each interval.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rate {
     /// Interval of the sustained rate.
     pub every: Duration,

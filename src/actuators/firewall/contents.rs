@@ -8,6 +8,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::time::Timestamp;
 use projections::feeds::Dropped;
+use serde::{Deserialize, Serialize};
 
 use super::ranges::{Ranges, canonical, family, single};
 use super::sets::Family;
@@ -17,7 +18,7 @@ use super::sets::Family;
 const BUILT_IN_NEVER_BLOCK: [&str; 5] = ["127.0.0.0/8", "0.0.0.0/32", "::1/128", "::/128", "fe80::/10"];
 
 /// Everything that the kernel shall hold.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Desired {
     /// Dropped until then.
     pub blocked: BTreeMap<IpAddr, Timestamp>,
@@ -39,12 +40,13 @@ pub struct Desired {
     /// Flooded protected addresses, and until when unknown sources are rationed there.
     pub flooded: BTreeMap<IpAddr, Timestamp>,
     /// Addresses of blocklist feeds, dropped unless another list contains them; `None`: the kernel
-    /// keeps what it has.
+    /// keeps what it has. They are many and rarely change, so they are not encoded with the rest.
+    #[serde(skip)]
     pub feeds: Option<Arc<Dropped>>,
 }
 
 /// One step. Steps are idempotent; of several steps about one address the last holds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// Drop an address on the ports that blocks close, from now on, for so long.
     Block {

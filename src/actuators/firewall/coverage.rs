@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use super::layout::{DeviceName, Layout, MAX_DEVICES};
 use super::links::{Kind, Link};
 
@@ -12,7 +14,7 @@ use super::links::{Kind, Link};
 const NAMED: usize = 12;
 
 /// A device of the configuration that is hooked.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Covered {
     /// The device.
     pub device: DeviceName,

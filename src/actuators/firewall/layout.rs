@@ -6,6 +6,7 @@ use std::fmt;
 
 use log_format::event::PortRange;
 use projections::decide::MAX_PORT_RANGES;
+use serde::{Deserialize, Serialize};
 
 use super::sets::List;
 
@@ -48,8 +49,17 @@ pub enum LayoutError {
 }
 
 /// The name of a network device.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String")]
 pub struct DeviceName(String);
+
+impl TryFrom<String> for DeviceName {
+    type Error = LayoutError;
+
+    fn try_from(name: String) -> Result<Self, LayoutError> {
+        Self::try_new(&name)
+    }
+}
 
 impl DeviceName {
     /// Checks the name.
@@ -104,7 +114,7 @@ impl Default for TableName {
 }
 
 /// Which packets the rules are about; it follows the cluster's settings.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
     /// The ports that soft blocks, and blocks of single ports, close.
     pub sip_ports: Vec<PortRange>,
@@ -115,7 +125,7 @@ pub struct Traffic {
 }
 
 /// What each source may have only so much of.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Shaped {
     /// Files over TFTP.
     pub tftp: bool,
@@ -124,7 +134,7 @@ pub struct Shaped {
 }
 
 /// Whether an XDP program drops before nftables does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum UseFastPath {
     /// On every named device on which it can be had.
     Auto,
@@ -134,7 +144,8 @@ pub enum UseFastPath {
 }
 
 /// Where the firewall looks at packets, and at which.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Unchecked", into = "Unchecked")]
 pub struct Layout {
     devices: Vec<DeviceName>,
     table: TableName,
@@ -144,6 +155,35 @@ pub struct Layout {
     /// The lists of those that are nearly always empty which hold something: the others have no
     /// rule, for each rule makes every packet dearer.
     awake: BTreeSet<List>,
+}
+
+/// A layout on its way from another process.
+#[derive(Serialize, Deserialize)]
+struct Unchecked {
+    devices: Vec<String>,
+    table: String,
+    traffic: Traffic,
+    fast_path: UseFastPath,
+    is_everywhere: bool,
+}
+
+impl From<Layout> for Unchecked {
+    fn from(Layout { devices, table, traffic, fast_path, is_everywhere, awake: _ }: Layout) -> Self {
+        let devices = devices.into_iter().map(|device| device.0).collect();
+        Self { devices, table: table.0, traffic, fast_path, is_everywhere }
+    }
+}
+
+impl TryFrom<Unchecked> for Layout {
+    type Error = LayoutError;
+
+    fn try_from(unchecked: Unchecked) -> Result<Self, LayoutError> {
+        let Unchecked { devices, table, traffic, fast_path, is_everywhere } = unchecked;
+        let devices: Vec<&str> = devices.iter().map(String::as_str).collect();
+        let layout = Self::try_new(&devices, TableName::try_new(&table)?, &traffic.sip_ports)?;
+        let layout = layout.with_traffic(traffic)?.with_fast_path(fast_path);
+        Ok(if is_everywhere { layout.everywhere() } else { layout })
+    }
 }
 
 impl Layout {
@@ -373,5 +413,17 @@ mod tests {
             Layout::try_new(&["wan1", "wan0", "wan1"], TableName::default(), &[ports(5060, 5060)]).unwrap();
         let names: Vec<&str> = layout.devices().iter().map(DeviceName::get).collect();
         assert_eq!(names, ["wan0", "wan1"]);
+    }
+
+    #[test]
+    fn a_layout_from_another_process_is_checked_again() {
+        use log_format::codec::{decode_state, encode_state};
+        let layout = Layout::default().everywhere().with_fast_path(UseFastPath::Auto);
+        assert_eq!(decode_state(&encode_state(&layout).unwrap()), Ok(layout.clone()));
+        let table = Unchecked { table: "a; flush ruleset".to_owned(), ..layout.clone().into() };
+        let device = Unchecked { devices: vec!["a\"".to_owned()], ..layout.into() };
+        for bad in [table, device] {
+            assert!(decode_state::<Layout>(&encode_state(&bad).unwrap()).is_err());
+        }
     }
 }

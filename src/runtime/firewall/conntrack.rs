@@ -1,5 +1,5 @@
-//! Thread that deletes blocked sources from connection tracking, so that their open connections
-//! end. Blocks do not wait for it, and it uses at most a twentieth of a core.
+//! Ends the open connections of blocked sources, in a process that runs only while there are new
+//! blocks. Blocks do not wait for it, and it uses at most a twentieth of a core.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -8,7 +8,13 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
 use actuators::firewall::Flows;
+use anyhow::anyhow;
 use log_format::event::PortRange;
+
+use super::process::in_words;
+use crate::runtime::workers::job::Job;
+use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::{Worker, Workers};
 
 /// Sources in the queue at most; the connections of further ones time out.
 const MAX_WAITING: usize = 4_096;
@@ -16,35 +22,56 @@ const MAX_WAITING: usize = 4_096;
 const TOGETHER: Duration = Duration::from_millis(100);
 /// How much longer a pause is than the work before it.
 const PAUSE_FACTOR: u32 = 20;
+/// How long the process waits for further blocks.
+const IDLE: Duration = Duration::from_secs(30);
 
 /// A source, and the ports to which its connections end; none: all.
 pub(crate) type Blocked = (IpAddr, Arc<[PortRange]>);
 
-/// Starts the thread; it ends with the last sender.
-pub(crate) fn start() -> std::io::Result<SyncSender<Blocked>> {
+/// Starts the thread that feeds the process; it ends with the last sender.
+pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked>> {
     let (sender, blocked) = sync_channel(MAX_WAITING);
-    std::thread::Builder::new().name("flows".to_owned()).spawn(move || run(&blocked))?;
+    std::thread::Builder::new().name("flows".to_owned()).spawn(move || run(&workers, &blocked))?;
     Ok(sender)
 }
 
-fn run(blocked: &Receiver<Blocked>) {
-    let mut pause = TOGETHER;
-    while let Ok((first, ports)) = blocked.recv() {
+fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
+    let (mut pause, mut worker) = (TOGETHER, None);
+    loop {
+        let next = blocked.recv_timeout(IDLE).or_else(|_| {
+            worker = None;
+            blocked.recv()
+        });
+        let Ok((first, ports)) = next else { return };
         std::thread::park_timeout(pause);
+        let started = worker.take().map_or_else(|| workers.start(&Job::Flows, &(), None), Ok);
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
         let begun = Instant::now();
-        match Flows::open().and_then(|mut flows| flows.end(&sources, &ports)) {
-            Ok(0) => {}
-            Ok(ended) => tracing::debug!(ended, "connection tracking forgot flows of blocked sources"),
+        match started.and_then(|mut started| Ok((end(&mut started, &sources, &ports)?, started))) {
+            Ok((ended, started)) => {
+                tracing::debug!(ended, "connection tracking forgot flows of blocked sources");
+                worker = Some(started);
+            }
             Err(error) => {
-                let error = anyhow::Error::from(error);
-                tracing::debug!(
-                    error = format!("{error:#}"),
-                    "flows of blocked sources time out by themselves"
-                );
+                let error = format!("{error:#}");
+                tracing::debug!(error, "flows of blocked sources time out by themselves");
             }
         }
         pause = TOGETHER.max(begun.elapsed().saturating_mul(PAUSE_FACTOR));
     }
+}
+
+fn end(worker: &mut Worker, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> anyhow::Result<usize> {
+    worker.orders.send(&(sources, ports))?;
+    worker.reports.receive::<Result<usize, String>>()?.map_err(|why| anyhow!(why))
+}
+
+/// The process's side.
+pub(crate) fn serve() -> anyhow::Result<()> {
+    let Link { mut orders, mut reports } = Starting::begin::<()>(&Job::Flows)?.0.confine()?;
+    while let Ok((sources, ports)) = orders.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
+        reports.send(&Flows::open().and_then(|mut flows| flows.end(&sources, &ports)).map_err(in_words))?;
+    }
+    Ok(())
 }

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use actuators::firewall::{Drift, DropCount, Firewall, SetFill, TableState};
+use actuators::firewall::{Drift, DropCount, SetFill, TableState};
 use actuators::xdp::FastPathState;
 use api::ports::{DriftMeasure, DropMeasure, TableMeasure};
 
+use super::process::{Counts, FirewallProcess};
 use crate::runtime::handle::HostHandle;
 
 /// How often the kernel's counters are read.
@@ -31,38 +32,41 @@ impl Counters {
     }
 
     /// Reads them if that is due.
-    pub(crate) fn read(&mut self, firewall: Option<&mut Firewall>, host: &HostHandle) {
+    pub(crate) fn read(
+        &mut self,
+        firewall: Option<&mut FirewallProcess>,
+        host: &HostHandle,
+    ) -> anyhow::Result<()> {
         if !self.are_due(host) {
-            return;
+            return Ok(());
         }
         let now = host.clocks.now();
         self.next = now.monotonic + COUNT_EVERY;
-        let Some(firewall) = firewall else { return };
-        let state = firewall.fast_path();
+        let Some(firewall) = firewall else { return Ok(()) };
+        let Counts { fast_path: state, fast_path_drops, fills, drops } = firewall.counts(now.wall)?;
         self.fast_path_text = match &state {
             FastPathState::Off => String::new(),
             FastPathState::Unavailable { .. } => state.to_string(),
-            FastPathState::Loaded { .. } => {
-                format!("{state}; {} packets dropped", firewall.fast_path_drops())
-            }
+            FastPathState::Loaded { .. } => format!("{state}; {fast_path_drops} packets dropped"),
         };
-        let sets = firewall.fills(now.wall).into_iter().map(|SetFill { set, held, size }| TableMeasure {
-            name: set,
+        let sets = fills.into_iter().map(|SetFill { set, held, size }| TableMeasure {
+            name: set.to_owned(),
             held: u64::try_from(held).unwrap_or(u64::MAX),
             capacity: u64::from(size),
         });
         let mut measures = host.state.measures.firewall();
         measures.sets = sets.collect();
-        match firewall.drops() {
+        match drops {
             Ok(drops) => measures.drops = drops.into_iter().map(drop_measure).collect(),
             // The table may be gone for a moment: the next convergence rebuilds it.
-            Err(error) => tracing::debug!(error = format!("{:#}", anyhow::Error::from(error)), "count drops"),
+            Err(error) => tracing::debug!(error, "count drops"),
         }
         drop(measures);
         if state != self.fast_path {
             tracing::info!(%state, "firewall");
             self.fast_path = state;
         }
+        Ok(())
     }
 }
 

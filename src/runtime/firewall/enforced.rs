@@ -1,18 +1,20 @@
 //! Informs the sensors which sources the kernel drops, so that they skip these packets early.
 //!
-//! A sensor learns of a change before its next packet: an attacker who is released counts as a new
-//! source from his first attempt. A sensor whose queue is full treats all sources as not blocked
-//! until the next convergence sends the complete list.
+//! A sensor learns of a change at once: an attacker who is released counts as a new source from his
+//! next attempt. A sensor whose queue is full treats all sources as not blocked until the next
+//! convergence sends the complete list.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use actuators::firewall::Change;
 use log_format::time::Timestamp;
 use sensors::Engine;
+use serde::{Deserialize, Serialize};
 
 /// Updates in the queue of one sensor.
 const MAX_UPDATES: usize = 1_024;
@@ -21,7 +23,7 @@ const MAX_UPDATES: usize = 1_024;
 pub(crate) type SourceChange = (IpAddr, SourceState);
 
 /// What the kernel does with a source's packets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SourceState {
     /// Drops all of them until this time.
     Dropped(Timestamp),
@@ -32,7 +34,7 @@ pub(crate) enum SourceState {
 }
 
 /// An update for sensors.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum BlockUpdate {
     /// These sources changed.
     Changed(Arc<[SourceChange]>),
@@ -45,7 +47,6 @@ pub(crate) enum BlockUpdate {
 struct Subscription {
     sender: SyncSender<BlockUpdate>,
     is_behind: Arc<AtomicBool>,
-    has_updates: Arc<AtomicBool>,
 }
 
 /// Sends updates, on the firewall's thread.
@@ -59,11 +60,9 @@ impl BlockFeed {
     pub(crate) fn subscribe(&self) -> Subscriber {
         let (sender, updates) = sync_channel(MAX_UPDATES);
         let is_behind = Arc::new(AtomicBool::new(false));
-        let has_updates = Arc::new(AtomicBool::new(false));
-        let subscription =
-            Subscription { sender, is_behind: Arc::clone(&is_behind), has_updates: Arc::clone(&has_updates) };
+        let subscription = Subscription { sender, is_behind: Arc::clone(&is_behind) };
         self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner).push(subscription);
-        Subscriber { updates, is_behind, has_updates }
+        Subscriber { updates, is_behind }
     }
 
     /// Sends an update to every sensor.
@@ -72,7 +71,6 @@ impl BlockFeed {
             if subscription.sender.try_send(update.clone()).is_err() {
                 subscription.is_behind.store(true, Ordering::Release);
             }
-            subscription.has_updates.store(true, Ordering::Release);
         }
     }
 
@@ -101,48 +99,44 @@ impl BlockFeed {
     }
 }
 
-/// Receives updates, on a sensor's thread.
+/// Receives the updates for one sensor.
 pub(crate) struct Subscriber {
     updates: Receiver<BlockUpdate>,
     is_behind: Arc<AtomicBool>,
-    has_updates: Arc<AtomicBool>,
 }
 
 impl Subscriber {
-    /// Whether updates wait. Cheap enough to call for each packet.
-    #[inline]
-    pub(crate) fn has_updates(&self) -> bool {
-        self.has_updates.load(Ordering::Relaxed)
-    }
-
-    /// Applies the waiting updates to an engine.
-    pub(crate) fn apply(&self, engine: &mut Engine, now: Timestamp) {
-        self.has_updates.store(false, Ordering::Release);
+    /// Waits for the next update, at most this long.
+    pub(crate) fn next(&mut self, within: Duration) -> Option<BlockUpdate> {
         if self.is_behind.swap(false, Ordering::Acquire) {
-            while self.updates.try_recv().is_ok() {}
-            engine.set_enforcing(false);
-            engine.mark_all_unblocked();
+            self.updates.try_iter().for_each(drop);
+            return Some(BlockUpdate::Nothing);
         }
-        for update in self.updates.try_iter() {
-            match update {
-                BlockUpdate::Changed(changed) => {
-                    for (source, state) in changed.iter() {
-                        match state {
-                            SourceState::Dropped(until) => engine.mark_blocked(*source, now, *until),
-                            SourceState::Watched => engine.mark_partly_blocked(*source),
-                            SourceState::Released => engine.mark_unblocked(*source),
-                        }
+        self.updates.recv_timeout(within).ok()
+    }
+}
+
+impl BlockUpdate {
+    /// Applies the update to a sensor's engine.
+    pub(crate) fn apply(&self, engine: &mut Engine, now: Timestamp) {
+        match self {
+            Self::Changed(changed) => {
+                for (source, state) in changed.iter() {
+                    match state {
+                        SourceState::Dropped(until) => engine.mark_blocked(*source, now, *until),
+                        SourceState::Watched => engine.mark_partly_blocked(*source),
+                        SourceState::Released => engine.mark_unblocked(*source),
                     }
                 }
-                BlockUpdate::All(blocked) => {
-                    engine.set_enforcing(true);
-                    engine.retain_blocked(|source| blocked.contains_key(&source));
-                    blocked.iter().for_each(|(source, until)| engine.mark_blocked(*source, now, *until));
-                }
-                BlockUpdate::Nothing => {
-                    engine.set_enforcing(false);
-                    engine.mark_all_unblocked();
-                }
+            }
+            Self::All(blocked) => {
+                engine.set_enforcing(true);
+                engine.retain_blocked(|source| blocked.contains_key(&source));
+                blocked.iter().for_each(|(source, until)| engine.mark_blocked(*source, now, *until));
+            }
+            Self::Nothing => {
+                engine.set_enforcing(false);
+                engine.mark_all_unblocked();
             }
         }
     }
@@ -156,6 +150,10 @@ mod tests {
 
     fn address(last: u8) -> IpAddr {
         IpAddr::from([192, 0, 2, last])
+    }
+
+    fn apply(subscriber: &mut Subscriber, engine: &mut Engine, now: Timestamp) {
+        std::iter::from_fn(|| subscriber.next(Duration::ZERO)).for_each(|update| update.apply(engine, now));
     }
 
     /// How many of ten sources the engine skips.
@@ -174,11 +172,11 @@ mod tests {
     #[test]
     fn a_sensor_skips_exactly_the_blocked_sources() {
         let (feed, now) = (BlockFeed::default(), Timestamp::from_seconds(1_000));
-        let until = now.after(std::time::Duration::from_secs(60));
-        let (subscriber, mut engine) = (feed.subscribe(), Engine::new(Policy::default(), [7; 16]));
+        let until = now.after(Duration::from_secs(60));
+        let (mut subscriber, mut engine) = (feed.subscribe(), Engine::new(Policy::default(), [7; 16]));
         let mut skipped = |update: BlockUpdate| {
             feed.send(&update);
-            subscriber.apply(&mut engine, now);
+            apply(&mut subscriber, &mut engine, now);
             passed(&mut engine, now)
         };
         let changed = |change: SourceChange| BlockUpdate::Changed(Arc::from([change]));
@@ -200,16 +198,16 @@ mod tests {
     #[test]
     fn a_sensor_with_a_full_queue_skips_nothing_until_the_next_complete_list() {
         let (feed, now) = (BlockFeed::default(), Timestamp::from_seconds(1_000));
-        let until = now.after(std::time::Duration::from_secs(60));
-        let (subscriber, mut engine) = (feed.subscribe(), Engine::new(Policy::default(), [7; 16]));
+        let until = now.after(Duration::from_secs(60));
+        let (mut subscriber, mut engine) = (feed.subscribe(), Engine::new(Policy::default(), [7; 16]));
         let all = BlockUpdate::All(Arc::new(BTreeMap::from([(address(1), until)])));
         for _ in 0..=MAX_UPDATES {
             feed.send(&all);
         }
-        subscriber.apply(&mut engine, now);
+        apply(&mut subscriber, &mut engine, now);
         assert_eq!(passed(&mut engine, now), 0);
         feed.send(&all);
-        subscriber.apply(&mut engine, now);
+        apply(&mut subscriber, &mut engine, now);
         assert_eq!(passed(&mut engine, now), 1);
     }
 }

@@ -1,6 +1,6 @@
 //! The firewall's thread: brings provisional blocks of the sensors and decisions of the log to the
-//! kernel, in batches. It compares the kernel with the whole plan at its start, every 30 s, and
-//! after errors or lost commands.
+//! firewall's process, in batches. It compares the kernel with the whole plan at its start, every
+//! 30 s, and after errors or lost commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use actuators::firewall::{Applied, Change, Desired, Enforcement, Firewall, Layout, TableState};
+use actuators::firewall::{Applied, Change, Desired, Enforcement, Layout, TableState};
 use ipnet::IpNet;
 use log_format::event::{EnforcementMode, PortRange};
 use log_format::ids::LogIndex;
@@ -27,13 +27,15 @@ use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
 use super::kernel_changes::{kernel_changes, traffic, without_refused};
 use super::layout::suited_to_bridges;
 use super::local_switch::LocalSwitch;
+use super::process::FirewallProcess;
 use super::provisional::ProvisionalBlocks;
 use super::rations::Rations;
 use super::status::{FirewallStatus, Report, state_of, why_watching};
 use crate::config::{Config, OnStop};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::recent_registrations;
-use crate::runtime::system;
+use crate::runtime::urgent::Urgent;
+use crate::runtime::workers::Workers;
 
 /// How often the kernel is compared with the plan.
 const CONVERGE_EVERY: Duration = Duration::from_secs(30);
@@ -52,12 +54,13 @@ enum Taken {
 struct FirewallWorker {
     orders: CommandReceiver,
     host: Arc<HostHandle>,
+    workers: Arc<Workers>,
     shared: Arc<FirewallStatus>,
     /// Whether the kernel has matched the plan once: later differences count as drift.
     has_converged: bool,
     layout: Layout,
     /// `None` if it is switched off or could not be opened.
-    firewall: Option<Firewall>,
+    firewall: Option<FirewallProcess>,
     is_enabled: bool,
     on_stop: OnStop,
     switch: LocalSwitch,
@@ -93,6 +96,7 @@ struct FirewallWorker {
 
 /// Start values of the thread.
 pub(crate) struct Setup {
+    pub(crate) workers: Arc<Workers>,
     pub(crate) layout: Layout,
     /// Ports that a block closes besides those of SIP.
     pub(crate) block_ports: Vec<PortRange>,
@@ -106,8 +110,9 @@ pub(crate) fn start(
     host: Arc<HostHandle>,
     setup: Setup,
     block_feed: BlockFeed,
+    urgent: &Urgent,
 ) -> std::io::Result<(FirewallHandle, Arc<FirewallStatus>, JoinHandle<()>)> {
-    let Setup { layout, block_ports, never_block } = setup;
+    let Setup { workers, layout, block_ports, never_block } = setup;
     let (sender, orders) = FirewallHandle::channel();
     let shared = Arc::new(FirewallStatus::default());
     let layout = suited_to_bridges(layout, config);
@@ -120,7 +125,8 @@ pub(crate) fn start(
         is_enabled: config.firewall.enabled,
         on_stop: config.firewall.on_stop,
         switch: LocalSwitch::new(&config.data),
-        flows: conntrack::start()?,
+        flows: conntrack::start(Arc::clone(&workers))?,
+        workers,
         closed_ports: layout.traffic().block_ports.as_slice().into(),
         layout,
         never_block,
@@ -140,19 +146,20 @@ pub(crate) fn start(
         block_feed,
         counters: Counters::new(),
     };
-    let thread = std::thread::Builder::new().name("firewall".to_owned()).spawn(move || actuator.run())?;
+    let thread = urgent.spawn("firewall".to_owned(), move || actuator.run())?;
     Ok((sender, shared, thread))
 }
 
 impl FirewallWorker {
     fn run(mut self) {
-        system::raise_priority();
         self.look_at_switch();
         self.open();
         loop {
             self.look_at_switch();
             self.follow_devices();
-            self.counters.read(self.firewall.as_mut(), &self.host);
+            if let Err(error) = self.counters.read(self.firewall.as_mut(), &self.host) {
+                self.fail(&error);
+            }
             self.publish();
             self.load_countries();
             // Loading continues only with an open firewall.
@@ -187,8 +194,8 @@ impl FirewallWorker {
 
     fn stop(&mut self) {
         let firewall = self.firewall.take().filter(|_| self.on_stop == OnStop::Open);
-        if let Some(Err(error)) = firewall.map(Firewall::remove) {
-            self.fail(&error.into());
+        if let Some(Err(error)) = firewall.map(FirewallProcess::remove) {
+            self.fail(&error);
         }
     }
 
@@ -214,8 +221,8 @@ impl FirewallWorker {
             return;
         }
         tracing::warn!(switch = ?self.switch.switch(), "palisade panic-open changed whether this host drops packets");
-        if let Some(Err(error)) = self.firewall.take().map(Firewall::remove) {
-            self.fail(&error.into());
+        if let Some(Err(error)) = self.firewall.take().map(FirewallProcess::remove) {
+            self.fail(&error);
         }
         self.provisional.clear();
         self.rations.clear();
@@ -227,7 +234,7 @@ impl FirewallWorker {
         if !self.may_drop() {
             return;
         }
-        match Firewall::open(self.layout.clone()) {
+        match FirewallProcess::open(&self.workers, &self.layout) {
             Ok(firewall) => {
                 match firewall.mode() {
                     mode @ Enforcement::Enforcing { .. } => tracing::info!(%mode, "firewall"),
@@ -237,7 +244,7 @@ impl FirewallWorker {
                 }
                 self.firewall = Some(firewall);
             }
-            Err(error) => self.fail(&error.into()),
+            Err(error) => self.fail(&error),
         }
     }
 
@@ -335,7 +342,6 @@ impl FirewallWorker {
             Ok(Applied { refused, .. }) if refused.is_empty() => Ok(()),
             Ok(_) => Err(NotTaken::Failing("too many tests at once".to_owned())),
             Err(error) => {
-                let error = error.into();
                 self.fail(&error);
                 Err(NotTaken::Failing(format!("{error:#}")))
             }
@@ -371,7 +377,7 @@ impl FirewallWorker {
                     self.end_flows(&dropped);
                 }
                 Err(error) => {
-                    self.fail(&error.into());
+                    self.fail(&error);
                     return Taken::No;
                 }
             }
@@ -399,6 +405,9 @@ impl FirewallWorker {
         let is_new = was_closed || has_mode_changed;
         if is_new {
             self.set_countries();
+            if self.firewall.is_none() && self.may_drop() {
+                return;
+            }
         }
         if let Err(error) = self.try_converge(plan, now) {
             return self.fail(&error);
@@ -429,7 +438,7 @@ impl FirewallWorker {
                     tracing::debug!(v4, v6, "feed addresses loaded into nftables");
                 }
             }
-            Err(error) => self.fail(&error.into()),
+            Err(error) => self.fail(&error),
         }
     }
 
@@ -514,8 +523,10 @@ impl FirewallWorker {
         let v4 = v4.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
         let v6 = v6.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
         let is_watching = self.watching.is_some();
-        firewall.set_countries(v4.chain(v6).filter(|_| !is_watching));
-        self.loads_countries_since = Some(self.host.clocks.now().monotonic);
+        match firewall.set_countries(v4.chain(v6).filter(|_| !is_watching).collect()) {
+            Ok(()) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
+            Err(error) => self.fail(&error),
+        }
     }
 
     /// Loads a few networks at a time, so that no block waits for them.
@@ -529,7 +540,7 @@ impl FirewallWorker {
                 tracing::debug!(networks, ?took, "country networks loaded into nftables");
             }
             Ok(_) => {}
-            Err(error) => self.fail(&error.into()),
+            Err(error) => self.fail(&error),
         }
     }
 
@@ -545,7 +556,7 @@ impl FirewallWorker {
         self.block_feed.send(&BlockUpdate::Nothing);
         self.is_loading = false;
         self.loads_countries_since = None;
-        self.firewall = None; // The next attempt opens a new socket and reads the table again.
+        self.firewall = None; // The next attempt starts a new process and reads the table again.
         self.next_converge = self.host.clocks.now().monotonic + RETRY_EVERY;
         self.is_plan_asked = false;
     }
@@ -577,7 +588,7 @@ impl FirewallWorker {
                 tracing::info!(mode = %firewall.mode(), "network devices came or went");
                 self.ask_for_plan(); // The table's content is read again.
             }
-            Err(error) => self.fail(&error.into()),
+            Err(error) => self.fail(&error),
         }
     }
 
@@ -590,7 +601,7 @@ impl FirewallWorker {
             (None, None) if !self.may_drop() => (FirewallMode::WatchOnly, self.switch.text()),
             (None, None) => (FirewallMode::Failing, "not opened yet".to_owned()),
             (None, Some(firewall)) => {
-                state_of(&firewall.mode(), self.watching.as_deref(), &self.counters.fast_path_text)
+                state_of(firewall.mode(), self.watching.as_deref(), &self.counters.fast_path_text)
             }
         };
         let (provisional, switch) = (self.provisional.count(), self.switch.switch().cloned());

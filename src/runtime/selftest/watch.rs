@@ -3,14 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use etherparse::{LaxNetSlice, LaxSlicedPacket, TransportSlice};
 use log_format::event::PortRange;
 use sensors::{Frame, LinkType, LiveCapture};
+use serde::{Deserialize, Serialize};
 
 use super::asker::numbers_of;
+use crate::runtime::workers::channel::Sender;
+use crate::runtime::workers::job::Job;
+use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::{Worker, Workers};
 
 /// Devices at most.
 const MAX_DEVICES: usize = 32;
@@ -23,37 +27,55 @@ const COOKED: [usize; 2] = [16, 20];
 
 type Seen = BTreeMap<u32, BTreeSet<SocketAddr>>;
 
-/// Captures requests until it is dropped.
+/// What a worker looks for.
+#[derive(Serialize, Deserialize)]
+struct Wanted {
+    ports: Vec<PortRange>,
+    token: [u8; 16],
+}
+
+/// Captures requests until it is dropped, with a worker for each device.
 pub(super) struct Watch {
     seen: Arc<Mutex<Seen>>,
-    stop: Arc<AtomicBool>,
-    /// Whether at least one device could be opened.
-    pub(super) is_open: bool,
+    /// A worker ends with its channel.
+    workers: Vec<Sender>,
 }
 
 impl Watch {
     /// Opens the devices. Blocks until packets are captured.
-    pub(super) fn open(devices: &[String], ports: &[PortRange], token: [u8; 16]) -> Self {
-        let mut watch = Self { seen: Arc::default(), stop: Arc::default(), is_open: false };
+    pub(super) fn open(
+        workers: &Arc<Workers>,
+        devices: &[String],
+        ports: Vec<PortRange>,
+        token: [u8; 16],
+    ) -> Self {
+        let (mut watch, wanted) =
+            (Self { seen: Arc::default(), workers: Vec::new() }, Wanted { ports, token });
         for device in devices.iter().take(MAX_DEVICES) {
-            let capture = match LiveCapture::open(device, ports) {
-                Ok(capture) => capture,
-                Err(error) => {
-                    let error = anyhow::Error::from(error);
-                    tracing::warn!(
-                        device,
-                        error = format!("{error:#}"),
-                        "cannot capture the packets of a test on this device"
-                    );
-                    continue;
-                }
-            };
-            let (seen, stop) = (Arc::clone(&watch.seen), Arc::clone(&watch.stop));
-            let run = move || look(capture, &token, &seen, &stop);
-            let started = std::thread::Builder::new().name("selftest".to_owned()).spawn(run);
-            watch.is_open |= started.is_ok();
+            let started = workers.start(&Job::Selftest(device.clone()), &wanted, None);
+            if let Err(error) = started.and_then(|worker| watch.follow(worker)) {
+                let error = format!("{error:#}");
+                tracing::warn!(device, error, "cannot capture the packets of a test on this device");
+            }
         }
         watch
+    }
+
+    fn follow(&mut self, worker: Worker) -> anyhow::Result<()> {
+        let (seen, Worker { orders, mut reports, listed }) = (Arc::clone(&self.seen), worker);
+        std::thread::Builder::new().name("selftest".to_owned()).spawn(move || {
+            while let Ok((number, source)) = reports.receive() {
+                note(&mut seen.lock().unwrap_or_else(PoisonError::into_inner), number, source);
+            }
+            drop(listed);
+        })?;
+        self.workers.push(orders);
+        Ok(())
+    }
+
+    /// Whether at least one device could be opened.
+    pub(super) const fn is_open(&self) -> bool {
+        !self.workers.is_empty()
     }
 
     /// The source addresses so far, by system.
@@ -62,24 +84,21 @@ impl Watch {
     }
 }
 
-impl Drop for Watch {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-    }
-}
-
-fn look(mut capture: LiveCapture, token: &[u8; 16], seen: &Mutex<Seen>, stop: &AtomicBool) {
-    while !stop.load(Ordering::Relaxed) {
-        match capture.next() {
-            Ok(Some(frame)) => {
-                if let Some((number, source)) = question_in(&frame, token) {
-                    note(&mut seen.lock().unwrap_or_else(PoisonError::into_inner), number, source);
-                }
-            }
-            Ok(None) => {}
-            Err(_) => return, // The device is gone; the others continue.
+/// The worker's side: reports the requests on this device until the host closes the channel.
+pub(crate) fn look(device: &str) -> anyhow::Result<()> {
+    let (starting, Wanted { ports, token }) = Starting::begin(&Job::Selftest(device.to_owned()))?;
+    let mut capture = match LiveCapture::open(device, &ports) {
+        Ok(capture) => capture,
+        Err(error) => return starting.give_up(error),
+    };
+    let Link { mut orders, mut reports } = starting.confine()?;
+    let closed = std::thread::Builder::new().spawn(move || orders.receive::<()>())?;
+    while !closed.is_finished() {
+        if let Some(question) = capture.next()?.and_then(|frame| question_in(&frame, &token)) {
+            reports.send(&question)?;
         }
     }
+    Ok(())
 }
 
 fn note(seen: &mut Seen, number: u32, source: SocketAddr) {

@@ -10,8 +10,6 @@ use std::time::Duration;
 use sensors::hep::{self, ParseError, Report};
 use socket2::{Domain, SockRef, Socket, Type};
 
-use crate::config::{HepConfig, SharedKey};
-
 /// How long [`Listener::next`] waits, so that its caller can do other work.
 const WAIT: Duration = Duration::from_millis(50);
 /// The socket's buffer while the engine is busy: some thousand reports.
@@ -24,8 +22,15 @@ const COMPLAIN_EVERY: Duration = Duration::from_secs(60);
 /// The socket that receives reports.
 pub(crate) struct Listener {
     socket: UdpSocket,
-    key: Option<SharedKey>,
+    key: Option<Vec<u8>>,
     datagram: Box<[u8]>,
+}
+
+/// What a sender claims to be a report.
+pub(crate) struct Datagram<'a> {
+    bytes: &'a [u8],
+    sender: SocketAddr,
+    key: Option<&'a [u8]>,
 }
 
 /// Why a report is refused.
@@ -56,20 +61,26 @@ fn bind_ahead(address: SocketAddr) -> std::io::Result<UdpSocket> {
     Ok(socket.into())
 }
 
+/// Binds the socket for reports.
+pub(crate) fn bind(address: SocketAddr) -> std::io::Result<UdpSocket> {
+    let socket = match UdpSocket::bind(address) {
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bind_ahead(address)?,
+        bound => bound?,
+    };
+    socket.set_read_timeout(Some(WAIT))?;
+    // The system may allow less.
+    let _ = SockRef::from(&socket).set_recv_buffer_size(BUFFER);
+    Ok(socket)
+}
+
 impl Listener {
-    pub(crate) fn bind(config: &HepConfig) -> std::io::Result<Self> {
-        let socket = match UdpSocket::bind(config.listen) {
-            Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bind_ahead(config.listen)?,
-            bound => bound?,
-        };
-        socket.set_read_timeout(Some(WAIT))?;
-        // The system may allow less.
-        let _ = SockRef::from(&socket).set_recv_buffer_size(BUFFER);
-        Ok(Self { socket, key: config.key.clone(), datagram: vec![0; MAX_DATAGRAM].into() })
+    /// Listens on a socket of [`bind`] for reports with this key.
+    pub(crate) fn new(socket: UdpSocket, key: Option<Vec<u8>>) -> Self {
+        Self { socket, key, datagram: vec![0; MAX_DATAGRAM].into() }
     }
 
-    /// The next report; `None` if none arrived within [`WAIT`].
-    pub(crate) fn next(&mut self) -> std::io::Result<Option<Result<Report<'_>, Refused>>> {
+    /// The next datagram; `None` if none arrived within [`WAIT`].
+    pub(crate) fn next(&mut self) -> std::io::Result<Option<Datagram<'_>>> {
         let is_quiet = |error: &std::io::Error| {
             matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
         };
@@ -78,16 +89,20 @@ impl Listener {
             Err(error) if is_quiet(&error) => return Ok(None),
             Err(error) => return Err(error),
         };
-        let datagram = self.datagram.get(..length).unwrap_or_default();
-        Ok(Some(admit(datagram, sender, self.key.as_ref())))
+        let bytes = self.datagram.get(..length).unwrap_or_default();
+        Ok(Some(Datagram { bytes, sender, key: self.key.as_deref() }))
     }
 }
 
-fn admit<'a>(datagram: &'a [u8], sender: SocketAddr, key: Option<&SharedKey>) -> Result<Report<'a>, Refused> {
-    let report = hep::parse(datagram).map_err(|source| Refused::Unreadable { sender, source })?;
-    match key {
-        Some(key) if !is_equal(key.as_bytes(), report.key) => Err(Refused::Key { sender }),
-        Some(_) | None => Ok(report),
+impl<'a> Datagram<'a> {
+    /// Reads the report and checks its key.
+    pub(crate) fn admit(self) -> Result<Report<'a>, Refused> {
+        let Self { bytes, sender, key } = self;
+        let report = hep::parse(bytes).map_err(|source| Refused::Unreadable { sender, source })?;
+        match key {
+            Some(key) if !is_equal(key, report.key) => Err(Refused::Key { sender }),
+            Some(_) | None => Ok(report),
+        }
     }
 }
 
@@ -96,7 +111,7 @@ fn is_equal(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len() && one.iter().zip(other).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0
 }
 
-/// Limits how often refused reports are logged.
+/// Limits how often a problem is logged.
 #[derive(Default)]
 pub(crate) struct Complaints {
     refused: u64,
@@ -104,7 +119,7 @@ pub(crate) struct Complaints {
 }
 
 impl Complaints {
-    /// Counts a refused report. Returns the number since the last log line if one is due.
+    /// Counts the problem. Returns the number since the last log line if one is due.
     pub(crate) fn note(&mut self, now: Duration) -> Option<u64> {
         self.refused += 1;
         if now < self.next {

@@ -4,7 +4,7 @@ use sensors::hep::{Transport, encode};
 use sensors::{Engine, FilterSize, Finding, Policy};
 
 use super::*;
-use crate::config;
+use crate::config::{self, HepConfig, SharedKey};
 
 const REGISTER: &[u8] =
     b"REGISTER sip:pbx SIP/2.0\r\nVia: SIP/2.0/TLS a;branch=z9hG4bK1\r\nUser-Agent: friendly-scanner\r\n\r\n";
@@ -26,6 +26,10 @@ fn report(key: &'static [u8]) -> Report<'static> {
 
 fn sender() -> SocketAddr {
     "127.0.0.1:5".parse().unwrap()
+}
+
+fn admit<'a>(bytes: &'a [u8], sender: SocketAddr, key: Option<&'a SharedKey>) -> Result<Report<'a>, Refused> {
+    Datagram { bytes, sender, key: key.map(SharedKey::as_bytes) }.admit()
 }
 
 fn keyed() -> HepConfig {
@@ -51,8 +55,8 @@ fn a_report_needs_the_key_if_there_is_one() {
 
 #[test]
 fn datagrams_come_over_the_socket() {
-    let mut listener =
-        Listener::bind(&HepConfig { listen: "127.0.0.1:0".parse().unwrap(), ..keyed() }).unwrap();
+    let key = keyed().key.map(|key| key.as_bytes().to_vec());
+    let mut listener = Listener::new(bind("127.0.0.1:0".parse().unwrap()).unwrap(), key);
     let address = listener.socket.local_addr().unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.send_to(&encode(&report(b"wrong")).unwrap(), address).unwrap();
@@ -60,12 +64,12 @@ fn datagrams_come_over_the_socket() {
     let mut taken = Vec::new();
     while taken.len() < 2 {
         if let Some(next) = listener.next().unwrap() {
-            taken.push(next.map(|report| report.payload.to_vec()));
+            taken.push(next.admit().map(|report| report.payload.to_vec()));
         }
     }
     let sender = socket.local_addr().unwrap();
     assert_eq!(taken, [Err(Refused::Key { sender }), Ok(REGISTER.to_vec())]);
-    assert_eq!(listener.next().unwrap(), None);
+    assert!(listener.next().unwrap().is_none());
 }
 
 #[test]

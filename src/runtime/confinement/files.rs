@@ -1,0 +1,103 @@
+//! The files that a process may use, as rules for Landlock.
+
+use std::path::PathBuf;
+
+use api::ports::Guard;
+use landlock::{
+    ABI, Access, AccessFs, BitFlags, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr,
+    RulesetStatus, path_beneath_rules,
+};
+
+/// The rights up to this version are restricted. Later ones are about devices and sockets, which
+/// the filter of system calls covers.
+const VERSION: ABI = ABI::V3;
+/// Where programs such as `nft` and their libraries are.
+const PROGRAMS: [&str; 5] = ["/usr", "/bin", "/sbin", "/lib", "/lib64"];
+/// What these programs and the loader of the XDP program read. Not all of `/etc`: keys are there.
+const FACTS: [&str; 9] = [
+    "/proc",
+    "/sys",
+    "/etc/ld.so.cache",
+    "/etc/nsswitch.conf",
+    "/etc/protocols",
+    "/etc/services",
+    "/etc/ethertypes",
+    "/etc/iproute2",
+    "/etc/localtime",
+];
+
+/// What a process may do with files, besides those that it has open.
+pub(crate) enum Files {
+    /// Nothing.
+    None,
+    /// Run the system's programs, and read what the kernel says.
+    Programs,
+    /// Read what its user may, write only at and below these paths, and run nothing.
+    WriteOnlyIn(Vec<PathBuf>),
+    /// Everything that its user may: Landlock would hide the open files of other programs.
+    All,
+}
+
+/// Restricts the calling thread, and the threads and programs that it starts.
+pub(super) fn restrict(files: &Files) -> anyhow::Result<Guard> {
+    let paths = |paths: &[&str]| paths.iter().map(PathBuf::from).collect::<Vec<_>>();
+    let (read, write) = (AccessFs::ReadFile | AccessFs::ReadDir, AccessFs::from_write(VERSION));
+    let (handled, rules): (BitFlags<AccessFs>, _) = match files {
+        Files::All => return Ok(Guard::Unused),
+        Files::None => (AccessFs::from_all(VERSION), Vec::new()),
+        Files::Programs => (
+            AccessFs::from_all(VERSION),
+            vec![
+                (paths(&PROGRAMS), read | AccessFs::Execute),
+                (paths(&FACTS), read),
+                (paths(&["/dev/null"]), read | write),
+            ],
+        ),
+        Files::WriteOnlyIn(_) if !can_allow_moves() => return Ok(Guard::Unavailable),
+        Files::WriteOnlyIn(places) => (write | AccessFs::Execute, vec![(places.clone(), write)]),
+    };
+    let mut ruleset = Ruleset::default().handle_access(handled)?.create()?;
+    for (paths, access) in rules {
+        // Paths that do not exist are left out.
+        ruleset = ruleset.add_rules(path_beneath_rules(paths, access))?;
+    }
+    Ok(match ruleset.restrict_self()?.ruleset {
+        RulesetStatus::FullyEnforced | RulesetStatus::PartiallyEnforced => Guard::InForce,
+        RulesetStatus::NotEnforced => Guard::Unavailable,
+    })
+}
+
+/// Before Linux 5.19, Landlock forbids moving a file to another folder, whatever the rules say.
+fn can_allow_moves() -> bool {
+    Ruleset::default().set_compatibility(CompatLevel::HardRequirement).handle_access(AccessFs::Refer).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn each_set_of_rules_allows_its_files_and_no_others() {
+        let root = std::env::temp_dir().join(format!("palisade-files-{}", std::process::id()));
+        let (own, other) = (root.join("own"), root.join("other"));
+        fs::create_dir_all(&own).unwrap();
+        fs::write(&other, "a key").unwrap();
+        let check = |files: Files, expected: [bool; 4]| {
+            let tried = || {
+                let guard = restrict(&files).unwrap();
+                let (read, runs) = (fs::read(&other), Command::new("/bin/true").status());
+                let [inside, outside] = [own.join("new"), other.clone()].map(|path| fs::write(path, "a"));
+                (guard, [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()])
+            };
+            let (guard, works) = std::thread::scope(|threads| threads.spawn(tried).join().unwrap());
+            assert_eq!(works, if guard == Guard::InForce { expected } else { [true; 4] });
+        };
+        check(Files::None, [false; 4]);
+        check(Files::Programs, [false, false, false, true]);
+        check(Files::WriteOnlyIn(vec![own.clone()]), [true, true, false, false]);
+        fs::remove_dir_all(root).unwrap();
+    }
+}

@@ -1,0 +1,74 @@
+//! What the host and a sensor's process tell each other.
+
+use std::net::{IpAddr, SocketAddr};
+
+use log_format::event::StrikeDelta;
+use log_format::time::Timestamp;
+use sensors::{Finding, Policy};
+use serde::{Deserialize, Serialize};
+
+use crate::runtime::firewall::enforced::BlockUpdate;
+
+/// What a sensor starts with.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Settings {
+    pub(super) policy: Policy,
+    /// The secret of the proof filter.
+    pub(super) secret: [u8; 16],
+    /// The host's wall clock.
+    pub(super) now: Timestamp,
+    /// What reports of telephone systems must carry.
+    pub(super) key: Option<Vec<u8>>,
+    /// The name of a capture file, for errors.
+    pub(super) file: String,
+}
+
+/// From the host.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Order {
+    Policy(Box<Policy>),
+    Blocks(BlockUpdate),
+}
+
+/// From a sensor.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Report {
+    /// The capture is open, with a buffer of so many MiB.
+    Capturing(i32),
+    Found(Box<Finding>),
+    Strikes(Vec<StrikeDelta>),
+    Registered(Vec<IpAddr>),
+    Counts(Counts),
+    Systems {
+        active: Vec<SocketAddr>,
+        flooded: Vec<IpAddr>,
+    },
+    /// So many packets made a reader panic since the last such report; the last one with this message.
+    Panicked {
+        count: u64,
+        message: String,
+    },
+    /// So many reports of telephone systems were refused; the last one for this reason.
+    Refused {
+        count: u64,
+        reason: String,
+    },
+    /// Something failed, and the sensor goes on.
+    Problem(String),
+    /// The packets have ended, perhaps with an error.
+    Ended(Result<(), String>),
+}
+
+/// What a sensor has counted since its start.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Counts {
+    pub(super) packets: u64,
+    pub(super) sip_messages: u64,
+    pub(super) malformed: u64,
+    /// Packets for which the capture's buffer had no room.
+    pub(super) lost: u64,
+    pub(super) panics: u64,
+    pub(super) evicted: u64,
+    /// Name, entries and capacity of each table.
+    pub(super) tables: Vec<(String, usize, usize)>,
+}

@@ -1,0 +1,60 @@
+//! The launcher: the one process that keeps the capabilities of all jobs, so that a worker can be
+//! started again. All that it reads is the number of a job.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::os::unix::net::UnixStream;
+use std::process::Child;
+use std::time::Duration;
+
+use rustix::thread::CapabilitySet;
+
+use super::channel::{self, Sender};
+use super::job::Job;
+use super::worker::{self, Hello};
+use crate::runtime::confinement::{self, Calls, Files, Rights};
+
+/// Its name on the command line.
+pub(crate) const NAME: &str = "launcher";
+/// How often it collects workers that have ended.
+const COLLECT_EVERY: Duration = Duration::from_secs(2);
+
+/// Starts workers for these jobs until the host closes the socket, and then ends them.
+pub(crate) fn run(jobs: &[Job]) -> anyhow::Result<()> {
+    let requests = worker::begin(NAME)?;
+    let capabilities = jobs.iter().fold(CapabilitySet::empty(), |all, job| all | job.starts_with());
+    let rights = Rights { capabilities, calls: Calls::Launcher, files: Files::All };
+    let hello: Hello = confinement::confine(NAME.to_owned(), &rights).map_err(|error| format!("{error:#}"));
+    let mut host = Sender::new(requests.try_clone()?);
+    host.send(&hello)?;
+    requests.set_read_timeout(Some(COLLECT_EVERY))?;
+    // One at most for each job.
+    let mut running: BTreeMap<u16, Child> = BTreeMap::new();
+    while hello.is_ok() {
+        running.retain(|_, child| matches!(child.try_wait(), Ok(None)));
+        let (number, socket) = match channel::receive_file(&requests) {
+            Ok(request) => request,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
+            Err(_) => break,
+        };
+        let (Some(job), Some(socket)) = (jobs.get(usize::from(number)), socket) else { continue };
+        running.remove(&number).into_iter().for_each(end);
+        running.extend(start(job, socket.into()).map(|child| (number, child)));
+    }
+    running.into_values().for_each(end);
+    Ok(())
+}
+
+/// Tells the host through the socket if the worker cannot be started.
+fn start(job: &Job, socket: UnixStream) -> Option<Child> {
+    let started =
+        socket.try_clone().and_then(|socket| worker::command(socket.into()).arg(job.argument()).spawn());
+    let refusal = |error| Sender::new(socket).send(&Hello::Err(format!("start a process: {error}")));
+    started.map_err(refusal).ok()
+}
+
+fn end(mut child: Child) {
+    // Both fail only if it is gone already.
+    drop(child.kill());
+    drop(child.wait());
+}

@@ -1,0 +1,218 @@
+//! The processes of a host: what each may do, and what it costs when one panics or is killed.
+
+#![cfg(test)]
+#![expect(clippy::disallowed_methods, reason = "tests are shells: they read /proc and send signals")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::ops::Range;
+use std::process::Command;
+
+use log_format::event::PortRange;
+use sensors::LiveCapture;
+use traffic::attackers::AttackOptions;
+use traffic::attackers::guess::{self, GuessOptions, Manner};
+use traffic::namespaces::{Namespaces, Place};
+use traffic::stop::Stop;
+
+use crate::metrics::of_host;
+use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
+use crate::traffic::{Registrar, attack, guessing, with_accounts};
+use crate::wire_cluster::WireCluster;
+
+/// Bits of capabilities (capabilities(7)).
+const NET_ADMIN: u64 = 1 << 12;
+const NET_RAW: u64 = 1 << 13;
+const BPF_AND_PERFMON: u64 = 1 << 39 | 1 << 38;
+const SYS_NICE: u64 = 1 << 23;
+const SYS_PTRACE_AND_DAC_READ_SEARCH: u64 = 1 << 19 | 1 << 2;
+/// A build with debug assertions panics in the SIP reader on this.
+const POISON: &[u8] = b"OPTIONS sip:planted-panic@pbx SIP/2.0\r\nCall-ID: 1\r\nCSeq: 1 OPTIONS\r\n\r\n";
+const POISONED: u32 = 100;
+const HOST: Place = Place::Host1;
+
+fn field(text: &str, name: &str) -> String {
+    let line = text.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+    line.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The live children of a process, by their job.
+fn children(parent: u32) -> BTreeMap<String, u32> {
+    let child = |id: u32| {
+        let status = fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+        let line = fs::read_to_string(format!("/proc/{id}/cmdline")).ok()?;
+        (field(&status, "PPid:") == parent.to_string()).then_some((line.split('\0').nth(2)?.to_owned(), id))
+    };
+    let ids =
+        fs::read_dir("/proc").unwrap().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    ids.filter_map(child).collect()
+}
+
+/// The processes of a host as the kernel lists them, without the one that ends flows for a while.
+fn processes(cluster: &WireCluster) -> BTreeMap<String, u32> {
+    let host = cluster.process_id(HOST);
+    let launcher = children(host)["launcher"];
+    let mut all = children(launcher);
+    all.retain(|job, _| job != "flows");
+    all.extend([("host".to_owned(), host), ("launcher".to_owned(), launcher)]);
+    all
+}
+
+fn signal(name: &str, process: u32) {
+    output_of(Command::new("/usr/bin/kill").args(["-s", name, &process.to_string()]));
+}
+
+/// Sends the passwords with these numbers. The registrar runs only meanwhile: it has the same SIP
+/// reader, and would not survive the planted panic.
+fn guess_from(cluster: &WireCluster, source: IpAddr, numbers: Range<u32>) {
+    let target = SocketAddr::new(HOST.ipv4().unwrap().into(), 5060);
+    let start = move || Registrar::start_at(target, with_accounts(1), None);
+    let _registrar = thread_in(&cluster.network, HOST, start).join().unwrap();
+    let options = GuessOptions {
+        attack: AttackOptions { source: SocketAddr::new(source, 5060), ..attack() },
+        ..guessing(target, Manner::Fpbx, numbers.map(|number| format!("secret{number}")).collect())
+    };
+    thread_in(&cluster.network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap())
+        .join()
+        .unwrap();
+}
+
+/// One cluster serves all steps, since its start takes longer than they do.
+#[test]
+fn each_process_keeps_only_its_rights_and_fails_alone() {
+    if !may_make_namespaces("each_process_keeps_only_its_rights_and_fails_alone") {
+        return;
+    }
+    let mut cluster = WireCluster::start();
+    let attackers: [IpAddr; 2] = [[10, 77, 0, 101].into(), [10, 77, 0, 102].into()];
+    cluster.network.add_addresses(Place::Attacker, attackers).unwrap();
+    let first = processes(&cluster);
+    check_rights(&cluster, &first);
+
+    let acknowledged: IpAddr = [203, 0, 113, 9].into();
+    output_of(&mut cluster.palisade(HOST, &["block", &acknowledged.to_string()]));
+    // Signals that a service manager sends to every process end no worker.
+    for (_, id) in first.iter().filter(|(job, _)| *job != "host") {
+        ["TERM", "HUP", "INT"].into_iter().for_each(|name| signal(name, *id));
+    }
+    check_planted_panic(&cluster, attackers[0]);
+    assert_eq!(processes(&cluster), first, "no process has ended");
+
+    let killed = ["sensor=eth0", "firewall=palisade"];
+    killed.into_iter().for_each(|job| signal("KILL", first[job]));
+    assert!(cluster.kernel_holds(HOST, acknowledged), "blocks stay in the kernel without the process");
+    wait_until("both are replaced", || {
+        let now = processes(&cluster);
+        killed.into_iter().all(|job| now.get(job).is_some_and(|id| *id != first[job]))
+            && cluster.log(HOST).matches("capture started").count() == 2
+            && cluster.is_whole()
+    });
+    let second = processes(&cluster);
+    check_rights(&cluster, &second);
+    guess_from(&cluster, attackers[1], 0..10);
+    for address in [acknowledged, attackers[0], attackers[1]] {
+        wait_until("every host drops and lists the address", || {
+            let lists =
+                |place| cluster.blocks(place).iter().any(|block| block["address"] == address.to_string());
+            Place::HOSTS.into_iter().all(|place| cluster.kernel_holds(place, address) && lists(place))
+        });
+    }
+
+    cluster.kill(HOST);
+    let runs = |id: &u32| fs::read(format!("/proc/{id}/cmdline")).is_ok_and(|line| !line.is_empty());
+    wait_until("no worker outlives its host", || !second.values().any(runs));
+}
+
+/// Reads capabilities and filters of every thread from the kernel, and compares the doctor's words.
+fn check_rights(cluster: &WireCluster, processes: &BTreeMap<String, u32>) {
+    let firewall = NET_ADMIN | BPF_AND_PERFMON;
+    let launcher = firewall | NET_RAW | SYS_NICE | SYS_PTRACE_AND_DAC_READ_SEARCH;
+    // Each with its capabilities, and its filters: a worker has its launcher's, too.
+    let expected = [
+        ("firewall=palisade", firewall, 2),
+        ("host", 0, 1),
+        ("launcher", launcher, 1),
+        ("sensor=eth0", 0, 2),
+    ];
+    assert_eq!(Vec::from_iter(processes.keys()), expected.map(|(job, _, _)| job));
+    let own = fs::read_to_string("/proc/thread-self/status").unwrap();
+    let mask = |status: &str, name| u64::from_str_radix(&field(status, name), 16).unwrap();
+    let filters = |status: &str| field(status, "Seccomp_filters:").parse::<u32>().unwrap();
+    let doctor = String::from_utf8(cluster.palisade(HOST, &["doctor"]).output().unwrap().stdout).unwrap();
+    for (job, capabilities, added) in expected {
+        let id = processes[job];
+        let limits = fs::read_to_string(format!("/proc/{id}/limits")).unwrap();
+        assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{job}");
+        for thread in fs::read_dir(format!("/proc/{id}/task")).unwrap() {
+            let Ok(status) = fs::read_to_string(thread.unwrap().path().join("status")) else { continue };
+            for set in ["CapPrm:", "CapEff:"] {
+                assert_eq!(mask(&status, set), capabilities & mask(&own, set), "{job}: {status}");
+            }
+            assert_eq!([field(&status, "NoNewPrivs:"), field(&status, "Seccomp:")], ["1", "2"], "{job}");
+            assert_eq!(filters(&status), filters(&own) + added, "{job}");
+        }
+        let name = format!("{} ({id}): ", job.replace('=', " "));
+        let line = doctor.lines().find(|line| line.contains(&name)).unwrap_or_else(|| panic!("{doctor}"));
+        assert_eq!(line.contains("no capabilities"), capabilities == 0, "{line}");
+        assert_eq!(line.contains("CAP_NET_ADMIN"), capabilities & NET_ADMIN != 0, "{line}");
+        // The kernel shows nothing of Landlock; the rules themselves have a test beside them.
+        let has_landlock = doctor.contains("has seccomp and Landlock") && job != "launcher";
+        assert!(line.ends_with("; seccomp, Landlock") || !has_landlock, "{line}");
+    }
+}
+
+/// The sensor keeps its counts over the panics: five guesses before them and five after make ten.
+fn check_planted_panic(cluster: &WireCluster, attacker: IpAddr) {
+    guess_from(cluster, attacker, 0..5);
+    let port = thread_in(&cluster.network, HOST, || UdpSocket::bind("0.0.0.0:5060").unwrap()).join().unwrap();
+    let poison = || {
+        let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
+        for _ in 0..POISONED {
+            socket.send_to(POISON, (HOST.ipv4().unwrap(), 5060)).unwrap();
+        }
+    };
+    thread_in(&cluster.network, Place::Office, poison).join().unwrap();
+    wait_until("the panics are counted", || {
+        of_host(cluster, "palisade_sensor_panics_total") == f64::from(POISONED)
+    });
+    drop(port);
+    assert!(!cluster.kernel_holds(HOST, attacker));
+    guess_from(cluster, attacker, 5..10);
+    wait_until("the tenth guess is the last", || cluster.kernel_holds(HOST, attacker));
+    let log = cluster.log(HOST);
+    let said: Vec<&str> = log.lines().filter(|line| line.contains("panic")).collect();
+    assert!(matches!(said[..], [line] if line.contains("sip/src/") && line.contains("planted")), "{said:?}");
+}
+
+#[test]
+fn long_and_short_frames_are_captured_whole_and_in_order() {
+    if !may_make_namespaces("long_and_short_frames_are_captured_whole_and_in_order") {
+        return;
+    }
+    let network = Namespaces::create().unwrap();
+    let capture = || {
+        let socket = UdpSocket::bind("127.0.0.1:5060").unwrap();
+        // Around the length of a short slot, and up to that of a long one.
+        let lengths: Vec<usize> =
+            (1_800..1_900).flat_map(|length| [length, 100]).chain([9_000, 16_000, 1]).collect();
+        let payloads: Vec<Vec<u8>> =
+            (0..).zip(lengths).map(|(number, length)| vec![number; length]).collect();
+        for device in ["lo", "any"] {
+            let mut capture = LiveCapture::open(device, &[PortRange { first: 5060, last: 5060 }]).unwrap();
+            for payload in &payloads {
+                socket.send_to(payload, "127.0.0.1:5060").unwrap();
+            }
+            for payload in &payloads {
+                wait_until("the next frame comes", || {
+                    let Some(frame) = capture.next().unwrap() else { return false };
+                    let is_whole = frame.bytes.len() == frame.original_length as usize;
+                    assert!(is_whole && frame.bytes.ends_with(payload), "{device}: {} bytes", payload.len());
+                    true
+                });
+            }
+            assert_eq!(capture.lost().unwrap(), 0);
+        }
+    };
+    thread_in(&network, HOST, capture).join().unwrap();
+}
