@@ -37,9 +37,19 @@ const WELL_KNOWN: [Ipv4Addr; 8] = [
 
 /// An accepted database.
 pub struct Countries {
-    reader: Reader<Arc<[u8]>>,
+    reader: Reader<Shared>,
     /// The file, for iterating over all networks.
-    bytes: Arc<[u8]>,
+    bytes: Shared,
+}
+
+/// The bytes of a file, shared without a copy.
+#[derive(Clone)]
+struct Shared(Arc<Vec<u8>>);
+
+impl AsRef<[u8]> for Shared {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
 }
 
 /// Why a database was rejected.
@@ -72,8 +82,8 @@ impl Countries {
         if MAX_COUNTRIES_BYTES < size {
             return Err(CountriesError::TooLarge { size });
         }
-        let bytes = Arc::<[u8]>::from(bytes);
-        let reader = Reader::from_source(Arc::clone(&bytes)).map_err(CountriesError::Unreadable)?;
+        let bytes = Shared(Arc::new(bytes));
+        let reader = Reader::from_source(bytes.clone()).map_err(CountriesError::Unreadable)?;
         let countries = Self { reader, bytes };
         let known = WELL_KNOWN.iter().filter(|address| countries.of(IpAddr::V4(**address)).is_some()).count();
         if known <= WELL_KNOWN.len() / 2 {
@@ -129,7 +139,7 @@ impl Countries {
     fn tree(&self) -> Tree<'_> {
         let metadata = self.reader.metadata();
         Tree {
-            bytes: &self.bytes,
+            bytes: self.bytes.as_ref(),
             nodes: metadata.node_count,
             record_bits: metadata.record_size,
             has_v6: metadata.ip_version == 6,

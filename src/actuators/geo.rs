@@ -97,7 +97,11 @@ impl Database {
         let mut bytes = Vec::new();
         // One byte more than it may have says that it is too large.
         let most = u64::try_from(MAX_COUNTRIES_BYTES).unwrap_or(u64::MAX).saturating_add(1);
-        let read = File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes));
+        let read = File::open(path).and_then(|file| {
+            // A buffer that grows leaves its earlier sizes behind in memory.
+            bytes.reserve_exact(usize::try_from(file.metadata()?.len().min(most)).unwrap_or(0) + 1);
+            file.take(most).read_to_end(&mut bytes)
+        });
         read.with_context(|| format!("read {}", path.display()))?;
         Self::read(bytes).with_context(|| path.display().to_string())
     }

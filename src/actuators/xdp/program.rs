@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use aya::programs::xdp::{XdpLinkId, XdpMode};
 use aya::programs::{TestRun as _, TestRunOptions, Xdp};
-use aya::{Ebpf, include_bytes_aligned};
+use aya::{Ebpf, EbpfLoader, include_bytes_aligned};
 use ipnet::IpNet;
 use log_format::event::PortRange;
 use rustix::process::{Resource, Rlimit, setrlimit};
@@ -77,7 +77,8 @@ impl Program {
         // Before Linux 5.11 maps count as locked memory. Who may not raise the limit need not.
         let _raised = setrlimit(Resource::Memlock, Rlimit { current: None, maximum: None });
         let loading = Failure::of("bring the program into the kernel");
-        let mut ebpf = Ebpf::load(OBJECT).map_err(Failure::of("make the program's maps"))?;
+        // `Ebpf::load` would read the kernel's description of its types twice.
+        let mut ebpf = EbpfLoader::new().load(OBJECT).map_err(Failure::of("make the program's maps"))?;
         let mut outcome = Err(Failure { doing: "read the program", cause: "it is not there".to_owned() });
         for name in PROGRAMS {
             outcome = xdp(&mut ebpf, name)?.load().map_err(loading).map(|()| name);

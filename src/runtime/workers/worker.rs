@@ -46,6 +46,8 @@ pub(crate) struct Link {
 pub(super) fn command(socket: OwnedFd) -> Command {
     let mut command = Command::new("/proc/self/exe");
     command.arg0("palisade").arg(COMMAND).stdin(socket).stdout(Stdio::null()).env_remove("NOTIFY_SOCKET");
+    // The allocator returns freed memory only during later work, which an idle worker does not have.
+    command.env("MIMALLOC_PURGE_DELAY", "0");
     command
 }
 
