@@ -15,8 +15,29 @@ pub struct NameAddr<'a> {
 
 impl<'a> NameAddr<'a> {
     /// Reads any value. Unknown text becomes the URI.
+    #[inline(always)]
     pub(crate) fn read(value: &'a [u8]) -> Self {
-        let mark = usual_bracket(value).or_else(|| scan::find_unquoted_either(value, b'<', b';'));
+        Self::read_usual(value).unwrap_or_else(|| Self::read_any(value))
+    }
+
+    /// Reads a URI in brackets with nothing or one quoted name before it, like nearly all.
+    #[inline(always)]
+    fn read_usual(value: &'a [u8]) -> Option<Self> {
+        let (display_name, rest) = match value {
+            [b'"', quoted @ ..] => {
+                let (name, rest) = value.split_at_checked(scan::find_end_quote(quoted)? + 2)?;
+                (name, rest.strip_prefix(b" ").unwrap_or(rest))
+            }
+            _ => (&[][..], value),
+        };
+        let rest = rest.strip_prefix(b"<")?;
+        let (uri, rest) = scan::split_around(rest, scan::find(rest, b'>')?);
+        Some(Self { display_name, uri: scan::trim(uri), rest })
+    }
+
+    #[inline(never)]
+    fn read_any(value: &'a [u8]) -> Self {
+        let mark = scan::find_unquoted_either(value, b'<', b';');
         let semicolon = mark.filter(|mark| value.get(*mark) == Some(&b';'));
         let open = match semicolon {
             Some(semicolon) => {
@@ -38,17 +59,27 @@ impl<'a> NameAddr<'a> {
     }
 
     /// The tag that identifies this side of the dialog.
+    #[inline(always)]
     pub fn tag(&self) -> Option<&'a [u8]> {
+        if self.rest.is_empty() {
+            return None;
+        }
         // Usually the only parameter.
         if let [b';', b't', b'a', b'g', b'=', tag @ ..] = self.rest
             && scan::find_either(tag, b';', b'"').is_none()
         {
             return Some(scan::trim(tag));
         }
+        self.any_tag()
+    }
+
+    #[inline(never)]
+    fn any_tag(&self) -> Option<&'a [u8]> {
         Parameters::new(scan::split_unquoted(self.rest, b';').1).get(b"tag")
     }
 
     /// The user part of the URI, as [`Uri::read`] reads it.
+    #[inline(always)]
     pub fn user(&self) -> &'a [u8] {
         Uri::user_of(self.uri)
     }
@@ -56,24 +87,6 @@ impl<'a> NameAddr<'a> {
     /// The parts of the URI.
     pub fn parts(&self) -> Uri<'a> {
         Uri::read(self.uri)
-    }
-}
-
-/// The place of the URI's bracket if nothing or one quoted name stands before it, as in nearly all
-/// addresses.
-#[inline]
-fn usual_bracket(value: &[u8]) -> Option<usize> {
-    match value {
-        [b'<', ..] => Some(0),
-        [b'"', quoted @ ..] => {
-            let end = scan::find_end_quote(quoted)?;
-            match quoted.get(end + 1..)? {
-                [b'<', ..] => Some(end + 2),
-                [b' ', b'<', ..] => Some(end + 3),
-                _ => None,
-            }
-        }
-        _ => None,
     }
 }
 
@@ -92,6 +105,7 @@ pub struct Uri<'a> {
 
 impl<'a> Uri<'a> {
     /// The user part alone, which most callers want.
+    #[inline(always)]
     pub fn user_of(uri: &'a [u8]) -> &'a [u8] {
         let rest = match uri {
             [b's', b'i', b'p', b':', rest @ ..] => rest,
@@ -100,10 +114,10 @@ impl<'a> Uri<'a> {
                 colon => scan::split_around(uri, colon).1,
             },
         };
-        let Some(at) = scan::find(rest, b'@') else { return &[] };
-        let (user_info, _) = scan::split(rest, at);
-        let user_end = scan::find_near(user_info, b':').unwrap_or(user_info.len());
-        scan::trim(scan::split(user_info, user_end).0)
+        let Some(end) = scan::find_either(rest, b'@', b':') else { return &[] };
+        let (user, rest) = scan::split(rest, end);
+        // A colon begins a password, or the port of a URI without a user.
+        if rest.starts_with(b"@") || scan::find(rest, b'@').is_some() { scan::trim(user) } else { &[] }
     }
 
     /// Reads any text. Missing parts are empty.
@@ -113,7 +127,7 @@ impl<'a> Uri<'a> {
         let at = scan::find(rest, b'@');
         let (user_info, place) = at.map_or((&[][..], rest), |at| scan::split_around(rest, at));
         let user_end = scan::find(user_info, b':').unwrap_or(user_info.len());
-        let place_end = scan::find_of_three(place, [b';', b'?', b'>']).unwrap_or(place.len());
+        let place_end = scan::find_any(place, [b';', b'?', b'>']).unwrap_or(place.len());
         let (host, port) = host_and_port(scan::trim(scan::split(place, place_end).0));
         Self { scheme: scan::trim(scheme), user: scan::trim(scan::split(user_info, user_end).0), host, port }
     }
@@ -151,7 +165,7 @@ impl<'a> Parameters<'a> {
             }
             let (parameter, rest) = scan::split_unquoted(self.rest, b';');
             self.rest = rest;
-            let Some(equals) = scan::find_near(parameter, b'=') else {
+            let Some(equals) = scan::find(parameter, b'=') else {
                 continue;
             };
             let (name, value) = scan::split_around(parameter, equals);
@@ -207,9 +221,9 @@ mod tests {
         }
 
         #[test]
-        fn a_bracket_is_found_however_it_is_written(value in "[<\"; \\\\a]{0,9}") {
-            if let Some(open) = usual_bracket(value.as_bytes()) {
-                proptest::prop_assert_eq!(scan::find_unquoted_either(value.as_bytes(), b'<', b';'), Some(open));
+        fn a_usual_address_is_read_like_all_others(value in "(\"a?\" ?)?[<>\"; \\\\a]{0,9}") {
+            if let Some(usual) = NameAddr::read_usual(value.as_bytes()) {
+                proptest::prop_assert_eq!(usual, NameAddr::read_any(value.as_bytes()));
             }
         }
 

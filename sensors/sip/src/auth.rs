@@ -103,7 +103,7 @@ enum Name {
 impl Name {
     /// The known name at the start, and its length with the equals sign, if it is in the RFC's
     /// spelling like nearly all.
-    #[inline]
+    #[inline(always)]
     fn usual(parameter: &[u8]) -> Option<(Self, usize)> {
         let is = |name: &[u8]| parameter.starts_with(name);
         let found = match parameter.first()? {
@@ -175,24 +175,57 @@ impl<'a> Parameters<'a> {
 impl<'a> Iterator for Parameters<'a> {
     type Item = (Name, &'a [u8]);
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
-        let rest = scan::trim_start(self.rest);
-        if let Some((name, length)) = Name::usual(rest) {
-            self.rest = scan::split(rest, length).1;
-            return Some((name, self.take_value()));
+        if self.rest.is_empty() {
+            return None;
         }
-        let (mut name, rest) = scan::split_around(rest, scan::find_near(rest, b'=')?);
-        // Words without a value.
-        while let Some(comma) = scan::find_near(name, b',') {
-            name = scan::split_around(name, comma).1;
-        }
+        let (name, value, rest) = usual_parameter(self.rest).or_else(|| any_parameter(self.rest))?;
         self.rest = rest;
-        Some((Name::read(scan::trim(name)), self.take_value()))
+        Some((name, value))
     }
 }
 
+/// A parameter's name and value, and what follows its comma.
+type Parameter<'a> = (Name, &'a [u8], &'a [u8]);
+
+/// Reads a parameter with a known name, without escapes or further blanks.
+#[inline(always)]
+fn usual_parameter(text: &[u8]) -> Option<Parameter<'_>> {
+    let text = text.strip_prefix(b" ").unwrap_or(text);
+    let (name, length) = Name::usual(text)?;
+    match text.get(length..)? {
+        [b'"', quoted @ ..] => match quoted.split_at_checked(scan::find_either(quoted, b'"', b'\\')?)? {
+            (value, [b'"', b',', rest @ ..]) => Some((name, value, rest)),
+            (value, [b'"']) => Some((name, value, &[])),
+            _ => None,
+        },
+        bare @ [b'#'..=u8::MAX, ..] => {
+            let (value, rest) = scan::split_around(bare, scan::find(bare, b',').unwrap_or(bare.len()));
+            Some((name, scan::trim(value), rest))
+        }
+        _ => None,
+    }
+}
+
+#[inline(never)]
+fn any_parameter(text: &[u8]) -> Option<Parameter<'_>> {
+    let rest = scan::trim_start(text);
+    let (mut name, rest) = scan::split_around(rest, scan::find(rest, b'=')?);
+    // Words without a value.
+    while let Some(comma) = scan::find(name, b',') {
+        name = scan::split_around(name, comma).1;
+    }
+    let mut parameters = Parameters { rest };
+    let value = parameters.take_value();
+    Some((Name::read(scan::trim(name)), value, parameters.rest))
+}
+
 fn hexadecimal(value: &[u8]) -> Option<u32> {
+    // Most nonces are used once.
+    if value == b"00000001" {
+        return Some(1);
+    }
     u32::from_str_radix(std::str::from_utf8(value).ok()?, 16).ok()
 }
 
@@ -253,5 +286,14 @@ mod tests {
         assert_eq!(Credentials::read(b"NoOneKnowsThisScheme opaque-data=here"), None);
         assert_eq!(Credentials::read(b"DigestX nonce=1"), None);
         assert!(Credentials::read(b"Digest").is_some());
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_usual_parameter_is_read_like_all_others(text in " {0,2}(nonce|nc|x)=[\"\\\\, =a]{0,8}") {
+            if let Some(usual) = usual_parameter(text.as_bytes()) {
+                proptest::prop_assert_eq!(Some(usual), any_parameter(text.as_bytes()));
+            }
+        }
     }
 }

@@ -50,15 +50,23 @@ impl HeaderName {
         }
     }
 
-    /// Whether both headers have the same kind of value, such as credentials for a server and for a
-    /// proxy.
-    fn is_like(self, kind: Self) -> bool {
-        self == kind
-            || matches!(
-                (self, kind),
-                (Self::ProxyAuthorization, Self::Authorization)
-                    | (Self::ProxyAuthenticate, Self::WwwAuthenticate)
-            )
+    /// The name for all headers with the same kind of value, such as credentials for a server and
+    /// for a proxy.
+    #[inline]
+    pub(crate) fn kind(self) -> Self {
+        if self == Self::ProxyAuthorization {
+            Self::Authorization
+        } else if self == Self::ProxyAuthenticate {
+            Self::WwwAuthenticate
+        } else {
+            self
+        }
+    }
+
+    /// The name as a member of a set.
+    #[inline]
+    pub(crate) const fn bit(self) -> u16 {
+        1 << self as u16
     }
 
     fn compact(name: &[u8]) -> Self {
@@ -136,59 +144,50 @@ impl<'a> Headers<'a> {
     }
 }
 
-/// The values of all headers of this kind, in order, without blanks around them.
-pub(crate) fn values(block: &[u8], like: HeaderName) -> impl Iterator<Item = &[u8]> {
-    let mut headers = Headers::new(block);
-    std::iter::from_fn(move || headers.next_lines())
-        .filter_map(|(lines, _)| read(lines))
-        .filter(move |(name, _)| name.is_like(like))
-        .map(|(_, value)| scan::trim(value))
+/// The values of all headers of one kind, in order, without blanks around them.
+pub(crate) struct Values<'a> {
+    /// The headers that were not searched yet.
+    pub(crate) rest: &'a [u8],
+    pub(crate) kind: HeaderName,
+}
+
+impl<'a> Values<'a> {
+    #[inline]
+    pub(crate) fn next(&mut self) -> Option<&'a [u8]> {
+        if self.rest.is_empty() { None } else { self.search() }
+    }
+
+    #[cold]
+    fn search(&mut self) -> Option<&'a [u8]> {
+        // Line by line: a block of 64 bytes for each value would read short headers many times.
+        while !self.rest.is_empty() {
+            let mut end = 0;
+            while end == 0 || matches!(self.rest.get(end), Some(b' ' | b'\t')) {
+                let feed = scan::find(scan::split(self.rest, end).1, b'\n');
+                end = feed.map_or(self.rest.len(), |feed| end + feed + 1);
+            }
+            let lines;
+            (lines, self.rest) = scan::split(self.rest, end);
+            if let Some((_, value)) = read(lines).filter(|(name, _)| name.kind() == self.kind) {
+                return Some(scan::trim(value));
+            }
+        }
+        None
+    }
 }
 
 /// Name and value of a header, unchanged; `None` if it has no colon.
 #[inline]
 fn split(lines: &[u8]) -> Option<(&[u8], &[u8])> {
-    Some(scan::split_around(lines, scan::find_near(lines, b':')?))
+    Some(scan::split_around(lines, scan::find(lines, b':')?))
 }
 
 /// The kind of a header and its unchanged value; `None` without a colon or a name.
-#[inline]
+#[inline(never)]
 pub(crate) fn read(lines: &[u8]) -> Option<(HeaderName, &[u8])> {
-    if let Some((name, length)) = usual(lines) {
-        return Some((name, scan::split(lines, length).1));
-    }
     let (name, value) = split(lines)?;
     let name = scan::trim(name);
     (!name.is_empty()).then(|| (HeaderName::read(name), value))
-}
-
-/// The known name at the start of the lines, and its length with the colon, if it is in the RFC's
-/// spelling like nearly all.
-#[inline]
-fn usual(lines: &[u8]) -> Option<(HeaderName, usize)> {
-    let is = |name: &[u8]| lines.starts_with(name);
-    let found = match lines.first()? {
-        b'V' if is(b"Via:") => (HeaderName::Via, 4),
-        b'F' if is(b"From:") => (HeaderName::From, 5),
-        b'T' if is(b"To:") => (HeaderName::To, 3),
-        b'C' if is(b"CSeq:") => (HeaderName::CSeq, 5),
-        b'C' if is(b"Call-ID:") => (HeaderName::CallId, 8),
-        b'C' if is(b"Contact:") => (HeaderName::Contact, 8),
-        b'C' if is(b"Content-Length:") => (HeaderName::ContentLength, 15),
-        b'C' if is(b"Content-Type:") => (HeaderName::Other, 13),
-        b'M' if is(b"Max-Forwards:") => (HeaderName::Other, 13),
-        b'U' if is(b"User-Agent:") => (HeaderName::UserAgent, 11),
-        b'E' if is(b"Expires:") => (HeaderName::Expires, 8),
-        b'A' if is(b"Authorization:") => (HeaderName::Authorization, 14),
-        b'A' if is(b"Allow:") => (HeaderName::Other, 6),
-        b'W' if is(b"WWW-Authenticate:") => (HeaderName::WwwAuthenticate, 17),
-        b'P' if is(b"Proxy-Authenticate:") => (HeaderName::ProxyAuthenticate, 19),
-        b'P' if is(b"Proxy-Authorization:") => (HeaderName::ProxyAuthorization, 20),
-        b'S' if is(b"Server:") => (HeaderName::Server, 7),
-        b'S' if is(b"Supported:") => (HeaderName::Other, 10),
-        _ => return None,
-    };
-    Some(found)
 }
 
 impl<'a> Iterator for Headers<'a> {
@@ -207,43 +206,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn usual_names_are_read_like_all_others() {
-        for name in [
-            "Via",
-            "From",
-            "To",
-            "CSeq",
-            "Call-ID",
-            "Contact",
-            "Content-Length",
-            "Content-Type",
-            "Max-Forwards",
-            "User-Agent",
-            "Expires",
-            "Authorization",
-            "Allow",
-            "WWW-Authenticate",
-            "Proxy-Authenticate",
-            "Proxy-Authorization",
-            "Server",
-            "Supported",
-        ] {
-            let line = format!("{name}: v:w");
-            let (read, value) = read(line.as_bytes()).unwrap();
-            assert_eq!((read, value), (HeaderName::read(name.as_bytes()), &b" v:w"[..]), "{name}");
-            assert_eq!(usual(line.as_bytes()), Some((read, name.len() + 1)), "{name}");
-            assert_eq!(usual(line.to_ascii_lowercase().as_bytes()), None);
-            assert_eq!(
-                super::read(line.to_ascii_lowercase().as_bytes()),
-                Some((read, &b" v:w"[..])),
-                "{name}"
-            );
-            assert_eq!(
-                super::read(line.replace(':', " :").as_bytes()).map(|(name, _)| name),
-                Some(read),
-                "{name}"
-            );
-        }
+    fn a_header_needs_a_name_and_a_colon() {
+        assert_eq!(read(b"via : v:w"), Some((HeaderName::Via, &b" v:w"[..])));
         assert_eq!(read(b"no colon"), None);
         assert_eq!(read(b" : v"), None);
     }

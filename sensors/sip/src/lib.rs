@@ -24,6 +24,7 @@ pub mod hostile;
 mod message;
 mod scan;
 mod shape;
+mod spelling;
 mod start_line;
 mod via;
 

@@ -5,16 +5,27 @@ use crate::auth::{Challenge, Credentials};
 use crate::defect::{Defect, Defects, ErrorKind, ParseError};
 use crate::few::Few;
 use crate::header::{self, HeaderName, Headers};
-use crate::scan;
 use crate::start_line::{self, StartLine};
 use crate::via::Via;
+use crate::{scan, spelling};
 
 /// The headers must end within this many bytes. A UDP datagram holds at most 65,507, and SIP
 /// servers read as much over TCP. So a header that a server finds is found here too, however many
 /// come before it.
 pub const MAX_SCANNED: usize = 65_535;
-/// User agents, credentials or challenges that are stored. More are searched when needed.
-const MAX_VALUES: usize = 4;
+const _: () = assert!(MAX_SCANNED <= u16::MAX as usize, "a place in the headers has 16 bits");
+/// Headers that may appear several times. Of Via and Contact, only the first is needed.
+const REPEATABLE: u16 = HeaderName::Via.bit()
+    | HeaderName::Contact.bit()
+    | HeaderName::UserAgent.bit()
+    | HeaderName::Authorization.bit()
+    | HeaderName::WwwAuthenticate.bit();
+/// Headers that every message needs (RFC 3261, 8.1.1).
+const MANDATORY: u16 = HeaderName::Via.bit()
+    | HeaderName::From.bit()
+    | HeaderName::To.bit()
+    | HeaderName::CallId.bit()
+    | HeaderName::CSeq.bit();
 
 /// A request or a response. Its headers are parsed when they are asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,20 +35,15 @@ pub struct Message<'a> {
     /// Its defects.
     pub defects: Defects,
     /// Every User-Agent header.
-    pub user_agents: Few<'a, MAX_VALUES>,
+    pub user_agents: Few<'a>,
     block: &'a [u8],
     body: &'a [u8],
-    via: Option<&'a [u8]>,
-    from: Option<&'a [u8]>,
-    to: Option<&'a [u8]>,
-    call_id: Option<&'a [u8]>,
-    cseq: Option<&'a [u8]>,
-    contact: Option<&'a [u8]>,
-    expires: Option<&'a [u8]>,
-    content_length: Option<&'a [u8]>,
-    server: Option<&'a [u8]>,
-    credentials: Few<'a, MAX_VALUES>,
-    challenges: Few<'a, MAX_VALUES>,
+    /// Start and end in the block of the first value of each kind, with its blanks. Most values are
+    /// never read; the others are trimmed when they are.
+    places: [(u16, u16); HeaderName::Other as usize + 1],
+    /// The kinds of headers that appear, and those that appear again.
+    present: u16,
+    repeated: u16,
 }
 
 /// The value of a CSeq header.
@@ -50,6 +56,7 @@ pub struct CSeq<'a> {
 }
 
 /// Reads one datagram.
+#[inline]
 pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     let (scanned, beyond) = scan::split(datagram, MAX_SCANNED);
     // Line ends before the start line are ignored (RFC 3261, 7.5).
@@ -60,15 +67,20 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     let (line, block) = scan::split(text, line_end);
     let start = start_line::parse(line).map_err(|kind| ParseError { kind, offset: blank })?;
 
-    let mut message = Message::new(start, block);
-    let version = start.version();
-    if version != b"SIP/2.0" && !version.eq_ignore_ascii_case(b"SIP/2.0") {
-        message.defects.note(Defect::Version, blank);
+    // Filled in its final place: a copy would wait for the many small writes.
+    let mut parsed = Ok(Message::new(start, block));
+    if let Ok(message) = &mut parsed {
+        let version = start.version();
+        if version != b"SIP/2.0" && !version.eq_ignore_ascii_case(b"SIP/2.0") {
+            message.defects.note(Defect::Version, blank);
+        }
+        if message.read_usual_headers().is_none() {
+            let at_end = if beyond.is_empty() { Defect::Unfinished } else { Defect::TooLong };
+            message.read_headers(blank + line.len(), at_end);
+        }
+        message.check(blank + line.len(), datagram);
     }
-    let at_end = if beyond.is_empty() { Defect::Unfinished } else { Defect::TooLong };
-    message.read_headers(blank + line.len(), at_end);
-    message.check(blank + line.len(), datagram);
-    Ok(message)
+    parsed
 }
 
 impl<'a> Message<'a> {
@@ -76,88 +88,132 @@ impl<'a> Message<'a> {
         Self {
             start,
             defects: Defects::new(),
-            user_agents: Few::new(),
+            user_agents: Few { first: None, others: &[], name: HeaderName::UserAgent },
             block,
             body: &[],
-            via: None,
-            from: None,
-            to: None,
-            call_id: None,
-            cseq: None,
-            contact: None,
-            expires: None,
-            content_length: None,
-            server: None,
-            credentials: Few::new(),
-            challenges: Few::new(),
+            places: [(0, 0); _],
+            present: 0,
+            repeated: 0,
         }
     }
 
-    /// `at_end` is the defect if the headers end without a blank line.
+    /// Reads headers without a defect or a folded line; `None` at the first one.
+    #[inline(always)]
+    fn read_usual_headers(&mut self) -> Option<()> {
+        let block = self.block;
+        let (mut start, mut present, mut base) = (0, 0, 0);
+        while base < block.len() {
+            let mut feeds = scan::feeds_from(block, base);
+            while feeds != 0 {
+                let end = base + feeds.trailing_zeros() as usize + 1;
+                feeds &= feeds - 1;
+                let (kind, value) = match spelling::read(block.get(start..)?) {
+                    Some(spelling) => (spelling.name, start + usize::from(spelling.length)),
+                    None => match block.get(start..end)? {
+                        b"\r\n" | b"\n" => {
+                            (self.block, self.present) = (block.get(..end)?, present);
+                            return Some(());
+                        }
+                        [b' ' | b'\t', ..] => return None,
+                        line => header::read(line).map(|(name, value)| (name.kind(), end - value.len()))?,
+                    },
+                };
+                // Other headers all write to one spare place, which spares a branch.
+                let bit = kind.bit() & !HeaderName::Other.bit();
+                if present & bit == 0 {
+                    *self.places.get_mut(kind as usize)? = (value as u16, end as u16);
+                    present |= bit;
+                } else if REPEATABLE & bit != 0 {
+                    self.repeated |= bit;
+                } else {
+                    return None;
+                }
+                start = end;
+            }
+            base += scan::BLOCK;
+        }
+        None
+    }
+
+    /// Reads any headers. `at_end` is the defect if they end without a blank line.
+    #[cold]
     fn read_headers(&mut self, block_offset: usize, at_end: Defect) {
+        self.repeated = 0;
         let mut headers = Headers::new(self.block);
+        let mut present = 0;
         while let Some((lines, offset)) = headers.next_lines() {
-            match header::read(lines) {
-                Some((name, value)) => self.take(name, value, block_offset + offset),
-                None => self.defects.note(Defect::HeaderLine, block_offset + offset),
+            let Some((name, value)) = header::read(lines) else {
+                self.defects.note(Defect::HeaderLine, block_offset + offset);
+                continue;
+            };
+            let kind = name.kind();
+            if kind == HeaderName::Other {
+                continue;
+            }
+            if present & kind.bit() != 0 {
+                self.repeat(kind, block_offset + offset);
+            } else if let Some(place) = self.places.get_mut(kind as usize) {
+                let end = offset + lines.len();
+                *place = ((end - value.len()) as u16, end as u16);
+                present |= kind.bit();
             }
         }
+        self.present = present;
         if !headers.is_finished() {
             self.defects.note(at_end, block_offset + headers.offset());
         }
         self.block = scan::split(self.block, headers.offset()).0;
     }
 
-    /// Stores a header's value unchanged. Most values are never read; the others are trimmed when
-    /// they are.
-    #[inline]
-    fn take(&mut self, name: HeaderName, value: &'a [u8], offset: usize) {
-        let single = match name {
-            // Only the first hop of Via and the first binding of Contact are needed.
-            HeaderName::Via => return self.via = self.via.or(Some(value)),
-            HeaderName::Contact => return self.contact = self.contact.or(Some(value)),
-            HeaderName::UserAgent => return self.user_agents.push(scan::trim(value)),
-            HeaderName::Authorization | HeaderName::ProxyAuthorization => {
-                return self.credentials.push(value);
-            }
-            HeaderName::WwwAuthenticate | HeaderName::ProxyAuthenticate => {
-                return self.challenges.push(value);
-            }
-            HeaderName::Other => return,
-            HeaderName::From => &mut self.from,
-            HeaderName::To => &mut self.to,
-            HeaderName::CallId => &mut self.call_id,
-            HeaderName::CSeq => &mut self.cseq,
-            HeaderName::Server => &mut self.server,
-            HeaderName::Expires => &mut self.expires,
-            HeaderName::ContentLength => &mut self.content_length,
-        };
-        if single.is_some() {
+    /// Notes a further header of a kind.
+    fn repeat(&mut self, kind: HeaderName, offset: usize) {
+        self.repeated |= kind.bit();
+        if REPEATABLE & kind.bit() == 0 {
             self.defects.note(Defect::Repeated, offset);
-        } else {
-            *single = Some(value);
         }
     }
 
     /// Checks the message as a whole.
+    #[inline(always)]
     fn check(&mut self, block_offset: usize, datagram: &'a [u8]) {
         let end = block_offset + self.block.len();
         self.body = scan::split(datagram, end).1;
-        if self.user_agents.is_over() || self.credentials.is_over() || self.challenges.is_over() {
-            self.user_agents.look_up_in(self.block, HeaderName::UserAgent);
-            self.credentials.look_up_in(self.block, HeaderName::Authorization);
-            self.challenges.look_up_in(self.block, HeaderName::WwwAuthenticate);
-        }
-        let mandatory = [self.via, self.from, self.to, self.call_id, self.cseq];
-        if mandatory.iter().any(Option::is_none) {
+        self.user_agents = self.values(HeaderName::UserAgent);
+        if self.present & MANDATORY != MANDATORY {
             self.defects.note(Defect::MissingHeader, end);
         }
         let is_short = |length: Option<u32>| length.is_none_or(|length| self.body.len() < length as usize);
         // Most messages have no body.
         let is_zero = |value: &[u8]| value == b" 0\r\n";
-        if self.content_length.is_some_and(|value| !is_zero(value)) && is_short(self.content_length()) {
+        if self.untrimmed(HeaderName::ContentLength).is_some_and(|value| !is_zero(value))
+            && is_short(self.content_length())
+        {
             self.defects.note(Defect::ContentLength, end);
         }
+    }
+
+    /// The first value of a kind, with its blanks and its line end.
+    #[inline]
+    fn untrimmed(&self, kind: HeaderName) -> Option<&'a [u8]> {
+        let (start, end) = *self.places.get(kind as usize).filter(|_| self.present & kind.bit() != 0)?;
+        self.block.get(usize::from(start)..usize::from(end))
+    }
+
+    /// The first value of a kind.
+    #[inline(always)]
+    fn value(&self, kind: HeaderName) -> Option<&'a [u8]> {
+        Some(match self.untrimmed(kind)? {
+            [b' ', value @ .., b'\r', b'\n'] => scan::trim(value),
+            value => scan::trim(value),
+        })
+    }
+
+    /// All values of a kind.
+    #[inline(always)]
+    fn values(&self, kind: HeaderName) -> Few<'a> {
+        let first = self.places.get(kind as usize).filter(|_| self.repeated & kind.bit() != 0);
+        let others = first.map_or(&[][..], |(_, end)| scan::split(self.block, usize::from(*end)).1);
+        Few { first: self.value(kind), others, name: kind }
     }
 
     /// The method of a request.
@@ -178,63 +234,63 @@ impl<'a> Message<'a> {
 
     /// The first hop.
     pub fn via(&self) -> Option<Via<'a>> {
-        self.via.map(scan::trim).map(Via::read)
+        self.value(HeaderName::Via).map(Via::read)
     }
 
     /// The branch of the first hop.
     pub fn branch(&self) -> Option<&'a [u8]> {
-        self.via.map(scan::trim).and_then(Via::branch_of)
+        self.value(HeaderName::Via).and_then(Via::branch_of)
     }
 
     /// The sender.
+    #[inline(always)]
     pub fn from(&self) -> Option<NameAddr<'a>> {
-        self.from.map(scan::trim).map(NameAddr::read)
+        self.value(HeaderName::From).map(NameAddr::read)
     }
 
     /// The receiver; for a REGISTER, the address of record.
+    #[inline(always)]
     pub fn to(&self) -> Option<NameAddr<'a>> {
-        self.to.map(scan::trim).map(NameAddr::read)
+        self.value(HeaderName::To).map(NameAddr::read)
     }
 
     /// Identifies the call, or a client's registrations.
+    #[inline]
     pub fn call_id(&self) -> Option<&'a [u8]> {
-        self.call_id.map(scan::trim)
+        self.value(HeaderName::CallId)
     }
 
     /// Number and method of the request.
+    #[inline]
     pub fn cseq(&self) -> Option<CSeq<'a>> {
-        let value = scan::trim(self.cseq?);
-        if let Some(usual) = usual_cseq(value) {
-            return Some(usual);
-        }
-        let end = scan::find_where(value, scan::is_blank).unwrap_or(value.len());
-        let (number, method) = scan::split(value, end);
-        Some(CSeq { number: scan::number(number)?, method: scan::trim(method) })
+        let value = self.value(HeaderName::CSeq)?;
+        usual_cseq(value).or_else(|| any_cseq(value))
     }
 
     /// The first address at which a client can be reached.
     pub fn contact(&self) -> Option<NameAddr<'a>> {
-        self.contact.map(|value| NameAddr::read(scan::trim(scan::split_unquoted(value, b',').0)))
+        self.untrimmed(HeaderName::Contact)
+            .map(|value| NameAddr::read(scan::trim(scan::split_unquoted(value, b',').0)))
     }
 
     /// Seconds, if they are a number.
     pub fn expires(&self) -> Option<u32> {
-        self.expires.map(scan::trim).and_then(scan::number)
+        self.value(HeaderName::Expires).and_then(scan::number)
     }
 
     /// The Content-Length, if it is a number.
     pub fn content_length(&self) -> Option<u32> {
-        self.content_length.map(scan::trim).and_then(scan::number)
+        self.value(HeaderName::ContentLength).and_then(scan::number)
     }
 
     /// The first Server header.
     pub fn server(&self) -> Option<&'a [u8]> {
-        self.server.map(scan::trim)
+        self.value(HeaderName::Server)
     }
 
     /// Whether there is an Authorization or Proxy-Authorization header of any scheme.
     pub const fn has_credentials(&self) -> bool {
-        !self.credentials.is_empty()
+        self.present & HeaderName::Authorization.bit() != 0
     }
 
     /// The first digest credentials.
@@ -243,8 +299,9 @@ impl<'a> Message<'a> {
     }
 
     /// All digest credentials: one for each realm on the way.
+    #[inline]
     pub fn all_credentials(&self) -> impl Iterator<Item = Credentials<'a>> + '_ {
-        self.credentials.iter().map(scan::trim).filter_map(Credentials::read)
+        self.values(HeaderName::Authorization).iter().filter_map(Credentials::read)
     }
 
     /// The first digest challenge.
@@ -253,8 +310,9 @@ impl<'a> Message<'a> {
     }
 
     /// All digest challenges: one for each algorithm.
+    #[inline]
     pub fn all_challenges(&self) -> impl Iterator<Item = Challenge<'a>> + '_ {
-        self.challenges.iter().map(scan::trim).filter_map(Challenge::read)
+        self.values(HeaderName::WwwAuthenticate).iter().filter_map(Challenge::read)
     }
 
     /// Every header in order, known or not.
@@ -284,6 +342,13 @@ fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
         }
     }
     None
+}
+
+#[cold]
+fn any_cseq(value: &[u8]) -> Option<CSeq<'_>> {
+    let end = scan::find_where(value, scan::is_blank).unwrap_or(value.len());
+    let (number, method) = scan::split(value, end);
+    Some(CSeq { number: scan::number(number)?, method: scan::trim(method) })
 }
 
 #[cfg(test)]

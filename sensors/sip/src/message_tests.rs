@@ -24,6 +24,22 @@ proptest::proptest! {
     }
 }
 
+proptest::proptest! {
+    #[test]
+    fn usual_headers_are_read_like_all_others(
+        block in "((Via|v|To|TO |Date|X|User-Agent|Proxy-Authorization|Authorization| |):? ?[a:]{0,40}\r?\n){0,6}(\r?\n)?b{0,20}",
+    ) {
+        let start = StartLine::Response { version: b"SIP/2.0", status: 200, reason: b"" };
+        let mut usual = Message::new(start, block.as_bytes());
+        let mut any = usual.clone();
+        any.read_headers(0, Defect::Unfinished);
+        if usual.read_usual_headers().is_some() {
+            usual.places[HeaderName::Other as usize] = (0, 0);
+            proptest::prop_assert_eq!(usual, any);
+        }
+    }
+}
+
 #[test]
 fn a_request_in_odd_dress_is_read() {
     let message = parse(REGISTER).unwrap();

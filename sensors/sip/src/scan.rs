@@ -16,7 +16,7 @@ fn step(_count: usize) {
 }
 
 /// Bytes read at once.
-const BLOCK: usize = 64;
+pub(crate) const BLOCK: usize = 64;
 
 /// The places of all line feeds, in order. Reads 64 bytes at a time, only as needed.
 #[derive(Debug, Clone)]
@@ -31,19 +31,21 @@ pub(crate) struct Feeds<'a> {
 impl<'a> Feeds<'a> {
     #[inline]
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, block: 0, marks: marks(bytes, b'\n') }
+        Self { bytes, block: 0, marks: feeds_from(bytes, 0) }
     }
 }
 
 impl Iterator for Feeds<'_> {
     type Item = usize;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<usize> {
         while self.marks == 0 {
             self.block += BLOCK;
-            let rest = self.bytes.get(self.block..)?;
-            self.marks = marks(rest, b'\n');
+            if self.bytes.len() <= self.block {
+                return None;
+            }
+            self.marks = feeds_from(self.bytes, self.block);
         }
         let first = self.marks.trailing_zeros() as usize;
         self.marks &= self.marks - 1;
@@ -51,73 +53,93 @@ impl Iterator for Feeds<'_> {
     }
 }
 
-/// A bit for each `needle` among the first 64 bytes; no needle is zero.
-#[inline]
-fn marks(bytes: &[u8], needle: u8) -> u64 {
-    step(bytes.len().min(BLOCK));
-    let Some(block) = bytes.first_chunk::<BLOCK>() else {
-        let mut padded = [0; BLOCK];
-        padded.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
-        return marks_of_block(&padded, needle);
-    };
-    marks_of_block(block, needle)
+/// A bit for each line feed among the 64 bytes from `start` on.
+#[inline(always)]
+pub(crate) fn feeds_from(bytes: &[u8], start: usize) -> u64 {
+    let (_, rest) = split(bytes, start);
+    step(rest.len().min(BLOCK));
+    if let Some(block) = rest.first_chunk() {
+        return feeds_of_block(block);
+    }
+    // The last block overlaps the one before, which spares a copy.
+    match bytes.last_chunk() {
+        Some(last) => feeds_of_block(last).unbounded_shr((BLOCK - rest.len()) as u32),
+        None => feeds_of_short(rest),
+    }
 }
 
-#[inline]
-fn marks_of_block(block: &[u8; BLOCK], needle: u8) -> u64 {
-    let needle = u8x16::splat(needle);
+#[cold]
+fn feeds_of_short(bytes: &[u8]) -> u64 {
+    let mut padded = [0; BLOCK];
+    padded.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
+    feeds_of_block(&padded)
+}
+
+#[inline(always)]
+fn feeds_of_block(block: &[u8; BLOCK]) -> u64 {
+    let feed = u8x16::splat(b'\n');
     let (parts, _) = block.as_chunks::<16>();
     parts
         .iter()
         .rev()
-        .fold(0, |marks, part| marks << 16 | u64::from(u8x16::new(*part).simd_eq(needle).to_bitmask()))
+        .fold(0, |marks, part| marks << 16 | u64::from(u8x16::new(*part).simd_eq(feed).to_bitmask()))
 }
 
-/// The place of the first `needle`. Reads 16 bytes at a time.
-#[inline]
+/// The place of the first `needle`.
+#[inline(always)]
 pub(crate) fn find(haystack: &[u8], needle: u8) -> Option<usize> {
-    // Every processor of this architecture has these instructions, so there is no check at run
-    // time, which would cost too much for short lines.
-    #[cfg(target_arch = "x86_64")]
-    let found = memchr::arch::x86_64::sse2::memchr::One::new(needle)?.find(haystack);
-    #[cfg(not(target_arch = "x86_64"))]
-    let found = memchr::memchr(needle, haystack);
-    step(found.map_or(haystack.len(), |place| place + 1));
-    found
+    find_any(haystack, [needle])
 }
 
-/// The place of the first `needle`, expected within a few bytes. Reads eight bytes at a time.
-#[inline]
-pub(crate) fn find_near(haystack: &[u8], needle: u8) -> Option<usize> {
-    const LOW: u64 = 0x0101_0101_0101_0101;
-    const HIGH: u64 = 0x8080_8080_8080_8080;
-    let pattern = LOW.wrapping_mul(u64::from(needle));
-    let (words, rest) = haystack.as_chunks::<8>();
-    for (at, word) in words.iter().enumerate() {
-        // A byte of `word` that equals the needle is a zero byte of `difference`; the lowest high
-        // bit marks the first.
-        let difference = u64::from_le_bytes(*word) ^ pattern;
-        let zeros = difference.wrapping_sub(LOW) & !difference & HIGH;
-        if zeros != 0 {
-            let found = at * 8 + (zeros.trailing_zeros() / 8) as usize;
-            step(found + 1);
-            return Some(found);
-        }
-    }
-    let found = rest.iter().position(|byte| *byte == needle);
-    step(found.map_or(haystack.len(), |place| words.len() * 8 + place + 1));
-    found.map(|place| words.len() * 8 + place)
-}
-
-/// The place of the first byte that is one of two. Reads 16 bytes at a time.
-#[inline]
+/// The place of the first byte that is one of two.
+#[inline(always)]
 pub(crate) fn find_either(haystack: &[u8], one: u8, other: u8) -> Option<usize> {
-    #[cfg(target_arch = "x86_64")]
-    let found = memchr::arch::x86_64::sse2::memchr::Two::new(one, other)?.find(haystack);
-    #[cfg(not(target_arch = "x86_64"))]
-    let found = memchr::memchr2(one, other, haystack);
+    find_any(haystack, [one, other])
+}
+
+/// The place of the first byte that is one of `needles`. Reads 16 bytes at a time.
+///
+/// Values have a few dozen bytes, so a call of `memchr` would cost more than the search. The last
+/// read overlaps the one before, which spares a loop over single bytes.
+#[inline(always)]
+pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<usize> {
+    let found = match haystack.last_chunk::<16>() {
+        Some(last) => 'long: {
+            for (number, part) in haystack.as_chunks::<16>().0.iter().enumerate() {
+                if let Some(place) = first_of(*part, needles) {
+                    break 'long Some(number * 16 + place);
+                }
+            }
+            first_of(*last, needles).map(|place| haystack.len() - 16 + place)
+        }
+        None => find_in_short(haystack, needles),
+    };
     step(found.map_or(haystack.len(), |place| place + 1));
     found
+}
+
+/// The same for fewer than 16 bytes, by their first and their last eight or four.
+#[inline(always)]
+fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<usize> {
+    let (first, last, width) =
+        if let (Some(first), Some(last)) = (haystack.first_chunk(), haystack.last_chunk()) {
+            (u64::from_le_bytes(*first), u64::from_le_bytes(*last), 8)
+        } else if let (Some(first), Some(last)) = (haystack.first_chunk(), haystack.last_chunk()) {
+            // No needle is zero, so the filling matches none.
+            (u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into(), 4)
+        } else {
+            return haystack.iter().position(|byte| needles.iter().any(|needle| needle == byte));
+        };
+    let place = first_of((u128::from(last) << 64 | u128::from(first)).to_le_bytes(), needles)?;
+    Some(if place < 8 { place } else { haystack.len() - width + place - 8 })
+}
+
+#[inline(always)]
+fn first_of<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
+    let part = u8x16::new(part);
+    let equal = needles.iter().fold(u8x16::ZERO, |equal, needle| equal | part.simd_eq(u8x16::splat(*needle)));
+    let marks = equal.to_bitmask();
+    (marks != 0).then(|| marks.trailing_zeros() as usize)
 }
 
 /// The place of the first byte that `wanted` accepts.
@@ -133,18 +155,6 @@ pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) ->
 pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().rposition(|byte| wanted(*byte));
     step(found.map_or(haystack.len(), |place| haystack.len() - place));
-    found
-}
-
-/// The place of the first byte that is one of three. Reads 16 bytes at a time.
-#[inline]
-pub(crate) fn find_of_three(haystack: &[u8], wanted: [u8; 3]) -> Option<usize> {
-    let [one, two, three] = wanted;
-    #[cfg(target_arch = "x86_64")]
-    let found = memchr::arch::x86_64::sse2::memchr::Three::new(one, two, three)?.find(haystack);
-    #[cfg(not(target_arch = "x86_64"))]
-    let found = memchr::memchr3(one, two, three, haystack);
-    step(found.map_or(haystack.len(), |place| place + 1));
     found
 }
 
@@ -173,7 +183,7 @@ pub(crate) fn find_unquoted_either(haystack: &[u8], one: u8, other: u8) -> Optio
         let place = if one == other {
             find_either(unseen, one, b'"')?
         } else {
-            find_of_three(unseen, [one, other, b'"'])?
+            find_any(unseen, [one, other, b'"'])?
         };
         if unseen.get(place) != Some(&b'"') {
             return Some(seen + place);
@@ -233,13 +243,19 @@ pub(crate) const fn is_blank(byte: u8) -> bool {
 }
 
 /// Removes blanks at both ends.
-#[inline]
+#[inline(always)]
 pub(crate) fn trim(bytes: &[u8]) -> &[u8] {
     match bytes {
         // Most values have no blanks.
         [first, .., last] if b' ' < *first && b' ' < *last => bytes,
-        _ => trim_end(trim_start(bytes)),
+        [] => bytes,
+        _ => trim_both(bytes),
     }
+}
+
+#[inline(never)]
+fn trim_both(bytes: &[u8]) -> &[u8] {
+    trim_end(trim_start(bytes))
 }
 
 /// Removes blanks at the start.
@@ -286,7 +302,7 @@ mod tests {
 
     #[test]
     fn searches_agree_with_a_plain_one_at_every_length_and_place() {
-        for length in 0..70 {
+        for length in 0..200 {
             for place in 0..=length {
                 let mut bytes = vec![0x80_u8; length];
                 if let Some(byte) = bytes.get_mut(place) {
@@ -294,12 +310,12 @@ mod tests {
                 }
                 let plain = bytes.iter().position(|byte| *byte == b'\n');
                 assert_eq!(find(&bytes, b'\n'), plain);
-                assert_eq!(find_near(&bytes, b'\n'), plain);
+                assert!(Feeds::new(&bytes).eq(plain));
                 assert_eq!(find_either(&bytes, b'\n', b':'), plain);
                 assert_eq!(find_either(&bytes, b':', b'\n'), plain);
             }
         }
-        assert_eq!(find_near(b"\x0b\x0a\x0a345678", b'\n'), Some(1));
+        assert_eq!(find(b"\x0b\x0a\x0a345678", b'\n'), Some(1));
     }
 
     #[test]

@@ -39,8 +39,9 @@ const VERSION: &[u8] = b"SIP/2.0";
 const VERSION_PREFIX: &[u8] = b"SIP/";
 
 /// Reads a line without its line end.
+#[inline(always)]
 pub(crate) fn parse(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
-    let line = scan::trim(line);
+    let line = scan::trim(line.strip_suffix(b"\r\n").unwrap_or(line));
     if let Some(usual) = usual_response(line).or_else(|| usual_request(line)) {
         return Ok(usual);
     }
@@ -51,6 +52,7 @@ pub(crate) fn parse(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
 }
 
 /// Reads a response in the usual form. [`response`] reads all others.
+#[inline(always)]
 fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
     let (version, rest) = line.split_at_checked(VERSION.len()).filter(|(version, _)| *version == VERSION)?;
     let [b' ', code @ b'1'..=b'6', tens @ b'0'..=b'9', ones @ b'0'..=b'9', b' ', reason @ ..] = rest else {
@@ -62,8 +64,9 @@ fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
 }
 
 /// Reads a request in the usual form. [`request`] reads all others.
+#[inline(always)]
 fn usual_request(line: &[u8]) -> Option<StartLine<'_>> {
-    let (method, _) = scan::split(line, scan::find_near(line, b' ')?);
+    let (method, _) = scan::split(line, scan::find(line, b' ')?);
     if !is_usual(method) {
         return None;
     }
@@ -78,6 +81,7 @@ fn is_version(word: &[u8]) -> bool {
         || word.get(..VERSION_PREFIX.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(VERSION_PREFIX))
 }
 
+#[cold]
 fn response(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     let (version, rest) = word(line);
     let (code, reason) = word(rest);
@@ -89,6 +93,7 @@ fn response(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
 }
 
 /// The method is the first word and the version the last one, so the URI may contain blanks.
+#[cold]
 fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     let (method, rest) = word(line);
     // The line contains no line feed.
@@ -105,6 +110,7 @@ fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
 }
 
 /// The methods of nearly all requests.
+#[inline(always)]
 fn is_usual(method: &[u8]) -> bool {
     matches!(method, b"REGISTER" | b"OPTIONS" | b"INVITE" | b"ACK" | b"BYE")
 }

@@ -25,7 +25,7 @@ impl<'a> Via<'a> {
     #[inline]
     fn plain_branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
         const NAME: &[u8] = b"branch=";
-        let end_of = |bytes: &[u8]| scan::find_of_three(bytes, [b';', b',', b'"']);
+        let end_of = |bytes: &[u8]| scan::find_any(bytes, [b';', b',', b'"']);
         let mut rest = value;
         loop {
             let end = end_of(rest).filter(|end| rest.get(*end) == Some(&b';'))?;
@@ -43,6 +43,7 @@ impl<'a> Via<'a> {
     }
 
     /// Reads the first hop of a comma-separated list.
+    #[inline(never)]
     pub(crate) fn read(value: &'a [u8]) -> Self {
         let (hop, _) = scan::split_unquoted(value, b',');
         let (sent_by, parameters) = scan::split_unquoted(hop, b';');

@@ -1,0 +1,100 @@
+//! Header names in the RFC's spelling, which nearly all have: one lookup and one comparison each.
+
+use wide::u8x16;
+
+use crate::header::HeaderName;
+
+/// The frequent names that fit into 16 bytes with their colon.
+const NAMES: [(&str, HeaderName); 21] = [
+    ("Via", HeaderName::Via),
+    ("From", HeaderName::From),
+    ("To", HeaderName::To),
+    ("CSeq", HeaderName::CSeq),
+    ("Call-ID", HeaderName::CallId),
+    ("Contact", HeaderName::Contact),
+    ("Content-Length", HeaderName::ContentLength),
+    ("User-Agent", HeaderName::UserAgent),
+    ("Expires", HeaderName::Expires),
+    ("Authorization", HeaderName::Authorization),
+    ("Server", HeaderName::Server),
+    ("Content-Type", HeaderName::Other),
+    ("Max-Forwards", HeaderName::Other),
+    ("Allow", HeaderName::Other),
+    ("Allow-Events", HeaderName::Other),
+    ("Supported", HeaderName::Other),
+    ("Accept", HeaderName::Other),
+    ("Date", HeaderName::Other),
+    ("Route", HeaderName::Other),
+    ("Record-Route", HeaderName::Other),
+    ("Event", HeaderName::Other),
+];
+/// With these two numbers, each name has a place of its own.
+const PLACES: usize = 64;
+const STRIDE: usize = 13;
+
+static SPELLINGS: [Spelling; PLACES] = spellings();
+
+/// A name with its colon.
+#[derive(Clone, Copy)]
+#[repr(align(32))]
+pub(crate) struct Spelling {
+    text: [u8; 16],
+    /// A bit for each byte of the text. A free place has more bits than can match.
+    bytes: u32,
+    pub(crate) length: u16,
+    pub(crate) name: HeaderName,
+}
+
+/// The name at the start of the text, if it is a frequent one and 16 bytes can be read.
+#[inline(always)]
+pub(crate) fn read(text: &[u8]) -> Option<&'static Spelling> {
+    let head @ [_, second, ..] = *text.first_chunk::<16>()?;
+    let head = u8x16::new(head);
+    let colon = (head.simd_eq(u8x16::splat(b':')).to_bitmask() | 1 << 16).trailing_zeros();
+    let spelling = SPELLINGS.get(place(second, colon as usize))?;
+    let same = head.simd_eq(u8x16::new(spelling.text)).to_bitmask();
+    (spelling.bytes & !same == 0).then_some(spelling)
+}
+
+#[inline(always)]
+const fn place(second: u8, length: usize) -> usize {
+    (second as usize + length * STRIDE) % PLACES
+}
+
+#[expect(clippy::indexing_slicing, reason = "runs at compile time")]
+const fn spellings() -> [Spelling; PLACES] {
+    let mut all = [Spelling { text: [0; 16], bytes: u32::MAX, length: 0, name: HeaderName::Other }; PLACES];
+    let mut number = 0;
+    while number < NAMES.len() {
+        let (text, name) = (NAMES[number].0.as_bytes(), NAMES[number].1);
+        let spelling = &mut all[place(text[1], text.len())];
+        assert!(spelling.length == 0, "two names have one place: choose another stride");
+        spelling.text.split_at_mut(text.len()).0.copy_from_slice(text);
+        spelling.text[text.len()] = b':';
+        spelling.length = text.len() as u16 + 1;
+        spelling.bytes = (1 << spelling.length) - 1;
+        spelling.name = name;
+        number += 1;
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frequent_names_are_read_like_all_others() {
+        let read = |line: &[u8]| read(line).map(|spelling| (spelling.name, usize::from(spelling.length)));
+        for (text, _) in NAMES {
+            let line = format!("{text}: v:w             ").into_bytes();
+            assert_eq!(read(&line), Some((HeaderName::read(text.as_bytes()), text.len() + 1)), "{text}");
+            for place in 0..=text.len() {
+                let mut other = line.clone();
+                other[place] ^= 0x20;
+                assert_eq!(read(&other), None, "{text}, byte {place}");
+            }
+        }
+        assert_eq!(read(&[0; 16]), None);
+    }
+}
