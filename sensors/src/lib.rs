@@ -30,6 +30,7 @@ mod paged;
 mod pcap_file;
 mod policy;
 mod proof;
+mod records;
 mod statistics;
 mod streams;
 mod table;

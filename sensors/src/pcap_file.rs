@@ -1,11 +1,13 @@
 //! Reads capture files: pcap and pcapng, with microseconds or nanoseconds, also from pipes.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use log_format::time::Timestamp;
 use pcap::{Capture, Offline, Precision};
 
 use crate::frame::{Frame, LinkType};
+use crate::records::{Next, Records};
 
 /// An error of a capture file.
 #[derive(Debug, thiserror::Error)]
@@ -33,6 +35,10 @@ pub enum ReadCapture {
 /// An open capture file. A pipe delivers packets as they are written.
 pub struct PcapFile {
     capture: Capture<Offline>,
+    /// The faster reader, while the records are ordinary.
+    records: Option<Records<File>>,
+    /// Packets that libpcap has read.
+    passed: u64,
     path: PathBuf,
     link: LinkType,
     count: u64,
@@ -49,7 +55,8 @@ impl PcapFile {
         let capture = Capture::from_file_with_precision(path, Precision::Nano)
             .map_err(|source| ReadCapture::Open { path: name.to_owned(), source })?;
         let link = LinkType::from_number(capture.get_datalink().0);
-        Ok(Self { capture, path: name.to_owned(), link, count: 0 })
+        let records = records(path, link);
+        Ok(Self { capture, records, passed: 0, path: name.to_owned(), link, count: 0 })
     }
 
     /// The next frame; `None` at the end.
@@ -59,15 +66,44 @@ impl PcapFile {
     )]
     pub fn next(&mut self) -> Option<Result<Frame<'_>, ReadCapture>> {
         let number = self.count + 1;
-        match self.capture.next_packet() {
-            Ok(packet) => {
+        match self.records.as_mut().map(Records::next) {
+            Some(Next::Record(record)) => {
                 self.count = number;
+                let (bytes, link) = (self.records.as_ref()?.bytes(&record), self.link);
+                return Some(Ok(Frame {
+                    at: record.at,
+                    link,
+                    bytes,
+                    original_length: record.original_length,
+                    number,
+                }));
+            }
+            Some(Next::End) => return None,
+            Some(Next::Odd) => self.records = None,
+            None => {}
+        }
+        // libpcap cannot seek, so it reads up to the odd record.
+        let skipped = (self.passed..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
+        self.passed = self.count;
+        match skipped.and_then(|()| self.capture.next_packet()) {
+            Ok(packet) => {
+                (self.count, self.passed) = (number, number);
                 Some(Ok(frame(&packet, self.link, number)))
             }
             Err(pcap::Error::NoMorePackets) => None,
             Err(source) => Some(Err(ReadCapture::Read { path: self.path.clone(), number, source })),
         }
     }
+}
+
+/// Opens a regular file a second time. libpcap takes `-` for the standard input, and corrects the
+/// headers of some link types that are not decoded here.
+#[expect(clippy::disallowed_methods, reason = "this shell reads the capture file")]
+fn records(path: &Path, link: LinkType) -> Option<Records<File>> {
+    if path == Path::new("-") || matches!(link, LinkType::Other(_)) || !path.is_file() {
+        return None;
+    }
+    Records::open(File::open(path).ok()?)
 }
 
 /// With nanosecond precision, libpcap stores nanoseconds in the microseconds field. A time before
@@ -83,3 +119,7 @@ pub(crate) fn frame<'a>(packet: &pcap::Packet<'a>, link: LinkType, number: u64) 
         number,
     }
 }
+
+#[cfg(test)]
+#[path = "pcap_file_tests.rs"]
+mod tests;

@@ -1,0 +1,126 @@
+//! Reads the ordinary records of a classic pcap file in large blocks.
+//!
+//! libpcap reads 4 KiB at a time and copies each packet once more, which costs as much as half of
+//! the detection. It still opens every file, and reads all that is not ordinary: other formats,
+//! pipes, and everything from the first odd or damaged record on.
+
+use std::io::Read;
+use std::ops::Range;
+
+use log_format::time::Timestamp;
+
+/// Bytes read at once. They are still in the processor's cache when they are analysed.
+const BLOCK: usize = 128 * 1_024;
+const FILE_HEADER: usize = 24;
+const RECORD_HEADER: usize = 16;
+/// The first word of a file in this machine's byte order, by the unit of its times.
+const MICROS: u32 = 0xa1b2_c3d4;
+const NANOS: u32 = 0xa1b2_3c4d;
+/// Format version 2.4, the only one written since 1998.
+const VERSION: [[u8; 2]; 2] = [2_u16.to_ne_bytes(), 4_u16.to_ne_bytes()];
+const SECOND: u64 = 1_000_000_000;
+
+/// The records of a file.
+pub(crate) struct Records<R> {
+    source: R,
+    block: Box<[u8]>,
+    /// The part of the block that is filled and was not returned yet.
+    unread: Range<usize>,
+    /// Nanoseconds in a unit of a record's fraction of a second.
+    unit: u64,
+    /// Most bytes of a packet.
+    longest: usize,
+}
+
+/// What follows in a file.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Next {
+    Record(Record),
+    /// The file ends after a whole record.
+    End,
+    /// A record that is incomplete, unreadable or outside the usual limits.
+    Odd,
+}
+
+/// A packet in the current block.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Record {
+    pub(crate) at: Timestamp,
+    pub(crate) original_length: u32,
+    place: Range<usize>,
+}
+
+impl<R: Read> Records<R> {
+    /// Reads the file's header; `None` for any other format, version or byte order.
+    pub(crate) fn open(mut source: R) -> Option<Self> {
+        let mut header = [0; FILE_HEADER];
+        source.read_exact(&mut header).ok()?;
+        let [magic, version, _, _, snap_length, _] = words(&header);
+        let unit = match magic {
+            MICROS => 1_000,
+            NANOS => 1,
+            _ => return None,
+        };
+        let longest = (snap_length as usize).min(BLOCK - RECORD_HEADER);
+        let is_usual = version.to_ne_bytes() == VERSION.as_flattened();
+        is_usual.then(|| Self { source, block: vec![0; BLOCK].into(), unread: 0..0, unit, longest })
+    }
+
+    #[inline]
+    pub(crate) fn next(&mut self) -> Next {
+        if self.unread.len() < RECORD_HEADER {
+            match self.fill(RECORD_HEADER) {
+                Some(0) => return Next::End,
+                Some(RECORD_HEADER..) => {}
+                Some(_) | None => return Next::Odd,
+            }
+        }
+        self.record().map_or(Next::Odd, Next::Record)
+    }
+
+    /// The bytes of the last record.
+    #[inline]
+    pub(crate) fn bytes(&self, record: &Record) -> &[u8] {
+        self.block.get(record.place.clone()).unwrap_or_default()
+    }
+
+    #[inline]
+    fn record(&mut self) -> Option<Record> {
+        let header: &[u8; RECORD_HEADER] = self.block.get(self.unread.start..)?.first_chunk()?;
+        let [seconds, fraction, captured, original_length] = words(header);
+        let (captured, nanos) = (captured as usize, u64::from(fraction) * self.unit);
+        // Releases of libpcap differ in whether these numbers have a sign.
+        if self.longest < captured || i32::try_from(seconds).is_err() || SECOND <= nanos {
+            return None;
+        }
+        let length = RECORD_HEADER + captured;
+        if self.unread.len() < length && self.fill(length)? < length {
+            return None;
+        }
+        let place = self.unread.start + RECORD_HEADER..self.unread.start + length;
+        self.unread.start = place.end;
+        let at = Timestamp::from_nanos(u64::from(seconds) * SECOND + nanos);
+        Some(Record { at, original_length, place })
+    }
+
+    /// Reads until `wanted` bytes are unread or the file ends. Returns the number of unread bytes;
+    /// `None` after an error.
+    #[cold]
+    fn fill(&mut self, wanted: usize) -> Option<usize> {
+        self.block.copy_within(self.unread.clone(), 0);
+        self.unread = 0..self.unread.len();
+        while self.unread.end < wanted {
+            match self.source.read(self.block.get_mut(self.unread.end..)?).ok()? {
+                0 => break,
+                count => self.unread.end += count,
+            }
+        }
+        Some(self.unread.end)
+    }
+}
+
+#[inline]
+fn words<const N: usize>(bytes: &[u8]) -> [u32; N] {
+    let (words, _) = bytes.as_chunks::<4>();
+    std::array::from_fn(|at| words.get(at).map_or(0, |word| u32::from_ne_bytes(*word)))
+}
