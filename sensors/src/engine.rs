@@ -47,6 +47,7 @@ use crate::keyed::Key;
 use crate::observation::{Finding, Verdict};
 use crate::packet::{self, Datagram, Packet};
 use crate::policy::{DNS, Limit, Policy};
+use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
 use crate::statistics::Statistics;
 use crate::streams::{Segment, StreamItem, Streams, TlsEnded};
@@ -189,10 +190,16 @@ impl Engine {
         let now = self.timeline.advance(frame.at);
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
-        let (packet, tunnel) = packet::decode(frame);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
-        let seen = Seen { now, at: frame.at, packet: frame.number, is_tunnelled: tunnel.is_some(), is_cut };
-        self.packet(packet, seen, findings);
+        let seen = Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut };
+        if let Some(datagram) = &packet::usual(frame) {
+            if !self.is_blocked(datagram.source, seen, findings) {
+                self.datagram(datagram, seen, findings);
+            }
+            return;
+        }
+        let (packet, tunnel) = packet::decode(frame);
+        self.packet(packet, Seen { is_tunnelled: tunnel.is_some(), ..seen }, findings);
     }
 
     /// Sets whether the kernel carries out blocks. If it does, packets of blocked sources are only
@@ -317,21 +324,29 @@ impl Engine {
         self.bad_registrations.sources()
     }
 
+    /// Whether the kernel drops the packets of this source, so that they are only counted.
+    #[inline(always)]
+    fn is_blocked(&mut self, source: IpAddr, seen: Seen, findings: &mut Vec<Finding>) -> bool {
+        match self.blocked.check(source, seen.now) {
+            FirstCheck::NotBlocked => false,
+            FirstCheck::Expired => {
+                self.mark_unblocked(source);
+                false
+            }
+            FirstCheck::Blocked => true,
+            FirstCheck::StillSending(verdict) => {
+                self.statistics.attacks += 1;
+                findings.push(Finding::Attack(Verdict { packet: seen.packet, at: seen.at, ..*verdict }));
+                true
+            }
+        }
+    }
+
     /// Handles a packet of a frame, or one reassembled from fragments.
     fn packet(&mut self, packet: Packet<'_>, seen: Seen, findings: &mut Vec<Finding>) {
-        if !seen.is_tunnelled
-            && let Some(source) = packet.source()
+        if !seen.is_tunnelled && packet.source().is_some_and(|source| self.is_blocked(source, seen, findings))
         {
-            match self.blocked.check(source, seen.now) {
-                FirstCheck::NotBlocked => {}
-                FirstCheck::Expired => self.mark_unblocked(source),
-                FirstCheck::Blocked => return,
-                FirstCheck::StillSending(verdict) => {
-                    self.statistics.attacks += 1;
-                    let verdict = Verdict { packet: seen.packet, at: seen.at, ..*verdict };
-                    return findings.push(Finding::Attack(verdict));
-                }
-            }
+            return;
         }
         match packet {
             Packet::Udp(datagram) => self.datagram(&datagram, seen, findings),
@@ -351,13 +366,16 @@ impl Engine {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn datagram(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
         let ports = &self.setting.sip;
         let is_sip = ports.has(datagram.destination_port) || ports.has(datagram.source_port);
         // Abused name servers answer to any port that the forged query names, 5060 included.
         if is_sip && datagram.source_port != DNS {
             self.statistics.datagrams += 1;
+            prefetch::packet(datagram.payload);
+            let is_response = datagram.payload.starts_with(b"SIP/");
+            self.sources.prefetch(if is_response { datagram.destination } else { datagram.source });
             return self.message(datagram, Origin::Datagram, seen, findings);
         }
         match (datagram.source_port, datagram.destination_port) {
@@ -630,7 +648,7 @@ impl Engine {
 
     /// Counts the source for the statistics. Returns whether it is new.
     fn count_source(&mut self, source: IpAddr) -> bool {
-        let known = self.sources.get(source);
+        let known = self.sources.get(source).inspect(|known| known.prefetch());
         let is_known = known.is_some();
         let was_counted = known.is_some_and(|known| std::mem::replace(&mut known.is_counted, true));
         if was_counted {
@@ -673,6 +691,7 @@ fn is_provisional(payload: &[u8]) -> bool {
 }
 
 /// Methods are case-sensitive (RFC 3261, 7.1).
+#[inline]
 fn kind_of(method: &[u8]) -> AttackKind {
     match method {
         b"REGISTER" => AttackKind::Register,

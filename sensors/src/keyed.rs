@@ -271,12 +271,16 @@ impl<S: State> Hash<S> {
     /// Adds text in lower case.
     pub(crate) fn lower_case(self, bytes: &[u8]) -> Self {
         let mut state = self.0.word(bytes.len() as u64);
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            for (place, byte) in word.iter_mut().zip(chunk) {
-                *place = byte.to_ascii_lowercase();
-            }
-            state = state.word(u64::from_le_bytes(word));
+        let (words, rest) = bytes.as_chunks::<8>();
+        for word in words {
+            state = state.word(lower(u64::from_le_bytes(*word)));
+        }
+        if !rest.is_empty() {
+            let last = match bytes.last_chunk() {
+                Some(last) => u64::from_le_bytes(*last) >> (64 - 8 * rest.len()),
+                None => rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+            };
+            state = state.word(lower(last));
         }
         Self(state)
     }
@@ -309,6 +313,16 @@ impl<S: State> Hash<S> {
     pub(crate) fn finish(self) -> u64 {
         self.0.end()
     }
+}
+
+/// Eight bytes in lower case.
+#[inline]
+const fn lower(word: u64) -> u64 {
+    const EACH: u64 = u64::MAX / 0xff;
+    // Each sum carries into the high bit of the bytes from that character on.
+    let ascii = word & (0x7f * EACH);
+    let (from_a, after_z) = (ascii + (0x80 - b'A' as u64) * EACH, ascii + (0x7f - b'Z' as u64) * EACH);
+    word | (from_a & !after_z & !word & (0x80 * EACH)) >> 2
 }
 
 #[cfg(test)]
@@ -389,6 +403,13 @@ mod tests {
             if !right.is_empty() {
                 prop_assert_ne!(of([&left, &right]), of([&joined, &[]]));
             }
+        }
+
+        #[test]
+        fn only_capital_letters_are_lowered(bytes: Vec<u8>) {
+            let key = Key::new([1; 16]);
+            let plain = key.seal(Purpose::Name).bytes(&bytes.to_ascii_lowercase());
+            prop_assert_eq!(key.seal(Purpose::Name).lower_case(&bytes).finish(), plain.finish());
         }
 
         #[test]

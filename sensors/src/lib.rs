@@ -29,6 +29,7 @@ mod packet;
 mod paged;
 mod pcap_file;
 mod policy;
+mod prefetch;
 mod proof;
 mod records;
 mod statistics;

@@ -79,6 +79,30 @@ pub(crate) enum Carried<'a> {
     Tunnelled { protocol: u8, addresses: (IpAddr, IpAddr), bytes: &'a [u8] },
 }
 
+/// Decodes what nearly all frames are: a whole UDP datagram over IPv4 without tags or options.
+/// [`decode`] gives the same for these, and reads all others.
+#[inline(always)]
+pub(crate) fn usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
+    let (ether_type, ip) = match frame.link {
+        LinkType::Ethernet => (12, 14),
+        LinkType::LinuxCooked => (14, 16),
+        LinkType::LinuxCooked2 => (0, 20),
+        LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
+    };
+    let [8, 0, ..] = frame.bytes.get(ether_type..)? else { return None };
+    let bytes = frame.bytes.get(ip..)?;
+    // Version and header length, total length, no flag but "don't fragment", no offset, UDP.
+    let [0x45, _, high, low, _, _, 0 | 0x40, 0, _, 17, _, _, s0, s1, s2, s3, d0, d1, d2, d3, ..] = *bytes
+    else {
+        return None;
+    };
+    let addresses = (Ipv4Addr::new(s0, s1, s2, s3).into(), Ipv4Addr::new(d0, d1, d2, d3).into());
+    match read_udp(addresses, bytes.get(20..usize::from(u16::from_be_bytes([high, low])))?) {
+        Some(Carried::Packet(Packet::Udp(datagram))) => Some(datagram),
+        Some(_) | None => None,
+    }
+}
+
 /// Decodes a frame and the tunnels in it.
 ///
 /// Tunnelled packets are easy to forge, even both sides of a conversation that never took place. So
@@ -336,7 +360,7 @@ fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'sta
     (matches!(carried, 6 | 17) && source == receiver).then_some(Packet::Unreachable(path))
 }
 
-#[inline]
+#[inline(always)]
 fn read_udp((source, destination): (IpAddr, IpAddr), bytes: &[u8]) -> Option<Carried<'_>> {
     let (source_port, rest) = take_u16(bytes)?;
     let (destination_port, rest) = take_u16(rest)?;

@@ -309,3 +309,28 @@ proptest::proptest! {
         std::hint::black_box(through(&ipv4([4, 41, 47][number % 3], [0, 0], &bytes)));
     }
 }
+
+proptest::proptest! {
+    #[test]
+    fn a_usual_frame_is_decoded_like_all_others(
+        link in 0..3_usize,
+        edits in proptest::collection::vec((0..60_usize, proptest::sample::select(vec![0, 1, 8, 0x20, 0x40, 0x46])), 0..3),
+        cut in 0..12_usize,
+    ) {
+        let (link, ether_type, ip) =
+            [(LinkType::Ethernet, 12, 14), (LinkType::LinuxCooked, 14, 16), (LinkType::LinuxCooked2, 0, 20)][link];
+        let mut bytes = vec![0; ip];
+        bytes[ether_type] = 8;
+        bytes.extend([0x45, 0, 0, 32, 0, 1, 0, 0, 64, 17, 0, 0, 192, 0, 2, 1, 192, 0, 2, 2]);
+        bytes.extend(b"\x13\xc4\x13\xc5\0\x0c\0\0ping and padding");
+        for (place, byte) in &edits {
+            bytes[*place % (ip + 28)] = *byte;
+        }
+        let bytes = &bytes[..bytes.len() - 2 * cut];
+        let frame = Frame { at: log_format::time::Timestamp::ZERO, link, bytes, original_length: 0, number: 1 };
+        match usual(&frame) {
+            Some(datagram) => proptest::prop_assert_eq!(decode(&frame), (Packet::Udp(datagram), None)),
+            None => proptest::prop_assert!(!edits.is_empty() || 6 < cut),
+        }
+    }
+}

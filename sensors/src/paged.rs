@@ -24,6 +24,13 @@ impl<T: Copy + Default, const N: usize> Paged<T, N> {
         page.and_then(|page| page.get(at % N)).copied().unwrap_or_default()
     }
 
+    /// Starts to load an element that is needed soon.
+    #[inline]
+    pub(crate) fn prefetch(&self, at: usize) {
+        let page = self.pages.get(at / N).and_then(Option::as_ref);
+        page.and_then(|page| page.get(at % N)).into_iter().for_each(crate::prefetch::value);
+    }
+
     /// An element for writing; `None` after the end.
     #[inline]
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {

@@ -44,6 +44,9 @@ const CONSTANT_DIGITS: usize = 32;
 /// other.
 const PLACES: usize = 1_024;
 
+/// Words of the marks for shared nonces: one page. Kamailio shares 300 nonces in a generation.
+const SHARED_WORDS: usize = 512;
+
 type Bucket = [u32; SLOTS];
 
 /// What a nonce in credentials proves.
@@ -68,13 +71,13 @@ struct Given {
 
 /// The latest nonces of the victims.
 struct LatestNonces {
-    by_nonce: Vec<Option<Given>>,
-    by_victim: Vec<Option<Given>>,
+    by_nonce: Paged<Option<Given>, 128>,
+    by_victim: Paged<Option<Given>, 128>,
 }
 
 impl LatestNonces {
     fn new() -> Self {
-        Self { by_nonce: vec![None; PLACES], by_victim: vec![None; PLACES] }
+        Self { by_nonce: Paged::new(PLACES), by_victim: Paged::new(PLACES) }
     }
 
     /// Notes a sent nonce. Returns whether another source was sent the same one just before, with
@@ -93,7 +96,7 @@ impl LatestNonces {
     }
 
     fn latest(&self, victim: Subject) -> Option<u64> {
-        let latest = self.by_victim.get(place_of(victim)).copied().flatten();
+        let latest = self.by_victim.get(place_of(victim));
         latest.filter(|latest| latest.by == victim).map(|latest| latest.nonce)
     }
 }
@@ -146,6 +149,13 @@ pub(crate) enum TagOrigin {
     Predictable,
 }
 
+/// The hashes of a nonce in credentials, and of the nonce with its source and victim.
+#[derive(Clone, Copy)]
+pub(crate) struct Repeated {
+    nonce: u64,
+    pair: u64,
+}
+
 /// Nonces and tags, with the sources that were sent them.
 pub(crate) struct NonceEcho {
     key: Key,
@@ -156,6 +166,8 @@ pub(crate) struct NonceEcho {
     /// Fingerprints in the current generation.
     held: usize,
     lost: u64,
+    /// The latest hash. It is added before the next use of the filter, when its bucket is loaded.
+    pending: Option<u64>,
     latest: LatestNonces,
     /// When a nonce was last sent to a second source.
     shared: Option<Timestamp>,
@@ -171,6 +183,7 @@ impl NonceEcho {
             size,
             held: 0,
             lost: 0,
+            pending: None,
             latest: LatestNonces::new(),
             shared: None,
         }
@@ -184,19 +197,33 @@ impl NonceEcho {
         let given = Given { nonce, by: Subject::of(by), to: Subject::of(to) };
         if self.latest.is_shared(given) {
             self.shared = Some(now);
+            self.current.mark_shared(nonce);
             self.note(self.shared_hash(nonce));
         }
     }
 
-    /// What credentials with this nonce prove about a source.
-    pub(crate) fn echo(&mut self, from: IpAddr, to: IpAddr, nonce: &[u8], now: Timestamp) -> Echo {
-        self.turn(now);
+    /// Hashes the nonce of a source's credentials, and starts to load its bucket.
+    pub(crate) fn repeated(&self, from: IpAddr, to: IpAddr, nonce: &[u8]) -> Repeated {
         let nonce = self.nonce_hash(nonce);
-        if !self.has(self.pair_hash(from, to, nonce)) {
+        let pair = self.pair_hash(from, to, nonce);
+        self.current.prefetch(pair);
+        self.previous.prefetch(pair);
+        Repeated { nonce, pair }
+    }
+
+    /// What credentials with this nonce prove about their source.
+    pub(crate) fn proves(&mut self, Repeated { nonce, pair }: Repeated, now: Timestamp) -> Echo {
+        self.turn(now);
+        if !self.has(pair) {
             return Echo::Nothing;
         }
         let is_any_shared = self.shared.is_some_and(|shared| now.since(shared) < GENERATION * 2);
-        if is_any_shared && self.has(self.shared_hash(nonce)) { Echo::Shared } else { Echo::Own }
+        let may_be_shared = || self.current.may_be_shared(nonce) || self.previous.may_be_shared(nonce);
+        if is_any_shared && may_be_shared() && self.has(self.shared_hash(nonce)) {
+            Echo::Shared
+        } else {
+            Echo::Own
+        }
     }
 
     /// Notes the victim's tag in a response to an INVITE. A source that knows it has received the
@@ -228,17 +255,17 @@ impl NonceEcho {
         now: Timestamp,
     ) -> Option<TagOrigin> {
         self.turn(now);
-        let may_be: &[TagOrigin] = if is_predictable(tag) {
-            &[TagOrigin::Predictable]
-        } else {
-            &[TagOrigin::Refused, TagOrigin::Answered]
-        };
-        may_be.iter().copied().find(|origin| self.has(self.tag_hash((from, to), tag, *origin)))
+        let hash = |origin| self.tag_hash((from, to), tag, origin);
+        if is_predictable(tag) {
+            return self.has(hash(TagOrigin::Predictable)).then_some(TagOrigin::Predictable);
+        }
+        [TagOrigin::Refused, TagOrigin::Answered].into_iter().find(|origin| self.has(hash(*origin)))
     }
 
     /// Fill level of the current generation.
-    pub(crate) const fn fill(&self) -> Fill {
-        Fill { held: self.held, capacity: self.size.nonces() }
+    pub(crate) fn fill(&self) -> Fill {
+        let is_new = self.pending.is_some_and(|hash| !self.current.has(hash));
+        Fill { held: self.held + usize::from(is_new), capacity: self.size.nonces() }
     }
 
     /// Fingerprints lost in a full generation. Their nonces prove nothing.
@@ -268,6 +295,15 @@ impl NonceEcho {
     }
 
     fn note(&mut self, hash: u64) {
+        self.current.prefetch(hash);
+        self.settle();
+        self.pending = Some(hash);
+    }
+
+    /// Adds the pending hash to the filter.
+    #[inline]
+    fn settle(&mut self) {
+        let Some(hash) = self.pending.take() else { return };
         match self.current.insert(hash) {
             Inserted::Known => {}
             Inserted::New => self.held += 1,
@@ -278,6 +314,7 @@ impl NonceEcho {
     /// Starts a new generation when the current one is old or full. Under a flood of challenges,
     /// the latest nonces matter most.
     fn turn(&mut self, now: Timestamp) {
+        self.settle();
         let age = now.since(self.started);
         if age < GENERATION && self.held < self.size.nonces() {
             return;
@@ -319,11 +356,27 @@ enum Inserted {
 struct Filter {
     /// In pages of 4 KiB.
     buckets: Paged<Bucket, 256>,
+    /// A bit for each shared nonce, by its hash. It spares most nonces a second lookup.
+    shared: Paged<u64, SHARED_WORDS>,
 }
 
 impl Filter {
     fn new(size: FilterSize) -> Self {
-        Self { buckets: Paged::new(size.buckets) }
+        Self { buckets: Paged::new(size.buckets), shared: Paged::new(SHARED_WORDS) }
+    }
+
+    fn mark_shared(&mut self, nonce: u64) {
+        if let Some(word) = self.shared.get_mut((nonce / 64) as usize % SHARED_WORDS) {
+            *word |= 1 << (nonce % 64);
+        }
+    }
+
+    fn may_be_shared(&self, nonce: u64) -> bool {
+        self.shared.get((nonce / 64) as usize % SHARED_WORDS) >> (nonce % 64) & 1 == 1
+    }
+
+    fn prefetch(&self, hash: u64) {
+        self.buckets.prefetch(self.split(hash).1);
     }
 
     fn has(&self, hash: u64) -> bool {
@@ -395,6 +448,12 @@ mod tests {
 
     const SOURCE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
     const VICTIM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
+
+    impl NonceEcho {
+        fn echo(&mut self, from: IpAddr, to: IpAddr, nonce: &[u8], now: Timestamp) -> Echo {
+            self.proves(self.repeated(from, to, nonce), now)
+        }
+    }
 
     fn echo(nonces: usize) -> NonceEcho {
         NonceEcho::new(FilterSize::for_nonces(nonces), Key::new([1; 16]))

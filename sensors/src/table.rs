@@ -6,6 +6,7 @@ use std::hash::{BuildHasher, Hash};
 use hashbrown::HashTable;
 
 use crate::keyed::Key;
+use crate::prefetch;
 
 /// Stands for no slot.
 const NONE: u32 = u32::MAX;
@@ -35,14 +36,16 @@ pub(crate) struct Table<K, V, S = Key> {
     evicted: u64,
 }
 
+/// The key lies beside the first fields of the value, so that a lookup loads both at once.
+#[repr(C)]
 struct Slot<K, V> {
-    key: K,
-    /// `None` only while the slot is free.
-    value: Option<V>,
     older: u32,
     newer: u32,
+    key: K,
     /// The entry was used since it was last moved, so it may stay for another round.
     is_used: bool,
+    /// `None` only while the slot is free.
+    value: Option<V>,
 }
 
 impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
@@ -82,20 +85,42 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         self.evicted
     }
 
+    #[inline]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
         self.slot(self.place(key)?)?.value.as_ref()
     }
 
+    #[inline]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         let place = self.place(key)?;
         self.last = place;
         self.slot_mut(place)?.value.as_mut()
     }
 
+    /// Starts to load the entry of a key that is needed soon. Keys are not compared, since that
+    /// would wait for the load.
+    #[inline]
+    pub(crate) fn prefetch(&mut self, key: &K) {
+        let Some(place) = self.places.find(self.hasher.hash_one(key), |_| true) else { return };
+        self.last = *place;
+        if let Some(slot) = self.slot(*place) {
+            prefetch::value(&slot.key);
+            prefetch::value(&slot.value);
+        }
+    }
+
     #[inline]
     fn place(&self, key: &K) -> Option<u32> {
         if self.holds(self.last, key) {
             return Some(self.last);
+        }
+        self.search(key)
+    }
+
+    #[inline(never)]
+    fn search(&self, key: &K) -> Option<u32> {
+        if self.places.is_empty() {
+            return None;
         }
         self.places.find(self.hasher.hash_one(key), |place| self.holds(*place, key)).copied()
     }

@@ -28,7 +28,8 @@ impl Timeline {
                 self.shown = Some(at);
             }
             Some(shown) if at >= shown => {
-                self.now = self.now.after(at.since(shown));
+                // In nanoseconds, since a `Duration` costs a division for each frame.
+                self.now = Timestamp::from_nanos(self.now.nanos().saturating_add(at.nanos() - shown.nanos()));
                 self.shown = Some(at);
             }
             Some(shown) if shown.since(at) > REORDERED => self.shown = Some(at),

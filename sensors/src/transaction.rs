@@ -58,6 +58,9 @@ struct Waiting {
     table: Table<u64, Option<Transaction>, Hashed>,
     lasts: Duration,
     expired: u64,
+    /// A bit for each kind of request that was added since the table was last empty. Few OPTIONS
+    /// have credentials, so their responses seldom need a lookup.
+    kinds: u8,
 }
 
 struct Transaction {
@@ -87,6 +90,10 @@ impl Transactions {
         let key = self.transaction((path, attempt.kind), message);
         let waiting = self.waiting(attempt.kind);
         waiting.expire(now);
+        if waiting.table.len() == 0 {
+            waiting.kinds = 0;
+        }
+        waiting.kinds |= bit_of(attempt.kind);
         let Some(known) = waiting.table.entry(key) else { return false };
         let pending = match known {
             Some(same) if same.attempt.fingerprint == attempt.fingerprint => return false,
@@ -106,9 +113,13 @@ impl Transactions {
         status: u16,
         now: Timestamp,
     ) -> Answered {
-        let key = self.transaction((path, kind), message);
         let waiting = self.waiting(kind);
         waiting.expire(now);
+        if waiting.kinds & bit_of(kind) == 0 {
+            return Answered::Unknown;
+        }
+        let key = self.transaction((path, kind), message);
+        let waiting = self.waiting(kind);
         let Some(transaction) = waiting.table.get_mut(&key).and_then(Option::as_mut) else {
             return Answered::Unknown;
         };
@@ -167,7 +178,7 @@ impl Transactions {
 
 impl Waiting {
     fn new(capacity: usize, lasts: Duration) -> Self {
-        Self { table: Table::new(capacity, Hashed), lasts, expired: 0 }
+        Self { table: Table::new(capacity, Hashed), lasts, expired: 0, kinds: 0 }
     }
 
     /// Removes at most two expired requests, which is enough since one is added at a time.
@@ -181,4 +192,8 @@ impl Waiting {
             self.table.pop_oldest();
         }
     }
+}
+
+const fn bit_of(kind: AttackKind) -> u8 {
+    1 << (kind as u8 % 8)
 }

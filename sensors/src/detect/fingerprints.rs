@@ -53,7 +53,7 @@ fn is_sippts(tag: &[u8], message: &Message<'_>) -> bool {
         |bytes: &[u8], length| bytes.len() == length && bytes.iter().all(|byte| hex(*byte).is_some());
     // Checked before the branch, since few Call-IDs have this length and a branch takes longer to
     // find.
-    if !is_hex(tag, 8) || !message.call_id().is_some_and(|call| is_hex(call, 32)) {
+    if tag.len() != 8 || !message.call_id().is_some_and(|call| is_hex(call, 32)) || !is_hex(tag, 8) {
         return false;
     }
     let branch = message.branch().unwrap_or_default();

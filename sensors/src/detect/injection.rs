@@ -2,11 +2,26 @@
 //! and `;transport=` are SIP.
 
 /// Whether a user part contains SQL or shell code.
+#[inline]
 pub(crate) fn is_injection(user: &[u8]) -> bool {
     // Nearly all names end here.
-    if !user.iter().any(|byte| matches!(byte, b'\'' | b'"' | b'`' | b'$' | b'|' | b'%' | b' ')) {
-        return false;
+    let is_suspect = |byte: &u8| SUSPECT.get(usize::from(*byte)) == Some(&true);
+    user.iter().any(is_suspect) && has_code(user)
+}
+
+/// The bytes without which a user part is harmless.
+#[expect(clippy::indexing_slicing, reason = "runs at compile time")]
+static SUSPECT: [bool; 256] = {
+    let (mut suspect, mut byte) = ([false; 256], 0);
+    while byte < suspect.len() {
+        suspect[byte] = matches!(byte as u8, b'\'' | b'"' | b'`' | b'$' | b'|' | b'%' | b' ');
+        byte += 1;
     }
+    suspect
+};
+
+#[cold]
+fn has_code(user: &[u8]) -> bool {
     let mut quotes = 0_u32;
     let mut window = [0_u8; WINDOW];
     for byte in (Text { bytes: user }) {

@@ -65,6 +65,9 @@ impl Sliding {
     pub(crate) fn sum(&self, window: Duration, now: Timestamp) -> u32 {
         let mut turned = *self;
         turned.turn(window, now);
+        if turned.older == 0 {
+            return u32::from(turned.newer);
+        }
         let length = window.as_nanos().max(1);
         let into = u128::from(now.nanos()) % length;
         let older = u128::from(turned.older) * (length - into) / length;

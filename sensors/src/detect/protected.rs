@@ -93,6 +93,12 @@ impl Protected {
         Self { table: Table::new(CAPACITY, key), unreported: Vec::new(), callers: Callers::new(key) }
     }
 
+    /// Starts to load the entry that the response to a source's credentials will need.
+    #[inline]
+    pub(crate) fn prefetch(&mut self, source: IpAddr, victim: IpAddr) {
+        self.table.prefetch(&(Subject::of(source), Subject::of(victim)));
+    }
+
     /// Notes a success of the source at the victim. Returns whether it is the first one, or with
     /// another account than the last.
     pub(crate) fn succeeded(

@@ -230,6 +230,12 @@ impl Sources {
         }
     }
 
+    /// Starts to load the entry of a source.
+    #[inline]
+    pub(crate) fn prefetch(&mut self, address: IpAddr) {
+        self.table.prefetch(&Subject::of(address));
+    }
+
     /// The entry of a source, if there is one.
     #[inline]
     pub(crate) fn get(&mut self, address: IpAddr) -> Option<&mut Source> {
@@ -268,10 +274,12 @@ impl Sources {
         }
     }
 
+    #[inline]
     pub(crate) fn user_hash(&self, user: &[u8]) -> u32 {
         self.key.hash(Purpose::User).bytes(user).finish() as u32
     }
 
+    #[inline]
     pub(crate) fn victim_hash(&mut self, victim: IpAddr) -> u32 {
         if self.last_victim.0 != victim {
             // Zero is a free entry.
@@ -293,6 +301,12 @@ impl Sources {
 }
 
 impl Source {
+    /// Starts to load the first user, which most requests need.
+    #[inline]
+    pub(crate) fn prefetch(&self) {
+        crate::prefetch::value(&self.users);
+    }
+
     /// Notes a request without credentials.
     pub(crate) fn ask(&mut self, request: PlainRequest, limits: &Limits, now: Timestamp) {
         let PlainRequest { callee, is_heard, is_down, is_registrar } = request;

@@ -51,22 +51,24 @@ pub(crate) enum Claim<'a> {
 /// The rule.
 pub(crate) struct UserAgents {
     blocked: Vec<Text>,
-    /// Whether any name begins with this byte. Excludes nearly all agents with one lookup.
-    first: [bool; 256],
+    /// For each first byte of a name, a bit for each second byte. Excludes nearly all agents with
+    /// one lookup.
+    starts: [u64; 256],
 }
 
 impl UserAgents {
     pub(crate) fn new(blocked: Vec<Text>) -> Self {
-        let mut rule = Self { blocked: Vec::new(), first: [false; 256] };
+        let mut rule = Self { blocked: Vec::new(), starts: [0; 256] };
         rule.set_blocked(blocked);
         rule
     }
 
     pub(crate) fn set_blocked(&mut self, blocked: Vec<Text>) {
-        self.first = [false; 256];
+        self.starts = [0; 256];
         for name in KNOWN.iter().copied().chain(blocked.iter().map(Text::as_bytes)) {
-            let place = name.first().and_then(|byte| self.first.get_mut(usize::from(*byte)));
-            place.into_iter().for_each(|place| *place = true);
+            if let Some(seconds) = name.first().and_then(|byte| self.starts.get_mut(usize::from(*byte))) {
+                *seconds |= second_of(name);
+            }
         }
         self.blocked = blocked;
     }
@@ -76,8 +78,8 @@ impl UserAgents {
     pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<Claim<'a>> {
         let mut known = None;
         for agent in agents {
-            let is_candidate = agent.first().and_then(|byte| self.first.get(usize::from(*byte)));
-            if is_candidate != Some(&true) {
+            let seconds = agent.first().and_then(|byte| self.starts.get(usize::from(*byte)));
+            if seconds.is_none_or(|seconds| seconds & second_of(agent) == 0) {
                 continue;
             }
             if self.blocked.iter().any(|name| begins_with_word(agent, name.as_bytes())) {
@@ -94,6 +96,11 @@ impl UserAgents {
     pub(crate) fn is_known(&self, agent: &[u8]) -> bool {
         self.find(std::iter::once(agent)).is_some()
     }
+}
+
+/// One of 64 bits for the second byte; all of them if there is none.
+fn second_of(name: &[u8]) -> u64 {
+    name.get(1).map_or(u64::MAX, |byte| 1 << (byte % 64))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Which traffic of each victim the sensor sees. Where a tap shows one direction only, rules work
 //! without the other.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use log_format::time::Timestamp;
@@ -54,9 +54,12 @@ const IN_USE: Duration = Duration::from_secs(86_400);
 /// What the sensor sees of each victim.
 pub(crate) struct Visibility {
     key: Key,
-    places: Vec<Option<Victim>>,
-    /// The last victim looked up, since most packets go to the same few.
-    last: (IpAddr, usize),
+    /// For each place, the number of its victim from 1 on; 0 if it never had one.
+    places: Vec<u16>,
+    /// Grows with the places in use, which are few on most hosts.
+    victims: Vec<Victim>,
+    /// Index of the last victim noted, since most packets go to the same few.
+    last: usize,
 }
 
 /// The directions that the sensor sees.
@@ -68,7 +71,7 @@ pub(crate) struct Seen {
 
 impl Visibility {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, places: vec![None; PLACES], last: (IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0) }
+        Self { key, places: vec![0; PLACES], victims: Vec::new(), last: 0 }
     }
 
     /// Notes a request to the victim. `client` is its source, if the request shows that it is a
@@ -112,7 +115,7 @@ impl Visibility {
 
     /// The telephone systems with a recent response.
     pub(crate) fn systems(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, u16)> {
-        let systems = self.places.iter().flatten().filter(|known| known.is_system());
+        let systems = self.victims.iter().filter(|known| known.is_system());
         let in_use = systems.filter(move |known| now.since(known.answered) < IN_USE);
         in_use.map(|known| (known.address, known.port))
     }
@@ -170,38 +173,43 @@ impl Visibility {
         })
     }
 
+    #[inline]
     fn known(&self, victim: IpAddr) -> Option<&Victim> {
-        let held = self.places.get(self.place_of(victim))?.as_ref();
-        held.filter(|held| held.address == victim)
+        self.victims.get(self.last).filter(|last| last.address == victim).or_else(|| self.search(victim))
     }
 
+    #[inline(never)]
+    fn search(&self, victim: IpAddr) -> Option<&Victim> {
+        let index = usize::from(*self.places.get(self.place_of(victim))?).checked_sub(1)?;
+        self.victims.get(index).filter(|held| held.address == victim)
+    }
+
+    #[inline]
     fn place(&mut self, victim: IpAddr) -> Option<&mut Victim> {
-        let place = self.place_of(victim);
-        self.last = (victim, place);
-        let held = self.places.get_mut(place)?;
-        if held.is_none_or(|held| held.address != victim) {
-            *held = Some(Victim {
-                address: victim,
-                asked: Timestamp::ZERO,
-                answered: Timestamp::ZERO,
-                silent_since: Timestamp::ZERO,
-                unanswered: 0,
-                is_reported: false,
-                is_registrar: false,
-                port: 0,
-                asking: 0,
-                answered_clients: 0,
-                refused: Timestamp::ZERO,
-                certificate_refused: 0,
-            });
+        if self.victims.get(self.last).is_none_or(|last| last.address != victim) {
+            self.last = self.enter(victim)?;
         }
-        held.as_mut()
+        self.victims.get_mut(self.last)
+    }
+
+    /// The index of a victim, which takes over its place if need be.
+    #[inline(never)]
+    fn enter(&mut self, victim: IpAddr) -> Option<usize> {
+        let place = self.place_of(victim);
+        let number = self.places.get_mut(place)?;
+        if *number == 0 {
+            self.victims.push(Victim::new(victim));
+            *number = u16::try_from(self.victims.len()).ok()?;
+        }
+        let index = usize::from(*number) - 1;
+        let held = self.victims.get_mut(index)?;
+        if held.address != victim {
+            *held = Victim::new(victim);
+        }
+        Some(index)
     }
 
     fn place_of(&self, victim: IpAddr) -> usize {
-        if self.last.0 == victim && self.last.0 != IpAddr::V4(Ipv4Addr::UNSPECIFIED) {
-            return self.last.1;
-        }
         self.key.hash(Purpose::Source).address(victim).finish() as usize % PLACES
     }
 }
@@ -216,6 +224,23 @@ pub(crate) struct VictimState {
 }
 
 impl Victim {
+    const fn new(address: IpAddr) -> Self {
+        Self {
+            address,
+            asked: Timestamp::ZERO,
+            answered: Timestamp::ZERO,
+            silent_since: Timestamp::ZERO,
+            unanswered: 0,
+            is_reported: false,
+            is_registrar: false,
+            port: 0,
+            asking: 0,
+            answered_clients: 0,
+            refused: Timestamp::ZERO,
+            certificate_refused: 0,
+        }
+    }
+
     fn is_down(&self, now: Timestamp) -> bool {
         self.answered < self.refused && now.since(self.refused) < SILENCE
             || self.answered != Timestamp::ZERO

@@ -164,7 +164,9 @@ impl Engine {
         let asked = message.to().map(|to| to.user()).unwrap_or_default();
         let callee = self.callee(sighting, asked);
         let limits = &self.setting.policy.limits;
-        let method = message.cseq().map_or(&[][..], |cseq| cseq.method);
+        // Only the methods without a kind of their own matter below.
+        let cseq = if kind == AttackKind::Other { message.cseq() } else { None };
+        let method = cseq.map_or(&[][..], |cseq| cseq.method);
         // A phone subscribes for its own user. A MESSAGE goes to another one.
         let is_own = || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == asked);
         let asks_for_somebody = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");

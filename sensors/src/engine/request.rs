@@ -2,7 +2,7 @@
 
 use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction};
 use log_format::time::Timestamp;
-use sip::{Message, NameAddr, StartLine, Uri};
+use sip::{Credentials, Message, NameAddr, StartLine, Uri};
 
 use super::answer::FOREIGN_CALL;
 use super::charge::Charge;
@@ -19,11 +19,11 @@ use crate::detect::tftp::TftpFinding;
 use crate::detect::user_agents::Claim;
 use crate::detect::visibility::VictimState;
 use crate::detect::{Attempt, CredentialState, Strength, Subject, fingerprints, injection};
-use crate::keyed::Purpose;
+use crate::keyed::{Folded, Hash, Purpose};
 use crate::observation::Finding;
 use crate::packet::Datagram;
 use crate::policy::{Limit, Limits, TFTP};
-use crate::proof::TagOrigin;
+use crate::proof::{Repeated, TagOrigin};
 use crate::transaction::Path;
 
 /// The user that border controllers of carriers put into keepalives. Others name no user.
@@ -53,15 +53,20 @@ impl Engine {
             }
             return;
         }
-        let is_new = self.count_source(path.source);
+        // The first nonce is hashed early, so that its bucket is loaded when the proof is checked.
+        let mut others = message.all_credentials();
+        let first = others.next();
+        let first = first.as_ref().map(|first| (first, self.repeated_nonce(sighting, first)));
         let parties = Parties::of(message);
+        let is_new = self.count_source(path.source);
         let is_client = parties.tag.is_none() && !seen.is_tunnelled;
         if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
             let charge = Charge::new(Rule::Volume, kind, false, 0);
             let about = (NoteKind::VictimSilent, 0);
             self.note((path, sighting.source_port), about, (&charge, seen), findings);
         }
-        let attempt = message.has_credentials().then(|| self.attempt(sighting, &parties, kind));
+        let attempt =
+            message.has_credentials().then(|| self.attempt(sighting, (&parties, kind), first, others));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
         let is_proven = sighting.is_proven || is_echo;
         self.check_marks(&Sighting { is_proven, ..*sighting }, &parties, kind, findings);
@@ -194,6 +199,7 @@ impl Engine {
     }
 
     /// The user and address that a request is for.
+    #[inline]
     pub(super) fn callee(&mut self, sighting: &Sighting<'_, '_>, user: &[u8]) -> Callee {
         let Sighting { path, source_port: port, .. } = *sighting;
         Callee { user: self.sources.user_hash(user), victim: self.sources.victim_hash(path.victim), port }
@@ -291,6 +297,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let Sighting { message, path, seen, .. } = *sighting;
+        self.protected.prefetch(path.source, path.victim);
         let Callee { user, victim, port: _ } = self.callee(sighting, parties.asked);
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         attempt.is_challenged = parties.tag.is_some();
@@ -440,36 +447,47 @@ impl Engine {
         }
     }
 
-    fn attempt(&mut self, sighting: &Sighting<'_, '_>, parties: &Parties<'_>, kind: AttackKind) -> Attempt {
+    /// The nonce of credentials, if it can prove anything.
+    fn repeated_nonce(&self, sighting: &Sighting<'_, '_>, credentials: &Credentials<'_>) -> Option<Repeated> {
+        let Sighting { path, seen, .. } = *sighting;
+        let nonce = credentials.nonce.filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
+        Some(self.proofs.repeated(path.source, path.victim, nonce))
+    }
+
+    /// What a nonce proves.
+    fn state_of(&mut self, nonce: Option<Repeated>, now: Timestamp) -> CredentialState {
+        nonce.map_or(CredentialState::Unknown, |nonce| self.proofs.proves(nonce, now).into())
+    }
+
+    fn attempt<'a>(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        (parties, kind): (&Parties<'_>, AttackKind),
+        first: Option<(&Credentials<'a>, Option<Repeated>)>,
+        others: impl Iterator<Item = Credentials<'a>>,
+    ) -> Attempt {
         let Sighting { message, path, source_port, is_proven, seen } = *sighting;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        let mut first = None;
-        let mut state = CredentialState::Unknown;
-        // The response differs with everything it is computed from (RFC 7616, 3.4.1), so it
-        // identifies an attempt.
+        let agent = self.agents.id(message.user_agents.first());
         let mut fingerprint = self.key.hash(Purpose::Attempt);
-        for credentials in message.all_credentials() {
-            let nonce = credentials.nonce.unwrap_or_default();
-            let mut shown = CredentialState::Unknown;
-            if !nonce.is_empty() && !seen.is_tunnelled {
-                shown = self.proofs.echo(path.source, path.victim, nonce, seen.now).into();
-            }
+        let (mut credentials, mut state) = (Credentials::default(), CredentialState::Unknown);
+        if let Some((first, nonce)) = first {
+            fingerprint = with_credentials(fingerprint, first);
+            (credentials, state) = (*first, self.state_of(nonce, seen.now));
+        }
+        for other in others {
+            let shown = self.state_of(self.repeated_nonce(sighting, &other), seen.now);
             // Invented credentials at the front must not hide the ones that the victim checks.
             if state < shown {
-                (state, first) = (shown, Some(credentials));
+                (credentials, state) = (other, shown);
             }
-            fingerprint = match credentials.response {
-                Some(response) => fingerprint.bytes(response),
-                None => fingerprint.bytes(nonce).bytes(credentials.username.unwrap_or_default()),
-            };
-            first = first.or(Some(credentials));
+            fingerprint = with_credentials(fingerprint, &other);
         }
-        if first.is_none_or(|first| first.response.is_none()) {
+        if credentials.response.is_none() {
             fingerprint = fingerprint
                 .bytes(message.call_id().unwrap_or_default())
                 .number(message.cseq().map_or(0, |cseq| cseq.number));
         }
-        let credentials = first.unwrap_or_default();
         Attempt {
             kind,
             credentials: state,
@@ -491,7 +509,7 @@ impl Engine {
             } else {
                 AgentId::default()
             },
-            agent: self.agents.id(message.user_agents.first()),
+            agent,
         }
     }
 
@@ -527,7 +545,7 @@ impl Engine {
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
     pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
-        if !self.setting.policy.is_on(Rule::Tftp) {
+        if !self.setting.watches_tftp {
             return;
         }
         let limits = &self.setting.policy.limits;
@@ -566,6 +584,16 @@ impl Engine {
                 self.note((path, port), about, (&charge(false, phones), seen), findings);
             }
         }
+    }
+}
+
+/// Adds credentials to the fingerprint of an attempt. The response differs with everything it is
+/// computed from (RFC 7616, 3.4.1), so it identifies an attempt.
+fn with_credentials(fingerprint: Hash<Folded>, credentials: &Credentials<'_>) -> Hash<Folded> {
+    let Credentials { response, nonce, username, .. } = *credentials;
+    match response {
+        Some(response) => fingerprint.bytes(response),
+        None => fingerprint.bytes(nonce.unwrap_or_default()).bytes(username.unwrap_or_default()),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::PortRange;
+use log_format::event::{PortRange, Rule};
 
 use crate::policy::{Policy, Ports};
 
@@ -41,6 +41,8 @@ pub(super) struct Setting {
     pub(super) tls: Ports,
     /// All TCP ports that are analysed, also for reports of telephone systems.
     pub(super) watched_tcp: Ports,
+    /// The TFTP rule is on for at least one system.
+    pub(super) watches_tftp: bool,
     /// Sorted.
     never: Vec<IpAddr>,
     /// Sorted.
@@ -72,6 +74,7 @@ impl Setting {
             sip_tcp: Ports::new(&tcp),
             tls: Ports::new(&policy.tls_ports),
             watched_tcp: Ports::new(&watched),
+            watches_tftp: policy.is_on(Rule::Tftp),
             never,
             canaries,
             partners,
