@@ -14,9 +14,8 @@ use std::str::FromStr;
 
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::event::Text;
 use log_format::ids::{HostId, JobId, PointId, VpsId};
-use projections::decide::{CommandBody, HostState, Job, Refused, Rights, Wish};
+use projections::decide::{CommandBody, HostState, Job, Refused, Rights, Wish, quoted};
 use projections::plan::orders::Progress;
 use projections::read::{Page, ReadModels};
 use serde::Deserialize;
@@ -89,10 +88,6 @@ fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
 /// The same; without one, the host that answers.
 fn host_or_this(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
     typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
-}
-
-fn quoted(text: &str) -> String {
-    format!("'{}'", Text::new(text.as_bytes()).visible())
 }
 
 /// Reads a value such as an address; `form` is an example.

@@ -106,6 +106,7 @@ impl Refused {
     }
 }
 
-fn quoted(text: &str) -> String {
+/// A typed text in quotes, safe to show in an error.
+pub fn quoted(text: &str) -> String {
     format!("'{}'", Text::new(text.as_bytes()).visible())
 }
