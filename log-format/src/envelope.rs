@@ -158,8 +158,10 @@ impl Envelope {
             let (size, limit) = (usize::from(count), MAX_EVENTS);
             return Err(EnvelopeError::Limit { what: "number of events", size, limit });
         }
-        let events =
-            (0..count).map(|ordinal| Recorded::read(&mut reader, ordinal)).collect::<Result<_, _>>()?;
+        let mut events = Vec::with_capacity(usize::from(count));
+        for ordinal in 0..count {
+            events.push(Recorded::read(&mut reader, ordinal)?);
+        }
         match bytes.len() - reader.at {
             0 => Ok(Self { command, origin, accepted_at, events }),
             left => Err(EnvelopeError::TrailingBytes { left }),

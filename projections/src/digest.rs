@@ -20,34 +20,42 @@ use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
 /// Bytes that are buffered before hashing: fields are small, and a call for each would cost more
-/// than the hash.
-const GATHERED: usize = 4096;
-
-/// Size of the buffer for separately hashed values, such as an attack.
-const SMALL: usize = 512;
+/// than the hash. An attack fits, and is hashed in one piece.
+const GATHERED: usize = 512;
 
 /// Receives canonical bytes.
 #[derive(Debug)]
 pub(crate) struct CanonicalHasher {
     hash: Sha256,
-    waiting: Vec<u8>,
+    waiting: [u8; GATHERED],
+    filled: usize,
 }
 
 impl CanonicalHasher {
     /// The hash of the bytes that `put` writes.
     pub(crate) fn of(put: impl FnOnce(&mut Self)) -> [u8; 32] {
-        let mut out = Self { hash: Sha256::new(), waiting: Vec::with_capacity(SMALL) };
+        let mut out = Self { hash: Sha256::new(), waiting: [0; GATHERED], filled: 0 };
         put(&mut out);
-        out.hash.update(&out.waiting);
+        out.hash.update(out.waiting.get(..out.filled).unwrap_or_default());
         out.hash.finalize().into()
     }
 
+    #[inline]
     fn update(&mut self, bytes: &[u8]) {
-        if GATHERED < self.waiting.len() + bytes.len() {
-            self.hash.update(&self.waiting);
-            self.waiting.clear();
+        match self.waiting.get_mut(self.filled..).and_then(|free| free.get_mut(..bytes.len())) {
+            Some(room) => {
+                room.copy_from_slice(bytes);
+                self.filled += bytes.len();
+            }
+            None => self.flush_with(bytes),
         }
-        self.waiting.extend_from_slice(bytes);
+    }
+
+    #[cold]
+    fn flush_with(&mut self, bytes: &[u8]) {
+        self.hash.update(self.waiting.get(..self.filled).unwrap_or_default());
+        self.hash.update(bytes);
+        self.filled = 0;
     }
 }
 
@@ -60,6 +68,7 @@ pub(crate) trait Canonical {
 macro_rules! numbers {
     ($($number:ty),*) => {$(
         impl Canonical for $number {
+            #[inline]
             fn put(&self, out: &mut CanonicalHasher) {
                 out.update(&self.to_le_bytes());
             }
@@ -173,6 +182,7 @@ impl Canonical for Text {
 }
 
 impl Canonical for str {
+    #[inline]
     fn put(&self, out: &mut CanonicalHasher) {
         self.len().put(out);
         out.update(self.as_bytes());
@@ -317,5 +327,19 @@ impl<A: Canonical, B: Canonical> Canonical for (A, B) {
     fn put(&self, out: &mut CanonicalHasher) {
         self.0.put(out);
         self.1.put(out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hash_is_that_of_all_bytes_however_they_are_cut() {
+        let bytes: Vec<u8> = (0..=250).cycle().take(5 * GATHERED).collect();
+        for length in [1, 7, GATHERED - 1, GATHERED, GATHERED + 1, bytes.len()] {
+            let hash = CanonicalHasher::of(|out| bytes.chunks(length).for_each(|piece| out.update(piece)));
+            assert_eq!(hash, <[u8; 32]>::from(Sha256::digest(&bytes)), "pieces of {length}");
+        }
     }
 }

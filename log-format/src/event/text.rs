@@ -20,7 +20,7 @@ impl Text {
 
     /// Keeps the first [`Text::MAX_LENGTH`] bytes.
     pub fn new(bytes: &[u8]) -> Self {
-        Self(bytes.iter().copied().take(Self::MAX_LENGTH).collect())
+        Self(bytes.get(..Self::MAX_LENGTH).unwrap_or(bytes).into())
     }
 
     /// A person's note as one line of at most [`Text::MAX_NOTE`] characters; an ellipsis shows that

@@ -67,7 +67,12 @@ pub struct KindCount {
 impl SummaryView {
     pub(in crate::read) fn count_attack(&mut self, kind: AttackKind, at: Timestamp) {
         let minute = minute_of(at);
-        *self.minutes.entry(minute).or_default().entry(kind).or_default() += 1;
+        // Most attacks belong to the newest minute, which needs no search.
+        let kinds = match self.minutes.last_entry().filter(|newest| *newest.key() == minute) {
+            Some(newest) => newest.into_mut(),
+            None => self.minutes.entry(minute).or_default(),
+        };
+        *kinds.entry(kind).or_default() += 1;
         let first = minute.saturating_sub(MINUTES_PER_DAY);
         while self.minutes.first_key_value().is_some_and(|(oldest, _)| *oldest < first) {
             self.minutes.pop_first();
