@@ -172,7 +172,7 @@ named! {
 
 named! {
     /// SIP method or protocol of an attack.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     #[expect(missing_docs, reason = "each is the method or protocol of the same name")]
     pub enum AttackKind {
         Register = "REGISTER",
@@ -240,7 +240,7 @@ named! {
 }
 
 /// How certain it is that a source address is genuine. It caps the sanction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Evidence {
     /// A datagram that could have been forged.
     Unproven,
@@ -262,7 +262,7 @@ impl Evidence {
 }
 
 /// The response to an attack, mildest first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Sanction {
     /// Only recorded.
     Observe,
@@ -290,7 +290,7 @@ impl Sanction {
 }
 
 /// The part of a source that is blocked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Scope {
     /// The whole address.
     Address,

@@ -77,14 +77,14 @@ impl TextFilter {
     /// The searchable form of a text: as displayed, in lower case.
     pub(super) fn shown(text: &[u8]) -> String {
         match std::str::from_utf8(text) {
-            Ok(plain) if text.iter().all(|byte| matches!(byte, 0x20..=0x7e)) => plain.to_ascii_lowercase(),
+            Ok(plain) if is_printable(text) => plain.to_ascii_lowercase(),
             Ok(_) | Err(_) => Text::new(text).visible().to_lowercase(),
         }
     }
 
     /// Bytes that [`TextFilter::shown`] adds to a text; none if it is displayed unchanged.
     pub(super) fn bytes_shown(text: &[u8]) -> usize {
-        if text.iter().all(|byte| matches!(byte, 0x20..=0x7e)) { 0 } else { Self::shown(text).len() }
+        if is_printable(text) { 0 } else { Self::shown(text).len() }
     }
 
     /// Whether the text can be part of an address. Most cannot, which avoids formatting every
@@ -112,12 +112,19 @@ impl TextFilter {
     /// Whether the displayed text contains the search text.
     pub fn matches_text(&self, text: &Text) -> bool {
         let bytes = text.as_bytes();
-        if bytes.iter().all(|byte| matches!(byte, 0x20..=0x7e)) {
+        if is_printable(bytes) {
             let needle = self.needle.as_bytes();
             return bytes.windows(needle.len()).any(|part| part.eq_ignore_ascii_case(needle));
         }
         text.visible().to_lowercase().contains(&self.needle)
     }
+}
+
+/// Whether a text is displayed as it is. Nearly all are, so the loop has no early exit and looks at
+/// many bytes at once.
+#[inline]
+pub(super) fn is_printable(text: &[u8]) -> bool {
+    text.iter().fold(true, |is_so, byte| is_so & matches!(byte, 0x20..=0x7e))
 }
 
 impl Dotted {

@@ -49,10 +49,15 @@ impl Numbers {
                 u8::try_from(self.below(200)).unwrap(),
             ]),
         };
+        // More victims than a byte can number, and a few that have most attacks.
+        let [third, last] = match self.below(3) {
+            0 => (36 * 256 + u16::try_from(self.below(1_500)).unwrap()).to_be_bytes(),
+            _ => [35, u8::try_from(self.below(9)).unwrap()],
+        };
         AttackObserved {
             source,
             source_port: u16::try_from(self.below(65_536)).unwrap(),
-            victim: IpAddr::from([10, 1, 35, u8::try_from(self.below(9)).unwrap()]),
+            victim: IpAddr::from([10, 1, third, last]),
             victim_port: self.of(&[5_060, 5_061]),
             attack: self.of(&AttackKind::ALL),
             rule: self.of(&Rule::ALL),
@@ -90,7 +95,8 @@ fn recorded(observed_at: Timestamp, event: Event) -> Recorded {
     Recorded { observed_at, salt: Salt::default(), event }
 }
 
-/// Entries of one to three attacks; one of them erases the attack data of older entries.
+/// Entries of one to three attacks; one of them erases the attack data of older entries. At times
+/// one attack is repeated for so long that whole segments have one value in a column.
 fn scene(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Scene {
     let mut numbers = Numbers(seed);
     let mut scene = Scene {
@@ -99,7 +105,11 @@ fn scene(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Scene
         now: Timestamp::from_seconds(START),
         entries: Vec::new(),
     };
+    let mut repeated = None;
     for entry in 1..=entries {
+        if entry % 300 == 1 {
+            repeated = (numbers.below(4) == 0).then(|| numbers.attack());
+        }
         scene.now = scene.now.after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
         let (index, at) = (LogIndex::new(entry), scene.now);
         let observed_at = Timestamp::from_nanos(at.nanos() + 500_000 - numbers.below(1_000_000));
@@ -112,7 +122,7 @@ fn scene(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Scene
         }
         let host = 1 + numbers.below(3);
         for _ in 0..=numbers.below(3) {
-            let attack = numbers.attack();
+            let attack = repeated.clone().unwrap_or_else(|| numbers.attack());
             let id = Position { index, ordinal: u16::try_from(events.len()).unwrap() };
             scene.rows.push(AttackRow::new(id, (at, observed_at), HostId::new(host), &attack));
             events.push(recorded(observed_at, Event::Attack(AttackEvent::Observed(attack))));
@@ -293,6 +303,7 @@ proptest! {
         after.iter().for_each(|(index, envelope)| views.evolve(*index, envelope));
         prop_assert_eq!(views.state_hash(), scene.views.state_hash());
         let all = |views: &ReadModels| views.attacks.clone().into_rows(AttackFilter::default(), AttackOrder::Oldest);
+        prop_assert_eq!((views.attacks.len(), views.attacks.bytes()), (scene.rows.len(), scene.views.attacks.bytes()));
         prop_assert!(all(&views).eq(scene.rows.iter().cloned()));
     }
 }

@@ -23,7 +23,9 @@ use crate::read::TextFilter;
 
 mod addresses;
 mod aside;
+mod codes;
 mod column;
+mod distinct;
 mod filter;
 mod numbers;
 mod packed;
@@ -31,6 +33,7 @@ mod query;
 mod rows;
 mod segment;
 mod select;
+mod shown;
 mod sources;
 mod texts;
 
@@ -106,6 +109,8 @@ pub struct AttackLog {
     gone: usize,
     /// Newer than all segments, oldest first.
     tail: Vec<Arc<AttackRow>>,
+    /// Number of all rows, without the dropped ones.
+    rows: usize,
     /// Bytes of the texts of all rows.
     text_bytes: u64,
     /// Attacks that were dropped for others before their time, since attack data was last erased.
@@ -128,7 +133,7 @@ impl Default for AttackLog {
 
 impl AttackLog {
     fn with_limit(limit: Limit) -> Self {
-        Self { segments: Vec::new(), gone: 0, tail: Vec::new(), text_bytes: 0, dropped: 0, limit }
+        Self { segments: Vec::new(), gone: 0, tail: Vec::new(), rows: 0, text_bytes: 0, dropped: 0, limit }
     }
 
     /// Adds an attack. Time and position must be later than those of earlier ones.
@@ -139,6 +144,7 @@ impl AttackLog {
             self.pop_oldest();
             self.dropped = self.dropped.saturating_add(1);
         }
+        self.rows += 1;
         self.text_bytes += text_bytes;
         self.tail.push(Arc::new(row));
         if TAIL_ROWS <= self.tail.len() {
@@ -175,8 +181,7 @@ impl AttackLog {
 
     /// The number of attacks.
     pub fn len(&self) -> usize {
-        let rows: usize = self.segments.iter().map(|segment| segment.len()).sum();
-        rows + self.tail.len() - self.gone
+        self.rows
     }
 
     /// Whether there is none.
@@ -223,6 +228,7 @@ impl AttackLog {
     }
 
     fn pop_oldest(&mut self) {
+        self.rows = self.rows.saturating_sub(1);
         if let Some(first) = self.segments.first() {
             self.text_bytes = self.text_bytes.saturating_sub(first.text_bytes_of(self.gone));
             self.gone += 1;

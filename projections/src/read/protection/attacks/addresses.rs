@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
+use super::codes::short;
 use super::column::Dictionary;
-use super::rows::short;
 use crate::read::TextFilter;
 
 /// IPv4 first, four bytes each.
@@ -37,6 +37,7 @@ impl Dictionary for Addresses {
         addresses
     }
 
+    #[inline]
     fn item(&self, code: usize) -> Option<IpAddr> {
         if let Some(address) = self.v4.get(code) {
             return Some(Ipv4Addr::from_bits(*address).into());

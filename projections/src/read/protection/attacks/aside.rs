@@ -104,7 +104,8 @@ impl Outline {
             Place::Apart(name) => find(name).map(|Part(segment)| segment).ok_or(name),
         };
         let segments = segments.into_iter().map(segment).collect::<Result<Vec<_>, _>>()?;
-        let tail = tail.into_iter().map(Arc::new).collect();
-        Ok(AttackLog { segments, gone, tail, text_bytes, dropped, ..AttackLog::default() })
+        let held = segments.iter().map(|segment| segment.len()).fold(tail.len(), usize::saturating_add);
+        let (rows, tail) = (held.saturating_sub(gone), tail.into_iter().map(Arc::new).collect());
+        Ok(AttackLog { segments, gone, tail, rows, text_bytes, dropped, ..AttackLog::default() })
     }
 }

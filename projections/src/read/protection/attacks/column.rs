@@ -2,16 +2,19 @@
 //! indexes into a sorted dictionary. A search looks at the dictionary, and a count sums over its
 //! values.
 
+use std::hash::Hash;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::rows::{CodedRows, Lookup, short};
+use super::codes::{Codes, short};
+use super::distinct::Distinct;
+use super::rows::{CodedRows, Lookup};
 
-/// Distinct values in rising order.
+/// The values of a column, each with its index.
 pub(super) trait Dictionary: Sized {
     /// A value.
-    type Item<'a>: Ord + Copy
+    type Item<'a>: Hash + Ord + Copy
     where
         Self: 'a;
 
@@ -24,7 +27,7 @@ pub(super) trait Dictionary: Sized {
     fn bytes(&self) -> usize;
 }
 
-impl<T: Ord + Copy> Dictionary for Vec<T> {
+impl<T: Hash + Ord + Copy> Dictionary for Vec<T> {
     type Item<'a>
         = T
     where
@@ -46,7 +49,7 @@ impl<T: Ord + Copy> Dictionary for Vec<T> {
     }
 }
 
-/// A field with few or often repeated values.
+/// A field with few or often repeated values. Its dictionary has each once, in rising order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Column<D> {
     pub(super) values: D,
@@ -55,41 +58,36 @@ pub(super) struct Column<D> {
 
 impl<D: Dictionary> Column<D> {
     /// The column of some rows.
-    pub(super) fn of<'a>(items: impl Iterator<Item = D::Item<'a>>, lookup: Lookup) -> Self
+    pub(super) fn of<'a>(items: impl ExactSizeIterator<Item = D::Item<'a>>, lookup: Lookup) -> Self
     where
         D: 'a,
     {
-        let items: Vec<D::Item<'a>> = items.collect();
-        let (values, codes) = few_values(&items).unwrap_or_else(|| many_values(&items));
-        Self { values: D::of(&values), rows: CodedRows::new(codes, values.len(), lookup) }
+        let mut distinct = Distinct::with_capacity(items.len());
+        let mut codes: Vec<u16> = items.map(|item| short(distinct.place(item))).collect();
+        let (values, sorted) = distinct.into_sorted();
+        replace(&mut codes, &sorted);
+        Self::new(&values, codes, lookup)
     }
 
     /// Joins the columns of several segments.
     pub(super) fn join(parts: &[(&Self, Range<usize>)], lookup: Lookup) -> Self {
-        let mut used: Vec<(D::Item<'_>, usize, usize)> = Vec::new();
-        for (part, (column, range)) in parts.iter().enumerate() {
-            let counts = column.rows.counts(range.clone());
-            let counts = counts.into_iter().enumerate().filter(|(_, count)| 0 < *count);
-            used.extend(counts.filter_map(|(code, _)| Some((column.values.item(code)?, part, code))));
+        let mut distinct = Distinct::with_capacity(parts.iter().map(|(part, _)| part.rows.values()).sum());
+        let mut places = Vec::with_capacity(parts.len());
+        for (Self { values, rows }, range) in parts {
+            places.push(list_used(values, &rows.counts(range.clone()), &mut distinct));
         }
-        used.sort_by_key(|(item, ..)| *item); // Runs that are sorted already: what a stable sort is best at.
-        let mut new_codes: Vec<Vec<u16>> =
-            parts.iter().map(|(column, _)| vec![0; column.rows.values()]).collect();
-        let mut values = Vec::new();
-        for (item, part, code) in used {
-            if values.last() != Some(&item) {
-                values.push(item);
-            }
-            if let Some(new) = new_codes.get_mut(part).and_then(|codes| codes.get_mut(code)) {
-                *new = short(values.len() - 1);
-            }
-        }
-        let mut codes = Vec::with_capacity(parts.iter().map(|(_, range)| range.len()).sum());
-        for ((column, range), new) in parts.iter().zip(&new_codes) {
-            let recode = |code: usize| new.get(code).copied().unwrap_or_default();
-            column.rows.for_each_code(range.clone(), |code| codes.push(recode(code)));
-        }
-        Self { values: D::of(&values), rows: CodedRows::new(codes, values.len(), lookup) }
+        let (values, sorted) = distinct.into_sorted();
+        places.iter_mut().for_each(|places| replace(places, &sorted));
+        let codes = recoded(parts.iter().map(|(part, range)| (&part.rows.codes, range.clone())), &places);
+        Self::new(&values, codes, lookup)
+    }
+
+    fn new<'a>(values: &[D::Item<'a>], codes: Vec<u16>, lookup: Lookup) -> Self
+    where
+        D: 'a,
+    {
+        let codes = Codes::new(codes, values.len());
+        Self { values: D::of(values), rows: CodedRows::new(codes, values.len(), lookup) }
     }
 
     /// A row's value.
@@ -108,43 +106,32 @@ impl<D: Dictionary> Column<D> {
     }
 }
 
-/// The sorted distinct values of some rows, and for each row the index of its value. `None` if
-/// there are too many: most fields have a handful of values, for which a linear search is faster
-/// than sorting.
-fn few_values<T: Ord + Copy>(items: &[T]) -> Option<(Vec<T>, Vec<u16>)> {
-    const FEW: usize = 8;
-    let (mut values, mut found) = (Vec::with_capacity(FEW), Vec::with_capacity(items.len()));
-    for item in items {
-        let place = values.iter().position(|value| value == item).unwrap_or(values.len());
-        if place == values.len() {
-            if place == FEW {
-                return None;
-            }
-            values.push(*item);
-        }
-        found.push(place);
-    }
-    let mut sorted = values.clone();
-    sorted.sort_unstable();
-    let codes: Vec<u16> =
-        values.iter().map(|value| short(sorted.partition_point(|other| other < value))).collect();
-    let code = |place: usize| codes.get(place).copied().unwrap_or_default();
-    Some((sorted, found.into_iter().map(code).collect()))
+/// Lists the values of a dictionary that have rows, and returns the place of each in the list.
+pub(super) fn list_used<'a, D: Dictionary>(
+    values: &'a D,
+    rows: &[u32],
+    distinct: &mut Distinct<D::Item<'a>>,
+) -> Vec<u16> {
+    let place = |(code, rows): (usize, &u32)| {
+        values.item(code).filter(|_| 0 < *rows).map_or(0, |item| short(distinct.place(item)))
+    };
+    rows.iter().enumerate().map(place).collect()
 }
 
-fn many_values<T: Ord + Copy>(items: &[T]) -> (Vec<T>, Vec<u16>) {
-    let mut sorted: Vec<(T, u16)> = items.iter().copied().zip(0..=u16::MAX).collect();
-    sorted.sort_unstable();
-    let (mut values, mut codes) = (Vec::new(), vec![0; items.len()]);
-    for (item, row) in sorted {
-        if values.last() != Some(&item) {
-            values.push(item);
-        }
-        if let Some(code) = codes.get_mut(usize::from(row)) {
-            *code = short(values.len() - 1);
-        }
+/// The codes of several parts in one piece. Each part has a table of its new codes.
+pub(super) fn recoded<'a>(
+    parts: impl Iterator<Item = (&'a Codes, Range<usize>)> + Clone,
+    new: &[Vec<u16>],
+) -> Vec<u16> {
+    let mut all = Vec::with_capacity(parts.clone().map(|(_, range)| range.len()).sum());
+    parts.zip(new).for_each(|((codes, range), new)| codes.recode(range, new, &mut all));
+    all
+}
+
+fn replace(codes: &mut [u16], new: &[usize]) {
+    for code in codes {
+        *code = new.get(usize::from(*code)).map_or(0, |new| short(*new));
     }
-    (values, codes)
 }
 
 #[cfg(test)]
@@ -168,5 +155,14 @@ mod tests {
             let rows: Vec<usize> = (0..150).filter(|row| marks[*row] == 1).collect();
             assert_eq!((rows.len(), joined.get(rows[0])), (1, joined.values.item(code)));
         }
+    }
+
+    #[test]
+    fn a_full_segment_may_have_another_value_in_each_row() {
+        let column = |items: Range<u32>| Column::<Vec<u32>>::of(items.rev(), Lookup::Scan);
+        let (one, two) = (column(32_768..65_536), column(0..32_768));
+        let joined = Column::join(&[(&one, 0..32_768), (&two, 0..32_768)], Lookup::ByValue);
+        assert!((0..65_536).map(|row| joined.get(row).unwrap()).eq((0..65_536).rev()));
+        assert_eq!(joined.rows.counts(0..65_536), vec![1; 65_536]);
     }
 }

@@ -15,14 +15,19 @@ pub(super) struct Numbers {
 
 impl Numbers {
     pub(super) fn of(numbers: &[u64]) -> Self {
-        let least = numbers.iter().copied().min().unwrap_or_default();
-        let most = numbers.iter().copied().max().unwrap_or_default();
+        let first = numbers.first().copied().unwrap_or_default();
+        let (least, most) = numbers
+            .iter()
+            .fold((first, first), |(least, most), number| (least.min(*number), most.max(*number)));
         let bits = u64::BITS - (most - least).leading_zeros();
+        if bits == 0 {
+            return Self { least, bits, words: Vec::new() };
+        }
         let mut words = Vec::with_capacity((numbers.len() * bits as usize).div_ceil(64));
         let (mut word, mut filled) = (0, 0);
         for number in numbers {
             let number = number - least;
-            word |= number.checked_shl(filled).unwrap_or(0);
+            word |= number << filled;
             filled += bits;
             if u64::BITS <= filled {
                 words.push(word);
@@ -36,21 +41,34 @@ impl Numbers {
         Self { least, bits, words }
     }
 
+    #[inline]
     pub(super) fn get(&self, place: usize) -> u64 {
         let bit = place * self.bits as usize;
         let (word, shift) = (bit / 64, (bit % 64) as u32);
         let at = |word: usize| self.words.get(word).copied().unwrap_or_default();
-        let mut number = at(word) >> shift;
-        if u64::BITS < shift + self.bits {
-            number |= at(word + 1) << (u64::BITS - shift);
-        }
+        let number = at(word) >> shift | at(word + 1) << 1 << (u64::BITS - 1 - shift);
         let mask = u64::MAX.checked_shr(u64::BITS - self.bits).unwrap_or(0);
         self.least.wrapping_add(number & mask)
+    }
+
+    /// Appends the numbers of a range.
+    pub(super) fn append_to(&self, range: Range<usize>, out: &mut Vec<u64>) {
+        match self.bits {
+            0 => out.resize(out.len() + range.len(), self.least),
+            _ => out.extend(range.map(|place| self.get(place))),
+        }
     }
 
     /// The first index within a range of rising numbers whose number is at least this.
     pub(super) fn first_from(&self, number: u64, within: Range<usize>) -> usize {
         let Range { mut start, mut end } = within;
+        // Most segments are wholly before a time or wholly after it.
+        if end <= start || number <= self.get(start) {
+            return start;
+        }
+        if self.get(end - 1) < number {
+            return end;
+        }
         while start < end {
             let middle = start.midpoint(end);
             if self.get(middle) < number {

@@ -10,6 +10,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::column::{Column, Dictionary};
+use super::distinct::Distinct;
 use super::segment::Segment;
 use super::select::{Selected, Selector};
 use super::{AttackFilter, AttackLog, AttackRow};
@@ -17,6 +18,8 @@ use crate::read::Page;
 
 /// Maximum buckets of a rate: more than a screen has columns.
 pub const MAX_BUCKETS: u64 = 4_096;
+/// Values that a count has room for at first: all countries, or the addresses of a cluster.
+const USUAL_VALUES: usize = 1_024;
 
 /// The order of attacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -176,26 +179,33 @@ impl AttackLog {
         }
     }
 
+    /// The values of a field in rising order, each with the number of matching attacks.
     fn tally<'a, D: Dictionary + 'a>(
         &'a self,
         filter: &AttackFilter,
         column: fn(&Segment) -> &Column<D>,
         of_row: fn(&'a AttackRow) -> D::Item<'a>,
     ) -> Vec<(D::Item<'a>, usize)> {
-        let mut counts: Vec<(D::Item<'a>, usize)> = Vec::new();
+        let (mut distinct, mut counts) = (Distinct::with_capacity(USUAL_VALUES), Vec::new());
+        let mut add = |item, count: usize| match counts.get_mut(distinct.place(item)) {
+            Some(known) => *known += count,
+            None => counts.push(count),
+        };
         for selected in self.selected(&Selector::new(filter)) {
             let column = column(selected.segment);
-            let held = selected.counts(column).into_iter().enumerate().filter(|(_, count)| 0 < *count);
-            counts.extend(held.filter_map(|(code, count)| Some((column.values.item(code)?, count as usize))));
+            for (code, count) in selected.counts(column).into_iter().enumerate() {
+                if let Some(item) = column.values.item(code).filter(|_| 0 < count) {
+                    add(item, count as usize);
+                }
+            }
         }
-        counts.extend(self.tail_rows(filter, AttackOrder::Oldest).map(|row| (of_row(row), 1)));
-        counts.sort_by_key(|(item, _)| *item); // Runs that are sorted already: what a stable sort is best at.
-        counts.dedup_by(|(item, count), (kept, total)| {
-            let is_same = item == kept;
-            *total += if is_same { *count } else { 0 };
-            is_same
-        });
-        counts
+        self.tail_rows(filter, AttackOrder::Oldest).for_each(|row| add(of_row(row), 1));
+        let (values, places) = distinct.into_sorted();
+        let mut totals: Vec<_> = values.into_iter().map(|value| (value, 0)).collect();
+        for (place, count) in places.into_iter().zip(counts) {
+            totals.get_mut(place).into_iter().for_each(|(_, total)| *total += count);
+        }
+        totals
     }
 
     /// Counts the matching attacks in time intervals, from the first to the last attack. If there

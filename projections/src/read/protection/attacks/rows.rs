@@ -4,10 +4,12 @@ use std::ops::{Range, RangeInclusive};
 
 use serde::{Deserialize, Serialize};
 
+use super::codes::{Codes, short};
+
 /// The value of each row, as an index into the dictionary.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct CodedRows {
-    codes: Codes,
+    pub(super) codes: Codes,
     /// For each value, the number of rows with lower values; at the end the number of rows.
     #[serde(with = "super::packed")]
     starts: Vec<u32>,
@@ -26,43 +28,29 @@ pub(super) enum Lookup {
     ByValue,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-enum Codes {
-    Few(#[serde(with = "super::packed")] Vec<u8>),
-    Many(#[serde(with = "super::packed")] Vec<u16>),
-}
-
-/// An index in a segment, which always fits.
-pub(super) fn short(place: usize) -> u16 {
-    u16::try_from(place).unwrap_or(u16::MAX)
-}
-
 impl CodedRows {
     /// Rows with these indexes into a dictionary of `values` values.
-    pub(super) fn new(codes: Vec<u16>, values: usize, lookup: Lookup) -> Self {
-        let mut starts = vec![0_u32; values + 1];
-        codes.iter().for_each(|code| bump(&mut starts, usize::from(*code) + 1));
-        let mut before = 0;
-        for start in &mut starts {
-            before += *start;
-            *start = before;
-        }
+    pub(super) fn new(codes: Codes, values: usize, lookup: Lookup) -> Self {
+        let (mut starts, mut before) = (Vec::with_capacity(values + 1), 0);
+        starts.push(0);
+        starts.extend(codes.counts(0..codes.len(), values).into_iter().map(|count| {
+            before += count;
+            before
+        }));
         let mut order = Vec::new();
         if lookup == Lookup::ByValue {
             order = vec![0; codes.len()];
-            let mut next = starts.clone();
-            for (row, code) in codes.iter().enumerate() {
-                let Some(place) = next.get_mut(usize::from(*code)) else { continue };
-                if let Some(slot) = order.get_mut(*place as usize) {
+            let (mut next, mut row) = (starts.clone(), 0);
+            codes.for_each(0..codes.len(), |code| {
+                if let Some(place) = next.get_mut(code)
+                    && let Some(slot) = order.get_mut(*place as usize)
+                {
                     *slot = short(row);
+                    *place += 1;
                 }
-                *place += 1;
-            }
+                row += 1;
+            });
         }
-        let codes = match starts.len() <= 1 + 256 {
-            true => Codes::Few(codes.iter().map(|code| u8::try_from(*code).unwrap_or(u8::MAX)).collect()),
-            false => Codes::Many(codes),
-        };
         Self { codes, starts, order }
     }
 
@@ -73,15 +61,7 @@ impl CodedRows {
 
     /// The index of a row's value.
     pub(super) fn code(&self, row: usize) -> Option<usize> {
-        match &self.codes {
-            Codes::Few(codes) => codes.get(row).map(|code| usize::from(*code)),
-            Codes::Many(codes) => codes.get(row).map(|code| usize::from(*code)),
-        }
-    }
-
-    /// Calls `see` with the value index of each row in a range.
-    pub(super) fn for_each_code(&self, range: Range<usize>, see: impl FnMut(usize)) {
-        self.codes.for_each(range, see);
+        self.codes.get(row)
     }
 
     /// The number of rows with this value.
@@ -99,15 +79,16 @@ impl CodedRows {
     /// are counted and subtracted.
     pub(super) fn counts(&self, range: Range<usize>) -> Vec<u32> {
         let rows = self.codes.len();
-        let outside = [0..range.start.min(rows), range.end.min(rows)..rows];
-        let mut counts = vec![0_u32; self.values()];
         if range.len() <= rows / 2 {
-            self.codes.for_each(range, |code| bump(&mut counts, code));
-            return counts;
+            return self.codes.counts(range, self.values());
         }
-        outside.into_iter().for_each(|range| self.codes.for_each(range, |code| bump(&mut counts, code)));
-        for (code, count) in counts.iter_mut().enumerate() {
-            *count = self.count(code).saturating_sub(*count);
+        let ends = self.starts.iter().skip(1);
+        let mut counts: Vec<u32> =
+            ends.zip(&self.starts).map(|(end, start)| end.saturating_sub(*start)).collect();
+        for outside in [0..range.start, range.end..rows].into_iter().filter(|outside| !outside.is_empty()) {
+            for (count, less) in counts.iter_mut().zip(self.codes.counts(outside, self.values())) {
+                *count = count.saturating_sub(less);
+            }
         }
         counts
     }
@@ -154,37 +135,7 @@ impl CodedRows {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let codes = match &self.codes {
-            Codes::Few(codes) => codes.len(),
-            Codes::Many(codes) => size_of_val(codes.as_slice()),
-        };
-        codes + size_of_val(self.starts.as_slice()) + size_of_val(self.order.as_slice())
-    }
-}
-
-fn bump(counts: &mut [u32], code: usize) {
-    if let Some(count) = counts.get_mut(code) {
-        *count += 1;
-    }
-}
-
-impl Codes {
-    fn len(&self) -> usize {
-        match self {
-            Self::Few(codes) => codes.len(),
-            Self::Many(codes) => codes.len(),
-        }
-    }
-
-    fn for_each(&self, range: Range<usize>, mut see: impl FnMut(usize)) {
-        match self {
-            Self::Few(codes) => {
-                codes.get(range).unwrap_or_default().iter().for_each(|code| see(usize::from(*code)));
-            }
-            Self::Many(codes) => {
-                codes.get(range).unwrap_or_default().iter().for_each(|code| see(usize::from(*code)));
-            }
-        }
+        self.codes.bytes() + size_of_val(self.starts.as_slice()) + size_of_val(self.order.as_slice())
     }
 }
 
@@ -218,21 +169,7 @@ impl Having<'_> {
                     *mark = 1;
                 }
             }
-            Way::Runs(codes, runs) => {
-                for run in runs {
-                    match codes {
-                        Codes::Few(codes) => {
-                            let least = u8::try_from(*run.start()).unwrap_or(u8::MAX);
-                            let most = u8::try_from(*run.end()).unwrap_or(u8::MAX);
-                            mark_between(codes.get(range.clone()).unwrap_or_default(), (least, most), marks);
-                        }
-                        Codes::Many(codes) => {
-                            let between = (*run.start(), *run.end());
-                            mark_between(codes.get(range.clone()).unwrap_or_default(), between, marks);
-                        }
-                    }
-                }
-            }
+            Way::Runs(codes, runs) => runs.iter().for_each(|run| codes.mark_run(run, from, marks)),
             Way::Table(codes, is_meant) => {
                 let mut marks = marks.iter_mut();
                 codes.for_each(range, |code| {
@@ -242,12 +179,6 @@ impl Having<'_> {
                 });
             }
         }
-    }
-}
-
-fn mark_between<T: Copy + Ord>(codes: &[T], (least, most): (T, T), marks: &mut [u8]) {
-    for (mark, code) in marks.iter_mut().zip(codes) {
-        *mark |= u8::from(least <= *code) & u8::from(*code <= most);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Attacks stored column by column. A segment never changes, so it can be read while others are
 //! added.
 
+use std::hash::Hash;
 use std::ops::Range;
 
 use log_format::event::{AttackKind, Country, Evidence, Rule, Sanction, Scope, Text};
@@ -12,7 +13,8 @@ use super::addresses::Addresses;
 use super::column::{Column, Dictionary};
 use super::numbers::Numbers;
 use super::rows::Lookup;
-use super::texts::{Lines, Texts};
+use super::shown::ShownTexts;
+use super::texts::Texts;
 use super::{AttackRow, text_bytes};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -41,7 +43,7 @@ pub(super) struct Segment {
     details: Column<Vec<(Evidence, Sanction, bool, Scope)>>,
     pub(super) agents: Column<Texts>,
     pub(super) accounts: Column<Texts>,
-    lines: Column<Lines>,
+    lines: ShownTexts,
     pub(super) countries: Column<Vec<Option<Country>>>,
 }
 
@@ -80,18 +82,18 @@ impl Segment {
     where
         R: ExactSizeIterator<Item = &'a AttackRow> + Clone,
     {
-        let numbers =
-            |number: fn(&AttackRow) -> u64| Numbers::of(&rows.clone().map(number).collect::<Vec<_>>());
         Self {
             rows: rows.len(),
             sum: rows.clone().fold(RowSum::default(), |sum, row| sum.plus(RowSum::of(row))),
             text_bytes: rows.clone().map(AttackRow::text_bytes).sum(),
-            indexes: numbers(|row| row.id.index.get()),
-            ordinals: numbers(|row| u64::from(row.id.ordinal)),
-            times: numbers(|row| row.at.nanos()),
-            delays: numbers(|row| folded(row.at.nanos().wrapping_sub(row.observed_at.nanos()))),
-            source_ports: numbers(|row| u64::from(row.source_port)),
-            counts: numbers(|row| u64::from(row.count)),
+            indexes: numbers(rows.clone().map(|row| row.id.index.get())),
+            ordinals: numbers(rows.clone().map(|row| u64::from(row.id.ordinal))),
+            times: numbers(rows.clone().map(|row| row.at.nanos())),
+            delays: numbers(
+                rows.clone().map(|row| folded(row.at.nanos().wrapping_sub(row.observed_at.nanos()))),
+            ),
+            source_ports: numbers(rows.clone().map(|row| u64::from(row.source_port))),
+            counts: numbers(rows.clone().map(|row| u64::from(row.count))),
             hosts: column(rows.clone().map(|row| row.host)),
             sources: Column::of(rows.clone().map(|row| row.source), Lookup::ByValue),
             victims: Column::of(rows.clone().map(|row| row.victim), Lookup::Scan),
@@ -101,7 +103,7 @@ impl Segment {
             details: column(rows.clone().map(details)),
             agents: Column::of(rows.clone().map(|row| row.user_agent.as_bytes()), Lookup::Scan),
             accounts: Column::of(rows.clone().map(|row| row.account.as_bytes()), Lookup::Scan),
-            lines: Column::of(rows.clone().map(|row| row.line.as_bytes()), Lookup::Scan),
+            lines: ShownTexts::of(rows.clone().map(|row| row.line.as_bytes())),
             countries: column(rows.map(|row| row.country)),
         }
     }
@@ -131,7 +133,7 @@ impl Segment {
             details: join(parts, |segment| &segment.details, Lookup::Scan),
             agents: join(parts, |segment| &segment.agents, Lookup::Scan),
             accounts: join(parts, |segment| &segment.accounts, Lookup::Scan),
-            lines: join(parts, |segment| &segment.lines, Lookup::Scan),
+            lines: ShownTexts::join(&of_each(parts, |segment| &segment.lines)),
             countries: join(parts, |segment| &segment.countries, Lookup::Scan),
         }
     }
@@ -232,7 +234,11 @@ impl Segment {
     }
 }
 
-fn column<T: Ord + Copy>(items: impl Iterator<Item = T>) -> Column<Vec<T>> {
+fn numbers(numbers: impl Iterator<Item = u64>) -> Numbers {
+    Numbers::of(&numbers.collect::<Vec<_>>())
+}
+
+fn column<T: Hash + Ord + Copy>(items: impl ExactSizeIterator<Item = T>) -> Column<Vec<T>> {
     Column::of(items, Lookup::Scan)
 }
 
@@ -245,16 +251,20 @@ fn join<'a, D: Dictionary + 'a>(
     column: fn(&Segment) -> &Column<D>,
     lookup: Lookup,
 ) -> Column<D> {
-    let parts: Vec<_> = parts.iter().map(|(segment, range)| (column(segment), range.clone())).collect();
-    Column::join(&parts, lookup)
+    Column::join(&of_each(parts, column), lookup)
+}
+
+/// One column of each part.
+fn of_each<'a, C>(
+    parts: &[(&'a Segment, Range<usize>)],
+    column: fn(&Segment) -> &C,
+) -> Vec<(&'a C, Range<usize>)> {
+    parts.iter().map(|(segment, range)| (column(segment), range.clone())).collect()
 }
 
 fn join_numbers(parts: &[(&Segment, Range<usize>)], column: fn(&Segment) -> &Numbers) -> Numbers {
     let mut numbers = Vec::with_capacity(parts.iter().map(|(_, range)| range.len()).sum());
-    for (segment, range) in parts {
-        let column = column(segment);
-        numbers.extend(range.clone().map(|place| column.get(place)));
-    }
+    parts.iter().for_each(|(segment, range)| column(segment).append_to(range.clone(), &mut numbers));
     Numbers::of(&numbers)
 }
 

@@ -1,6 +1,7 @@
 //! Selects the rows of a segment that match a filter. The dictionaries answer most of it: a term
 //! that matches all values or none needs no look at the rows.
 
+use std::hash::Hash;
 use std::ops::Range;
 
 use memchr::memmem::Finder;
@@ -13,6 +14,8 @@ use super::segment::Segment;
 
 /// Rows that are marked at a time: a page is mostly found in the first few thousand.
 const MARKED: usize = 4_096;
+/// Searching for a marked row costs this many times more than scanning a row.
+const RARE: usize = 8;
 
 /// A filter that is prepared for segments.
 pub(super) struct Selector<'a> {
@@ -68,7 +71,7 @@ fn values<'s>(
     finder: Option<&Finder<'_>>,
     segment: &'s Segment,
 ) -> Vec<(&'s CodedRows, Vec<u16>)> {
-    fn some<T: Ord + Copy + 'static>(
+    fn some<T: Hash + Ord + Copy + 'static>(
         column: &Column<Vec<T>>,
         fits: impl Fn(T) -> bool,
     ) -> (&CodedRows, Vec<u16>) {
@@ -135,8 +138,6 @@ impl<'a> Selected<'a> {
         if self.terms.is_empty() {
             return column.rows.counts(self.range.clone());
         }
-        // Reading a row by index costs this many times more than scanning it.
-        const RARE: usize = 8;
         let mut counts = vec![0; column.rows.values()];
         for block in blocks(self.range.clone()) {
             let (start, marks) = (block.start, self.marks(block));
@@ -166,20 +167,33 @@ impl<'a> Selected<'a> {
     }
 
     fn marked(&self, block: Range<usize>) -> Vec<usize> {
-        ones(block.start, &self.marks(block)).collect()
+        let (start, marks) = (block.start, self.marks(block));
+        if count(&marks) <= marks.len() / RARE {
+            return ones(start, &marks).collect();
+        }
+        (start..).zip(marks).filter(|(_, mark)| *mark != 0).map(|(place, _)| place).collect()
     }
 
     /// One for each row of the block that matches all terms, zero for the others.
     fn marks(&self, block: Range<usize>) -> Vec<u8> {
-        let mut fitting = vec![1_u8; block.len()];
-        let mut marks = vec![0_u8; block.len()];
-        for Marking { columns, is_excluded } in &self.terms {
-            marks.fill(0);
-            columns.iter().for_each(|having| having.mark(block.start, &mut marks));
-            let unwanted = u8::from(*is_excluded);
-            fitting.iter_mut().zip(&marks).for_each(|(fits, mark)| *fits &= *mark ^ unwanted);
+        let mut terms = self.terms.iter().map(|term| term.marks(block.clone()));
+        let mut fitting = terms.next().unwrap_or_else(|| vec![1; block.len()]);
+        for marks in terms {
+            fitting.iter_mut().zip(&marks).for_each(|(fits, mark)| *fits &= *mark);
         }
         fitting
+    }
+}
+
+impl Marking<'_> {
+    /// One for each row of the block that matches, zero for the others.
+    fn marks(&self, block: Range<usize>) -> Vec<u8> {
+        let mut marks = vec![0_u8; block.len()];
+        self.columns.iter().for_each(|having| having.mark(block.start, &mut marks));
+        if self.is_excluded {
+            marks.iter_mut().for_each(|mark| *mark ^= 1);
+        }
+        marks
     }
 }
 
@@ -190,18 +204,15 @@ fn blocks(range: Range<usize>) -> impl DoubleEndedIterator<Item = Range<usize>> 
     cuts.map(move |block| start.max(block * MARKED)..end.min((block + 1) * MARKED))
 }
 
-/// The indexes of nonzero marks; the first mark belongs to row `from`. Long runs of zeros are
-/// skipped together.
+/// The indexes of the marked rows; the first mark belongs to row `from`.
 fn ones(from: usize, marks: &[u8]) -> impl Iterator<Item = usize> {
-    const TOGETHER: usize = 64;
-    let chunks = (from..).step_by(TOGETHER).zip(marks.chunks(TOGETHER));
-    let chunks = chunks.filter(|(_, marks)| marks.iter().any(|mark| *mark != 0));
-    chunks
-        .flat_map(|(from, marks)| (from..).zip(marks).filter(|(_, mark)| **mark != 0).map(|(place, _)| place))
+    memchr::memchr_iter(1, marks).map(move |place| from + place)
 }
 
-/// The number of nonzero marks. They are summed in small groups, so that each sum fits into a byte
+/// The number of marked rows. They are summed in small groups, so that each sum fits into a byte
 /// and sixteen are computed at once.
 fn count(marks: &[u8]) -> usize {
-    marks.chunks(128).map(|marks| usize::from(marks.iter().sum::<u8>())).sum()
+    let (groups, rest) = marks.as_chunks::<128>();
+    let sum = |marks: &[u8]| usize::from(marks.iter().sum::<u8>());
+    groups.iter().map(|group| sum(group)).sum::<usize>() + sum(rest)
 }

@@ -3,9 +3,10 @@
 use memchr::memmem;
 use serde::{Deserialize, Serialize};
 
+use super::codes::short;
 use super::column::Dictionary;
-use super::rows::short;
 use crate::read::TextFilter;
+use crate::read::filter::is_printable;
 
 /// Terminates each text. Searched texts are UTF-8, which never contains it.
 const END: u8 = 0xff;
@@ -46,9 +47,10 @@ impl Dictionary for Lines {
     where
         Self: 'a,
     {
-        Self::gather(items.iter().copied())
+        Self::gather(items)
     }
 
+    #[inline]
     fn item(&self, code: usize) -> Option<&[u8]> {
         let start = match code.checked_sub(1) {
             Some(before) => *self.ends.get(before)? as usize,
@@ -71,17 +73,20 @@ impl Dictionary for Texts {
         Self: 'a,
     {
         let kept = Lines::of(items);
-        let is_plain = |byte: &u8| matches!(byte, 0x20..=0x7e) && !byte.is_ascii_uppercase();
-        if items.iter().all(|text| text.iter().all(is_plain)) {
-            let sieve = Sieve::of(&kept.bytes);
-            return Self { kept, searched: Lines::default(), sieve };
-        }
-        let shown: Vec<String> = items.iter().map(|text| TextFilter::shown(text)).collect();
-        let searched = Lines::gather(shown.iter().map(String::as_bytes));
+        let searched = if items.iter().all(|text| is_printable(text)) {
+            if !kept.bytes.iter().any(u8::is_ascii_uppercase) {
+                let sieve = Sieve::of(&kept.bytes);
+                return Self { kept, searched: Lines::default(), sieve };
+            }
+            Lines { bytes: kept.bytes.to_ascii_lowercase(), ends: kept.ends.clone() }
+        } else {
+            Lines::gather(&items.iter().map(|text| TextFilter::shown(text)).collect::<Vec<_>>())
+        };
         let sieve = Sieve::of(&searched.bytes);
         Self { kept, searched, sieve }
     }
 
+    #[inline]
     fn item(&self, code: usize) -> Option<&[u8]> {
         self.kept.item(code)
     }
@@ -100,7 +105,13 @@ impl Texts {
         let lines = if self.searched.ends.is_empty() { &self.kept } else { &self.searched };
         let (mut codes, mut from) = (Vec::new(), 0);
         while let Some(found) = lines.bytes.get(from..).and_then(|rest| part.find(rest)) {
-            let code = lines.ends.partition_point(|end| *end as usize <= from + found);
+            // Texts with a common beginning are neighbours.
+            let next = codes.last().map_or(0, |code| usize::from(*code) + 1);
+            let is_before = |end: &u32| *end as usize <= from + found;
+            let code = match lines.ends.get(next).is_some_and(is_before) {
+                true => lines.ends.partition_point(is_before),
+                false => next,
+            };
             let Some(end) = lines.ends.get(code) else { break };
             codes.push(short(code));
             from = *end as usize;
@@ -110,16 +121,20 @@ impl Texts {
 }
 
 impl Lines {
-    fn gather<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Self {
-        let mut lines = Self::default();
+    fn gather(texts: &[impl AsRef<[u8]>]) -> Self {
+        let mut bytes = Vec::with_capacity(texts.iter().map(|text| text.as_ref().len() + 1).sum());
+        let mut ends = Vec::with_capacity(texts.len());
         for text in texts {
-            lines.bytes.extend_from_slice(text);
-            lines.bytes.push(END);
-            lines.ends.push(u32::try_from(lines.bytes.len()).unwrap_or(u32::MAX));
+            bytes.extend_from_slice(text.as_ref());
+            bytes.push(END);
+            ends.push(u32::try_from(bytes.len()).unwrap_or(u32::MAX));
         }
-        lines.bytes.shrink_to_fit();
-        lines.ends.shrink_to_fit();
-        lines
+        Self { bytes, ends }
+    }
+
+    /// The number of texts.
+    pub(super) fn len(&self) -> usize {
+        self.ends.len()
     }
 }
 

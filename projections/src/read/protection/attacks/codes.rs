@@ -1,0 +1,141 @@
+//! The value of each row of a column, as an index into the column's dictionary.
+
+use std::borrow::Cow;
+use std::ops::{Range, RangeInclusive};
+
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::segment::MOST_ROWS;
+
+/// The codes of every column that has one value only.
+static ZEROS: [u8; MOST_ROWS] = [0; MOST_ROWS];
+
+/// One byte for each row, or two if there are more than 256 values.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Codes {
+    Few(#[serde(serialize_with = "super::packed::serialize", deserialize_with = "few")] Cow<'static, [u8]>),
+    Many(#[serde(with = "super::packed")] Vec<u16>),
+}
+
+/// An index in a segment, which always fits.
+#[inline]
+pub(super) fn short(place: usize) -> u16 {
+    u16::try_from(place).unwrap_or(u16::MAX)
+}
+
+impl Codes {
+    /// Indexes into a dictionary of `values` values.
+    pub(super) fn new(codes: Vec<u16>, values: usize) -> Self {
+        match ZEROS.get(..codes.len()) {
+            Some(zeros) if values <= 1 => Self::Few(Cow::Borrowed(zeros)),
+            _ if values <= 256 => Self::Few(codes.iter().map(|code| code.to_le_bytes()[0]).collect()),
+            _ => Self::Many(codes),
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        match self {
+            Self::Few(codes) => codes.len(),
+            Self::Many(codes) => codes.len(),
+        }
+    }
+
+    #[inline]
+    pub(super) fn get(&self, row: usize) -> Option<usize> {
+        match self {
+            Self::Few(codes) => codes.get(row).map(|code| usize::from(*code)),
+            Self::Many(codes) => codes.get(row).map(|code| usize::from(*code)),
+        }
+    }
+
+    /// Calls `see` with the code of each row in a range.
+    #[inline]
+    pub(super) fn for_each(&self, range: Range<usize>, mut see: impl FnMut(usize)) {
+        match self {
+            Self::Few(codes) => part(codes, range).iter().for_each(|code| see(usize::from(*code))),
+            Self::Many(codes) => part(codes, range).iter().for_each(|code| see(usize::from(*code))),
+        }
+    }
+
+    /// Appends the codes of a range, each replaced by its entry in `new`.
+    pub(super) fn recode(&self, range: Range<usize>, new: &[u16], out: &mut Vec<u16>) {
+        let new = |code: usize| new.get(code).copied().unwrap_or_default();
+        match self {
+            Self::Few(Cow::Borrowed(zeros)) => out.resize(out.len() + part(zeros, range).len(), new(0)),
+            Self::Few(codes) => out.extend(part(codes, range).iter().map(|code| new(usize::from(*code)))),
+            Self::Many(codes) => out.extend(part(codes, range).iter().map(|code| new(usize::from(*code)))),
+        }
+    }
+
+    /// The number of rows in a range for each of `values` values.
+    pub(super) fn counts(&self, range: Range<usize>, values: usize) -> Vec<u32> {
+        match self {
+            Self::Few(Cow::Borrowed(zeros)) => {
+                vec![u32::try_from(part(zeros, range).len()).unwrap_or(u32::MAX); values]
+            }
+            Self::Few(codes) => counts(part(codes, range), values),
+            Self::Many(codes) => counts(part(codes, range), values),
+        }
+    }
+
+    /// Marks the rows whose code is within a run. The first mark belongs to row `from`.
+    pub(super) fn mark_run(&self, run: &RangeInclusive<u16>, from: usize, marks: &mut [u8]) {
+        let range = from..from.saturating_add(marks.len());
+        let (least, width) = (*run.start(), run.end() - run.start());
+        match self {
+            Self::Few(codes) => {
+                let ([least, _], [width, _]) = (least.to_le_bytes(), width.to_le_bytes());
+                mark(part(codes, range), marks, |code| code.wrapping_sub(least) <= width);
+            }
+            Self::Many(codes) => mark(part(codes, range), marks, |code| code.wrapping_sub(least) <= width),
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::Few(Cow::Borrowed(_)) => 0,
+            Self::Few(codes) => codes.len(),
+            Self::Many(codes) => size_of_val(codes.as_slice()),
+        }
+    }
+}
+
+/// Reads codes of one byte. Zeros are shared, as they were before they were written.
+fn few<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cow<'static, [u8]>, D::Error> {
+    let codes: Vec<u8> = super::packed::deserialize(deserializer)?;
+    Ok(ZEROS.get(..codes.len()).filter(|zeros| *zeros == codes).map_or(Cow::Owned(codes), Cow::Borrowed))
+}
+
+fn part<T>(codes: &[T], range: Range<usize>) -> &[T] {
+    codes.get(range).unwrap_or_default()
+}
+
+fn counts<T: Copy + Into<usize>>(codes: &[T], values: usize) -> Vec<u32> {
+    // Neighbours often have the same value, and would wait for each other at one counter.
+    const LANES: usize = 4;
+    let laned = if codes.len() / LANES < values { 0 } else { values };
+    let (groups, rest) = if laned == 0 { (&[][..], codes) } else { codes.as_chunks::<LANES>() };
+    let mut lanes = vec![[0_u32; LANES]; laned];
+    for group in groups {
+        for (lane, code) in group.iter().enumerate() {
+            if let Some(count) = lanes.get_mut((*code).into()).and_then(|counts| counts.get_mut(lane)) {
+                *count += 1;
+            }
+        }
+    }
+    let mut counts: Vec<u32> = lanes.iter().map(|counts| counts.iter().sum()).collect();
+    counts.resize(values, 0);
+    for code in rest {
+        if let Some(count) = counts.get_mut((*code).into()) {
+            *count += 1;
+        }
+    }
+    counts
+}
+
+#[inline]
+fn mark<T: Copy>(codes: &[T], marks: &mut [u8], fits: impl Fn(T) -> bool) {
+    for (mark, code) in marks.iter_mut().zip(codes) {
+        *mark |= u8::from(fits(*code));
+    }
+}

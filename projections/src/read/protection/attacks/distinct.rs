@@ -1,0 +1,141 @@
+//! Finds the distinct values among many, without sorting them all.
+
+use std::hash::{BuildHasher, Hash};
+
+use foldhash::fast::FixedState;
+
+/// Slots that a search looks at. The hash has no secret, so an attacker can choose texts that
+/// collide: without this bound each would be compared with all others.
+const MAX_PROBES: usize = 12;
+/// Slots for each value, at least.
+const ROOM: usize = 2;
+
+/// Values in the order of their first occurrence. A value that finds no slot is listed each time
+/// that it occurs; [`Distinct::into_sorted`] merges those.
+pub(super) struct Distinct<T> {
+    /// The place of a value plus one, or zero. Their number is a power of two.
+    slots: Vec<u32>,
+    values: Vec<T>,
+}
+
+impl<T: Hash + Ord + Copy> Distinct<T> {
+    /// An empty list with room for this many values. It grows if there are more.
+    pub(super) fn with_capacity(values: usize) -> Self {
+        Self { slots: vec![0; (ROOM * values).next_power_of_two()], values: Vec::with_capacity(values) }
+    }
+
+    /// The place of a value in the list. A new value is added at the end.
+    #[inline]
+    pub(super) fn place(&mut self, value: T) -> usize {
+        if self.slots.len() <= ROOM * self.values.len() {
+            self.grow();
+        }
+        let next = self.values.len();
+        self.find_or_claim(value, next).unwrap_or_else(|| {
+            self.values.push(value);
+            next
+        })
+    }
+
+    /// The place of a known value. An unknown one gets a slot for `place`, if one is free.
+    #[inline]
+    fn find_or_claim(&mut self, value: T, place: usize) -> Option<usize> {
+        let (first, mask) = (first_slot(value), self.slots.len() - 1);
+        for probe in 0..MAX_PROBES {
+            let slot = self.slots.get_mut(first.wrapping_add(probe) & mask)?;
+            let Some(known) = (*slot as usize).checked_sub(1) else {
+                *slot = u32::try_from(place + 1).unwrap_or_default();
+                return None;
+            };
+            if self.values.get(known) == Some(&value) {
+                return Some(known);
+            }
+        }
+        None
+    }
+
+    #[cold]
+    fn grow(&mut self) {
+        self.slots = vec![0; 4 * self.slots.len()];
+        for place in 0..self.values.len() {
+            self.values.get(place).copied().and_then(|value| self.find_or_claim(value, place));
+        }
+    }
+
+    /// The list.
+    pub(super) fn into_values(self) -> Vec<T> {
+        self.values
+    }
+
+    /// Each value once in rising order, and for each place of the list its place among those.
+    pub(super) fn into_sorted(self) -> (Vec<T>, Vec<usize>) {
+        let mut listed: Vec<(T, usize)> = self.values.into_iter().zip(0..).collect();
+        // Sorted dictionaries leave sorted runs: what a stable sort is best at.
+        listed.sort_by_key(|(value, _)| *value);
+        let (mut sorted, mut places) = (Vec::with_capacity(listed.len()), vec![0; listed.len()]);
+        for (value, place) in listed {
+            if sorted.last() != Some(&value) {
+                sorted.push(value);
+            }
+            if let Some(new) = places.get_mut(place) {
+                *new = sorted.len() - 1;
+            }
+        }
+        (sorted, places)
+    }
+}
+
+#[inline]
+fn first_slot(value: impl Hash) -> usize {
+    (FixedState::default().hash_one(value) >> 32) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::hash::Hasher;
+
+    use super::*;
+
+    thread_local! {
+        static COMPARED: Cell<usize> = const { Cell::new(0) };
+    }
+
+    #[test]
+    fn values_keep_their_places_while_the_list_grows() {
+        let values = (0..20_000_u32).map(|number| number * 7 % 3_000);
+        let mut distinct = Distinct::with_capacity(0);
+        let places: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
+        assert!(distinct.values.len() < 3_100, "{} listed", distinct.values.len());
+        assert!(places.iter().map(|place| distinct.values[*place]).eq(values.clone()));
+        let (sorted, moved) = distinct.into_sorted();
+        assert!(sorted.iter().copied().eq(0..3_000));
+        assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));
+    }
+
+    #[test]
+    fn colliding_values_cost_few_comparisons_and_are_sorted_once_each() {
+        let values = (0..4_000).map(|number| Colliding(number % 1_000));
+        let mut distinct = Distinct::with_capacity(1_000);
+        let places: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
+        assert!(COMPARED.get() <= 2 * MAX_PROBES * 4_000, "{} comparisons", COMPARED.get());
+        let (sorted, moved) = distinct.into_sorted();
+        assert!(sorted.iter().copied().eq((0..1_000).map(Colliding)));
+        assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));
+    }
+
+    /// A number with the hash of all others, which counts how often it is compared.
+    #[derive(Clone, Copy, Eq, PartialOrd, Ord)]
+    struct Colliding(u32);
+
+    impl PartialEq for Colliding {
+        fn eq(&self, other: &Self) -> bool {
+            COMPARED.set(COMPARED.get() + 1);
+            self.0 == other.0
+        }
+    }
+
+    impl Hash for Colliding {
+        fn hash<H: Hasher>(&self, _: &mut H) {}
+    }
+}
