@@ -2,7 +2,7 @@
 """Compares queries of the attack log with SQLite and PostgreSQL on the same ten million attacks.
 
     tests/bench/query.py --palisade target/release/palisade [--rows 10000000]
-        [--peers sqlite,postgresql]
+        [--peers sqlite,postgresql] [--keep DIR [--load-only]] [--no-starts]
 
 Needs Debian's package postgresql; SQLite is part of Python. Both databases have an index for each
 query, and a trigram index for searches. Prints one JSON object per line for each measurement, and a
@@ -11,9 +11,18 @@ that, in milliseconds.
 
 Palisade and SQLite are measured inside their process; PostgreSQL is queried over a local socket
 with prepared statements.
+
+Loading the databases takes minutes, and only the questions need a quiet machine. So load first:
+
+    tests/bench/query.py --palisade target/release/palisade --keep /var/tmp/peers --load-only
+    tests/bench/query.py --palisade target/release/palisade --keep /var/tmp/peers --no-starts
+
+A kept database is loaded again if its rows or indexes would differ. Its files are read into memory
+before the questions. When root runs this, the user postgres must be able to reach the folder.
 """
 
 import argparse
+import hashlib
 import http.client
 import json
 import os
@@ -23,6 +32,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from contextlib import closing
 from pathlib import Path
 
 from failover import until
@@ -35,7 +45,7 @@ PAGE = f"SELECT {COLUMNS} FROM attacks {{}} ORDER BY id DESC LIMIT 15"
 PAGE_OF_TYPE = PAGE.replace("ORDER BY id", "ORDER BY at")
 # Limits for each query: the total time in seconds, and the number of runs.
 SECONDS, TIMES = 5, 100
-# The console's port of a seeded host, and the time limit for its start and checkpoint.
+# The console's port of a seeded host, and the time limit for a start or a checkpoint.
 CONSOLE, WAIT = 7091, 900
 
 
@@ -83,12 +93,14 @@ def say(**members):
 class Sqlite:
     name = "sqlite"
 
-    def __init__(self, folder, rows):
+    def __init__(self, folder):
+        self.folder = folder
         self.database = sqlite3.connect(folder / "attacks.sqlite")
+        for setting in ("journal_mode = off", "synchronous = off", "cache_size = -2000000"):
+            self.database.execute(f"PRAGMA {setting}")
+
+    def load(self, rows):
         execute = self.database.execute
-        execute("PRAGMA journal_mode = off")
-        execute("PRAGMA synchronous = off")
-        execute("PRAGMA cache_size = -2000000")
         execute(TABLE.replace("id bigint", "id integer"))
         with open(rows, encoding="utf-8", newline="\n") as lines:
             values = (line.rstrip("\n").split("\t") for line in lines)
@@ -100,8 +112,14 @@ class Sqlite:
         execute("ANALYZE")
         self.database.commit()
 
+    def warm(self):
+        with open(self.folder / "attacks.sqlite", "rb", buffering=0) as file:
+            while file.read(1 << 20):
+                pass
+
     def ask(self, question):
         question = question.replace("{", "id IN (SELECT rowid FROM agents WHERE agents MATCH '\"").replace("}", "\"')")
+        self.database.execute(question).fetchall()  # Fills SQLite's own cache.
         times, end = [], time.monotonic() + SECONDS
         while len(times) < TIMES and (not times or time.monotonic() < end):
             started = time.perf_counter_ns()
@@ -109,7 +127,7 @@ class Sqlite:
             times.append((time.perf_counter_ns() - started) / 1000)
         return times
 
-    def stop(self):
+    def close(self):
         self.database.close()
 
 
@@ -118,23 +136,31 @@ class Postgresql:
 
     name = "postgresql"
 
-    def __init__(self, folder, rows):
+    def __init__(self, folder):
         self.programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
-        self.folder, self.user = folder / "postgresql", "postgres" if os.geteuid() == 0 else None
-        self.folder.mkdir()
+        self.folder, self.user = folder, "postgres" if os.geteuid() == 0 else None
         if self.user:
             shutil.chown(self.folder, self.user)
-        self.run("initdb", "-D", self.folder / "data", "-U", "bench", "-A", "trust", "--no-sync", "--locale=C", "-E", "UTF8")
+        if not (self.folder / "data").exists():
+            self.run("initdb", "-D", self.folder / "data", "-U", "bench", "-A", "trust", "--no-sync", "--locale=C", "-E", "UTF8")
         settings = "-c shared_buffers=2GB -c work_mem=256MB -c maintenance_work_mem=1GB -c fsync=off -c max_wal_size=16GB"
         options = f"-k {self.folder} -c listen_addresses='' {settings}"
         self.run("pg_ctl", "-D", self.folder / "data", "-l", self.folder / "log", "-w", "-o", options, "start")
+
+    def load(self, rows):
         self.sql("CREATE EXTENSION pg_trgm")
+        self.sql("CREATE EXTENSION pg_prewarm")
         self.sql(TABLE)
         with open(rows, "rb") as lines:
             # These options disable quotes and escapes.
             self.run("psql", *self.where(), "-c", r"COPY attacks FROM STDIN (FORMAT csv, DELIMITER E'\t', QUOTE E'\x01')", stdin=lines)
         for index in [*INDEXES, "CREATE INDEX by_agent ON attacks USING gin (agent gin_trgm_ops)", "VACUUM ANALYZE attacks"]:
             self.sql(index)
+
+    def warm(self):
+        # Into the kernel's cache. The first, untimed run of a question fills the shared buffers.
+        self.sql("SELECT pg_prewarm('attacks', 'read')")
+        self.sql("SELECT pg_prewarm(indexrelid, 'read') FROM pg_index WHERE indrelid = 'attacks'::regclass")
 
     def where(self):
         return ["-h", str(self.folder), "-U", "bench", "-d", "postgres", "-q", "-v", "ON_ERROR_STOP=1"]
@@ -162,11 +188,62 @@ class Postgresql:
         lines = [line for log in self.folder.glob("times.*") for line in log.read_text().splitlines()]
         return [float(line.split()[2]) for line in lines]
 
-    def stop(self):
-        self.run("pg_ctl", "-D", self.folder / "data", "-m", "immediate", "stop")
+    def close(self):
+        self.run("pg_ctl", "-D", self.folder / "data", "-m", "fast", "-t", WAIT, "stop")
 
 
 PEERS = {peer.name: peer for peer in (Sqlite, Postgresql)}
+
+
+def write_rows(palisade, rows, path):
+    subprocess.run([palisade, "bench", "query", "--rows", str(rows), "--write-rows", path], check=True)
+
+
+def load_peers(options, folder, scratch):
+    """Loads each database into a folder of its name, unless that holds the same rows already."""
+    # A sample shows whether the program generates other rows than it did.
+    sample, rows = scratch / "sample.tsv", scratch / "rows.tsv"
+    write_rows(options.palisade, 1000, sample)
+    wanted = hashlib.sha256(repr((options.rows, TABLE, INDEXES)).encode() + sample.read_bytes()).hexdigest()
+    for name in options.peers:
+        home, mark = folder / f"palisade-{name}", folder / f"palisade-{name}.json"
+        known = json.loads(mark.read_text()) if mark.exists() and home.exists() else {}
+        if known.get("contents") == wanted:
+            say(peer=name, figure="loaded", seconds=known["seconds"], kept=True)
+            continue
+        if not rows.exists():
+            write_rows(options.palisade, options.rows, rows)
+        mark.unlink(missing_ok=True)
+        if home.exists():
+            shutil.rmtree(home)
+        home.mkdir()
+        started = time.monotonic()
+        with closing(PEERS[name](home)) as peer:
+            peer.load(rows)
+            seconds = round(time.monotonic() - started, 1)
+        mark.write_text(json.dumps({"contents": wanted, "seconds": seconds}))
+        say(peer=name, figure="loaded", seconds=seconds, kept=False)
+    rows.unlink(missing_ok=True)
+
+
+def ask_palisade(options):
+    """The figures of `palisade bench query`, by name."""
+    bench = [options.palisade, "bench", "query", "--rows", str(options.rows)]
+    lines = subprocess.run(bench, check=True, capture_output=True, text=True).stdout.splitlines()
+    print(*lines, sep="\n", flush=True)
+    return {figure["figure"]: figure for figure in map(json.loads, lines)}
+
+
+def ask_peer(name, folder):
+    """The median of each question in microseconds."""
+    medians = {}
+    with closing(PEERS[name](folder / f"palisade-{name}")) as peer:
+        peer.warm()
+        for figure, question in QUESTIONS.items():
+            times = sorted(peer.ask(question))
+            medians[figure] = times[len(times) // 2]
+            say(peer=name, figure=figure, p50_us=round(medians[figure], 1), times=len(times))
+    return medians
 
 
 def measure_starts(palisade, rows, folder):
@@ -205,43 +282,41 @@ def measure_starts(palisade, rows, folder):
             host.wait()
 
 
-def main():
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--palisade", required=True, type=Path)
-    options.add_argument("--rows", default=10_000_000, type=int)
-    options.add_argument("--peers", default=",".join(PEERS))
-    options = options.parse_args()
-    bench = [str(options.palisade.resolve()), "bench", "query", "--rows", str(options.rows)]
-    ours, theirs = {}, {}
-    with tempfile.TemporaryDirectory(prefix="palisade-query-") as folder:
-        folder = Path(folder)
-        folder.chmod(0o755)
-        rows = folder / "rows.tsv"
-        subprocess.run([*bench, "--write-rows", str(rows)], check=True)
-        for line in subprocess.run(bench, check=True, capture_output=True, text=True).stdout.splitlines():
-            print(line, flush=True)
-            figure = json.loads(line)
-            ours[figure["figure"]] = figure
-        measure_starts(options.palisade.resolve(), options.rows, folder)
-        for name in options.peers.split(","):
-            started = time.monotonic()
-            peer = PEERS[name](folder, rows)
-            say(peer=name, figure="loaded", seconds=round(time.monotonic() - started, 1))
-            try:
-                for figure, question in QUESTIONS.items():
-                    times = sorted(peer.ask(question))
-                    middle = times[len(times) // 2]
-                    theirs[name, figure] = middle
-                    say(peer=name, figure=figure, p50_us=round(middle, 1), times=len(times))
-            finally:
-                peer.stop()
-    names = options.peers.split(",")
-    print(f"| question | Palisade p99 | {' | '.join(f'{name} p50 (times)' for name in names)} |", file=sys.stderr)
-    print("|---|---" + "|---" * len(names) + "|", file=sys.stderr)
+def print_table(ours, theirs):
+    heads = ["question", "Palisade p50", "p99", *(f"{name} p50 (times)" for name in theirs)]
+    print(f"| {' | '.join(heads)} |\n{'|---' * len(heads)}|", file=sys.stderr)
     for figure in QUESTIONS:
-        mine = ours[figure]["p99_us"]
-        cells = [f"{theirs[name, figure] / 1000:.3g} ({theirs[name, figure] / mine:.3g})" for name in names]
-        print(f"| {figure} | {mine / 1000:.3g} | {' | '.join(cells)} |", file=sys.stderr)
+        median, mine = ours[figure]["p50_us"], ours[figure]["p99_us"]
+        cells = [f"{medians[figure] / 1000:.4g} ({medians[figure] / mine:.4g})" for medians in theirs.values()]
+        print(f"| {figure} | {median / 1000:.3g} | {mine / 1000:.3g} | {' | '.join(cells)} |", file=sys.stderr)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--palisade", required=True, type=lambda path: Path(path).resolve())
+    parser.add_argument("--rows", default=10_000_000, type=int)
+    parser.add_argument("--peers", default=list(PEERS), type=lambda names: names.split(","))
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the loaded databases in this folder, and reuse them")
+    parser.add_argument("--load-only", action="store_true", help="load the databases and ask nothing")
+    parser.add_argument("--no-starts", action="store_true", help="do not measure how soon a host shows the attacks")
+    options = parser.parse_args()
+    if options.load_only and not options.keep:
+        parser.error("--load-only needs a folder, such as --keep /var/tmp/peers")
+    for name in set(options.peers) - set(PEERS):
+        parser.error(f"'{name}' is not a database to compare with; use --peers {','.join(PEERS)}")
+    with tempfile.TemporaryDirectory(prefix="palisade-query-") as scratch:
+        scratch = Path(scratch)
+        scratch.chmod(0o755)
+        folder = (options.keep or scratch).resolve()
+        folder.mkdir(parents=True, exist_ok=True)
+        load_peers(options, folder, scratch)
+        if options.load_only:
+            return
+        ours = ask_palisade(options)
+        theirs = {name: ask_peer(name, folder) for name in options.peers}
+        print_table(ours, theirs)
+        if not options.no_starts:
+            measure_starts(options.palisade, options.rows, scratch)
 
 
 if __name__ == "__main__":

@@ -24,6 +24,8 @@ const END: Timestamp = Timestamp::from_seconds(1_700_000_000);
 const SEED: u64 = 1;
 /// How often each question is asked: the worst of a hundred, and a disturbance on top.
 const ASKED: usize = 200;
+/// A slow question is asked less often, so that it takes about this long in all.
+const ASKED_FOR: Duration = Duration::from_secs(10);
 /// Attacks per page.
 const PER_PAGE: usize = 15;
 
@@ -137,13 +139,15 @@ fn names() -> KnownNames {
 /// Each answer starts with a copy of the log, as the API's does.
 fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     let (mut times, mut answer) = (Times::default(), 0);
-    for _ in 0..ASKED {
+    let began = Instant::now();
+    while times.count() < ASKED && began.elapsed() < ASKED_FOR {
         let started = Instant::now();
         answer = black_box(question(&log.clone()));
         times.push(started.elapsed());
     }
     let (p50, p99) = (micros(times.permille(500)), micros(times.permille(990)));
-    figure::print_of("query", name, [("p50_us", p50), ("p99_us", p99), ("answer", answer.into())]);
+    let (answer, times) = (answer.into(), times.count().into());
+    figure::print_of("query", name, [("p50_us", p50), ("p99_us", p99), ("answer", answer), ("times", times)]);
 }
 
 /// Writes the same attacks for other databases, a line each: columns with a tab between them.
