@@ -1,12 +1,14 @@
 //! The only place that knows how a payload is encoded: bincode 2.0.1, standard configuration, with
 //! a limit, from slices only. `FORMAT.md` documents the bytes, so another implementation could
-//! replace this file.
+//! replace this module.
 
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
 use crate::event::{Event, Kind};
 use crate::upcast;
+
+pub(crate) mod attack;
 
 /// Maximum bytes of one payload: bounds what a decoder may allocate.
 pub const MAX_PAYLOAD: usize = 65_536;

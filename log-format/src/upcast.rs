@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::Deserialize;
 
-use crate::codec::{CodecError, ERASED, unpack};
+use crate::codec::{CodecError, ERASED, attack, unpack};
 use crate::event::{
     Actor, AddressBlocked, AddressDenied, AttackKind, AttackObserved, BlockReason, DenyReason, Event,
     Evidence, HostEnrolled, HostRole, Kind, Rule, Sanction, Scope, Text,
@@ -28,6 +28,11 @@ pub(crate) fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, C
     }
     if schema < kind.schema() {
         return old(kind, schema, payload);
+    }
+    if kind == Kind::AttackObserved
+        && let Some(attack) = attack::read(payload)
+    {
+        return Ok(attack.into());
     }
     kind.decode(payload)
 }
