@@ -25,7 +25,7 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
     }
 
     /// The place of a value in the list. A new value is added at the end.
-    #[inline]
+    #[inline(always)]
     pub(super) fn place(&mut self, value: T) -> usize {
         if self.slots.len() <= ROOM * self.values.len() {
             self.grow();
@@ -38,7 +38,7 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
     }
 
     /// The place of a known value. An unknown one gets a slot for `place`, if one is free.
-    #[inline]
+    #[inline(always)]
     fn find_or_claim(&mut self, value: T, place: usize) -> Option<usize> {
         let (first, mask) = (first_slot(value), self.slots.len() - 1);
         for probe in 0..MAX_PROBES {
