@@ -68,7 +68,7 @@ fn signal(name: &str, process: u32) {
 fn guess_from(cluster: &WireCluster, source: IpAddr, numbers: Range<u32>) {
     let target = SocketAddr::new(HOST.ipv4().unwrap().into(), 5060);
     let start = move || Registrar::start_at(target, with_accounts(1), None);
-    let _registrar = thread_in(&cluster.network, HOST, start).join().unwrap();
+    let registrar = thread_in(&cluster.network, HOST, start).join().unwrap();
     let options = GuessOptions {
         attack: AttackOptions { source: SocketAddr::new(source, 5060), ..attack() },
         ..guessing(target, Manner::Fpbx, numbers.map(|number| format!("secret{number}")).collect())
@@ -76,6 +76,7 @@ fn guess_from(cluster: &WireCluster, source: IpAddr, numbers: Range<u32>) {
     thread_in(&cluster.network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap())
         .join()
         .unwrap();
+    registrar.end();
 }
 
 /// One cluster serves all steps, since its start takes longer than they do.
