@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -20,7 +20,7 @@ help:
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
-	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover'
+	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
 	@echo 'make fuzz     10 minutes of fuzzing for each of 11 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
@@ -139,11 +139,17 @@ bench-query:
 bench-console: build setup-test
 	tests/bench/console.sh target/release/palisade
 
-# Needs root. A full copy of a virtual server beside `btrfs send | nc`, and the time of a takeover.
+# Needs root. A full copy of a virtual server beside `btrfs send | nc`, on loopback and over 1 Gbit/s, and the time of a takeover.
 bench-replication:
 	scripts/packages.sh lxc busybox-static btrfs-progs netcat-openbsd
 	cargo build --locked --release -p palisade
-	tests/bench/replication.py --palisade target/release/palisade
+	tests/bench/replication.py --palisade target/release/palisade --link 1gbit
+
+# Needs root. The start of a virtual server beside a bare `lxc-start`.
+bench-start:
+	scripts/packages.sh lxc busybox-static btrfs-progs
+	cargo build --locked --release -p palisade
+	tests/bench/start.py --palisade target/release/palisade
 
 # Pages of long lists, and writes beside 40 readers.
 bench-lists:
