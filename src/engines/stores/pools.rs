@@ -4,7 +4,7 @@ mod site;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use log_format::event::{Lack, Pool, PoolSite, Problem, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
@@ -15,6 +15,7 @@ use self::site::Site;
 use super::files::{self, failed};
 use super::program::{command, is_installed, run};
 use super::{VolumeStore, Work};
+use crate::records::held;
 
 const MAX_POOLS: usize = 16;
 const MAX_NAME: usize = 31;
@@ -36,10 +37,6 @@ pub struct Pools {
     opened: Mutex<BTreeMap<String, Arc<dyn VolumeStore>>>,
     /// Held while a pool is made or opened.
     changing: Mutex<()>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Pools {
@@ -70,9 +67,9 @@ impl Pools {
 
     /// Makes a pool, unless this very one exists.
     pub fn make(&self, name: &str, kind: StoreKind, site: &PoolSite, work: &Work) -> Result<(), Problem> {
-        let _changing = lock(&self.changing);
+        let _changing = held(&self.changing);
         let record = Record { name: name.to_owned(), kind, site: site.clone(), is_made: false };
-        let mut others = lock(&self.records).clone();
+        let mut others = held(&self.records).clone();
         let earlier = others.iter().position(|other| other.name == name).map(|place| others.remove(place));
         match earlier {
             Some(earlier) if earlier.is_made && (earlier.kind, &earlier.site) == (kind, site) => {
@@ -93,7 +90,7 @@ impl Pools {
         let site = self.site(&record);
         match site.prepare(work).and_then(|()| site.open()) {
             Ok(store) => {
-                lock(&self.opened).insert(name.to_owned(), store);
+                held(&self.opened).insert(name.to_owned(), store);
                 self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())
             }
             // A place that existed may hold the pool's own folder now, so its record stays.
@@ -160,7 +157,7 @@ impl Pools {
     }
 
     fn made(&self) -> Vec<Record> {
-        lock(&self.records).iter().filter(|record| record.is_made).cloned().collect()
+        held(&self.records).iter().filter(|record| record.is_made).cloned().collect()
     }
 
     fn site<'a>(&self, record: &'a Record) -> Site<'a> {
@@ -168,11 +165,11 @@ impl Pools {
     }
 
     fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, Lack> {
-        let opened = || lock(&self.opened).get(&record.name).cloned();
+        let opened = || held(&self.opened).get(&record.name).cloned();
         if let Some(store) = opened() {
             return Ok(store);
         }
-        let _changing = lock(&self.changing);
+        let _changing = held(&self.changing);
         if let Some(store) = opened() {
             return Ok(store);
         }
@@ -186,7 +183,7 @@ impl Pools {
                 (_, PoolSite::Default | PoolSite::Loop(_)) => "journalctl --dmesg".to_owned(),
             },
         })?;
-        lock(&self.opened).insert(record.name.clone(), Arc::clone(&store));
+        held(&self.opened).insert(record.name.clone(), Arc::clone(&store));
         Ok(store)
     }
 
@@ -213,7 +210,7 @@ impl Pools {
         let text =
             serde_json::to_vec(&records).map_err(std::io::Error::from).map_err(failed("write pools.json"))?;
         files::replace(&self.folder.join(LIST), &text)?;
-        *lock(&self.records) = records;
+        *held(&self.records) = records;
         Ok(())
     }
 }

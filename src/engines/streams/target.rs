@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use log_format::event::{Problem, ProblemCode};
+use projections::decide::bytes_in_words;
 
 use super::frame::{self, Message, Plan};
 use super::service::Part;
@@ -93,14 +94,9 @@ fn spare_bytes(part: &Part<'_>, cargo: &Cargo, estimate: u64) -> Result<u64, Pro
     let estimate = estimate.saturating_add(part.store.overhead(cargo)?);
     let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {
-        let (host, free, need) = (part.shipment.to_host, size(free), size(need));
+        let (host, free, need) = (part.shipment.to_host, bytes_in_words(free), bytes_in_words(need));
         Problem::new(ProblemCode::NoSpace, format!("target {host}: {free} free, about {need} needed"))
     })
-}
-
-fn size(bytes: u64) -> String {
-    let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MB") } else { (1 << 30, "GB") };
-    format!("{:.1} {name}", bytes as f64 / f64::from(unit))
 }
 
 /// The stream as the store reads it: first the spool, then the connection.
