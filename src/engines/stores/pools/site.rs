@@ -151,8 +151,19 @@ impl Site<'_> {
                     .arg(mount),
                 &work,
             )?;
+            if let Err(problem) = self.cache_once(&work) {
+                tracing::info!(%problem, "the file of a pool has no direct IO, so its data is cached twice");
+            }
         }
         Ok(())
+    }
+
+    /// Has the loop device bypass the page cache: the file system in it has a cache of its own.
+    fn cache_once(&self, work: &Work) -> Result<(), Problem> {
+        let mut list = command("losetup");
+        list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(IMAGE));
+        let switch = |device| run(command("losetup").args(["--direct-io=on", device]), work).map(drop);
+        run(&mut list, work)?.split_whitespace().try_for_each(switch)
     }
 
     fn home(&self) -> PathBuf {
