@@ -1,5 +1,6 @@
 //! The store `btrfs`: volumes and snapshots are subvolumes.
 
+mod cache;
 mod stream;
 
 use std::fs::File;
@@ -147,7 +148,11 @@ impl VolumeStore for Btrfs {
     }
 
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
-        let result = program::pour(&mut self.send_command(cargo, &[])?, out, work);
+        let mut send = self.send_command(cargo, &[])?;
+        let point = File::open(self.tree.point((cargo.vps, cargo.snapshot.point)));
+        let result = cache::beside(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
+            program::pour(&mut send, &mut stream::Watched::new(out, |chunk| advisor.note(chunk)), work)
+        });
         self.tree.collect();
         result
     }
@@ -160,7 +165,9 @@ impl VolumeStore for Btrfs {
             let mut receive = command("unshare");
             receive.args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED, "sh"]).arg(folder);
             program::write_to("btrfs receive", &mut receive, work, |pipe| {
-                stream::pass(input, pipe, cargo, base_copy)
+                cache::beside(&File::open(folder)?, stream::NAME, |advisor| {
+                    stream::pass(input, pipe, cargo, base_copy, |chunk| advisor.note(chunk))
+                })
             })?;
             let arrived = folder.join(stream::NAME);
             if show(&arrived)?.received != Some(cargo.snapshot.guid) {

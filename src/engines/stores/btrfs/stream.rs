@@ -1,7 +1,7 @@
 //! Reads the commands of `btrfs send`, version 1.
 //!
 //! A command has a length (4 bytes), a number (2) and a checksum (4), then attributes, each with a
-//! number (2) and a length (2). Only commands that name another subvolume are looked into.
+//! number (2) and a length (2). Only commands that name another subvolume are changed.
 
 use std::io::{self, BufRead, BufWriter, Read, Write};
 
@@ -13,12 +13,14 @@ pub(super) const NAME: &str = "snapshot";
 
 const START: &[u8; 17] = b"btrfs-stream\0\x01\0\0\0";
 const MAX_COMMAND: u32 = 64 << 10;
+const MAX_PATH: usize = 4_096;
 const HEAD_BYTES: u64 = 10;
 /// Small commands are gathered up to this size; data passes without a copy.
 const GATHERED_BYTES: usize = 16 << 10;
 
 const SUBVOLUME: u16 = 1;
 const SNAPSHOT: u16 = 2;
+const WRITE: u16 = 15;
 const CLONE: u16 = 16;
 const END: u16 = 21;
 const UPDATE_EXTENT: u16 = 22;
@@ -26,6 +28,8 @@ const UPDATE_EXTENT: u16 = 22;
 const UUID: u16 = 1;
 const SIZE: u16 = 4;
 const PATH: u16 = 15;
+const FILE_OFFSET: u16 = 18;
+const DATA: u16 = 19;
 const CLONE_UUID: u16 = 20;
 const CLONE_PATH: u16 = 22;
 
@@ -36,6 +40,23 @@ struct Head {
 }
 
 type Attributes = Vec<(u16, Vec<u8>)>;
+
+/// The part of a file that one command carries.
+pub(super) struct Chunk<'a> {
+    pub(super) path: &'a [u8],
+    pub(super) offset: u64,
+    pub(super) bytes: usize,
+}
+
+/// Passes on a stream of this host unchanged, and shows most of its chunks.
+pub(super) struct Watched<'a, F> {
+    out: &'a mut dyn Write,
+    seen: F,
+    /// Bytes until the next head.
+    to_skip: usize,
+    /// What has passed of that head.
+    head: Vec<u8>,
+}
 
 /// The size of a stream, from one that was made with `--no-data`.
 pub(super) fn weigh(input: &mut dyn BufRead, work: &Work) -> io::Result<u64> {
@@ -58,18 +79,25 @@ pub(super) fn weigh(input: &mut dyn BufRead, work: &Work) -> io::Result<u64> {
 }
 
 /// Passes on the stream of one snapshot, with `base_copy` in place of its base. Refuses a stream
-/// that names any other subvolume.
+/// that names any other subvolume. `seen` gets most of its chunks.
 pub(super) fn pass(
     input: &mut dyn BufRead,
     out: &mut dyn Write,
     cargo: &Cargo,
     base_copy: Option<Guid>,
+    mut seen: impl FnMut(Chunk<'_>),
 ) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(GATHERED_BYTES, out);
     start(input)?;
     out.write_all(START)?;
     let mut expected = Some(if cargo.base.is_some() { SNAPSHOT } else { SUBVOLUME });
     loop {
+        if expected.is_none() {
+            let run = plain_run(input.fill_buf()?, &mut seen);
+            out.write_all(run)?;
+            let count = run.len();
+            input.consume(count);
+        }
         let head = head(input)?;
         let is_opening = matches!(head.number, SUBVOLUME | SNAPSHOT);
         if expected.take() != is_opening.then_some(head.number) {
@@ -88,6 +116,67 @@ pub(super) fn pass(
         if head.number == END {
             return out.flush();
         }
+    }
+}
+
+/// The whole commands at the start of these bytes that pass unchanged. One write for all of them
+/// wakes the receiver once.
+fn plain_run<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] {
+    let mut rest = ready;
+    loop {
+        let mut after = rest;
+        let plain =
+            head(&mut after).ok().filter(|head| !matches!(head.number, SUBVOLUME | SNAPSHOT | CLONE | END));
+        let Some(head) = plain else { break };
+        chunk(&head, after).into_iter().for_each(&mut *seen);
+        let Some(next) = after.get(head.length as usize..) else { break };
+        rest = next;
+    }
+    ready.split_at(ready.len() - rest.len()).0
+}
+
+/// The chunk of a write, if the bytes after its head reach as far as its data.
+fn chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
+    let mut next = |wanted: u16| {
+        let (&[a, b, c, d], rest) = after.split_first_chunk()?;
+        let length = usize::from(u16::from_le_bytes([c, d]));
+        after = rest.get(length..).unwrap_or_default();
+        (head.number == WRITE && u16::from_le_bytes([a, b]) == wanted).then_some((length, rest.get(..length)))
+    };
+    // The kernel keeps this order.
+    let path = next(PATH)?.1.filter(|path| path.len() <= MAX_PATH)?;
+    let offset = u64::from_le_bytes(*next(FILE_OFFSET)?.1?.first_chunk()?);
+    Some(Chunk { path, offset, bytes: next(DATA)?.0 })
+}
+
+impl<'a, F: FnMut(Chunk<'_>)> Watched<'a, F> {
+    pub(super) fn new(out: &'a mut dyn Write, seen: F) -> Self {
+        Self { out, seen, to_skip: START.len(), head: Vec::new() }
+    }
+}
+
+impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = self.out.write(bytes)?;
+        let mut rest = bytes.split_at(count).0;
+        while let Some(unseen @ [_, ..]) = rest.get(self.to_skip..) {
+            let (start, after) = unseen.split_at(unseen.len().min(HEAD_BYTES as usize - self.head.len()));
+            self.head.extend(start);
+            (rest, self.to_skip) = (after, 0);
+            if self.head.len() == HEAD_BYTES as usize {
+                // After a command that is not understood, nothing is looked into any more.
+                let found = head(&mut self.head.as_slice()).ok();
+                found.as_ref().and_then(|head| chunk(head, rest)).into_iter().for_each(&mut self.seen);
+                self.to_skip = found.map_or(usize::MAX, |head| head.length as usize);
+                self.head.clear();
+            }
+        }
+        self.to_skip -= rest.len();
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
     }
 }
 
@@ -196,11 +285,14 @@ mod tests {
         [START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
     }
 
-    fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {
+    fn cargo() -> Cargo {
         let snapshot = |guid| Snapshot { point: PointId::new(guid), guid };
-        let cargo = Cargo { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) };
+        Cargo { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
+    }
+
+    fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
-        pass(&mut &*stream, &mut out, &cargo, Some(COPY)).map(|()| out)
+        pass(&mut &*stream, &mut out, &cargo(), Some(COPY), |_| {}).map(|()| out)
     }
 
     #[test]
@@ -210,6 +302,31 @@ mod tests {
             passed(&sent).unwrap(),
             whole(&[opening(NAME, OWN, COPY), clone(COPY, "b/c"), clone(OWN, "d")])
         );
+    }
+
+    #[test]
+    fn a_stream_passes_alike_in_pieces_of_any_size() {
+        let write = |path: &str| {
+            let offset = 9_u64.to_le_bytes().into();
+            encode(WRITE, &vec![(PATH, path.into()), (FILE_OFFSET, offset), (DATA, vec![7; 200])])
+        };
+        let stream =
+            |name, base| whole(&[opening(name, OWN, base), write("a"), clone(base, "b"), write("c")]);
+        let sent = stream("x", BASE);
+        for size in 1..=sent.len() {
+            let (mut input, mut paths) = (io::BufReader::with_capacity(size, &*sent), Vec::new());
+            let mut note = |chunk: Chunk<'_>| {
+                assert_eq!((chunk.offset, chunk.bytes), (9, 200));
+                paths.extend_from_slice(chunk.path);
+            };
+            let (mut at_source, mut at_target) = (Vec::new(), Vec::new());
+            let mut watched = Watched::new(&mut at_source, &mut note);
+            sent.chunks(size).for_each(|piece| watched.write_all(piece).unwrap());
+            assert_eq!((watched.to_skip, watched.head.len()), (0, 0), "{size}");
+            pass(&mut input, &mut at_target, &cargo(), Some(COPY), note).unwrap();
+            assert!(at_source == sent && at_target == stream(NAME, COPY), "{size}");
+            assert!(size < sent.len() || paths == b"acac");
+        }
     }
 
     #[test]

@@ -1,0 +1,93 @@
+//! Keeps the files of a stream out of the page cache, which the running servers need. What was sent
+//! is freed. What was received goes to the disk while the rest arrives, not all at the end.
+//!
+//! This is only advice to the kernel: the snapshot is what makes received data durable.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::num::NonZeroU64;
+use std::sync::mpsc::{self, SyncSender};
+use std::thread;
+
+use rustix::fs::{Advice, Mode, OFlags, ResolveFlags};
+
+use super::stream::Chunk;
+use crate::records;
+
+/// The kernel is advised after so many bytes.
+const BATCH_BYTES: usize = 16 << 20;
+/// A batch also ends with so many files.
+const BATCH_FILES: usize = 1_024;
+/// For fewer bytes of a file, the advice costs more than it saves.
+const FILE_BYTES: usize = 128 << 10;
+/// Batches that wait for a slow disk. Further ones are left to the kernel.
+const MAX_BATCHES: usize = 4;
+
+/// Paths from a stream, each with the bytes that have passed, and where the last of them end.
+type Batch = BTreeMap<Vec<u8>, (usize, u64)>;
+
+pub(super) struct Advisor {
+    batch: Batch,
+    bytes: usize,
+    batches: SyncSender<Batch>,
+}
+
+/// Runs `transfer`, which notes the chunks of its stream. Their paths begin at `prefix` in this
+/// folder.
+pub(super) fn beside<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
+    let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
+    thread::scope(|scope| {
+        // A transfer works without this thread, too.
+        let _ = thread::Builder::new().spawn_scoped(scope, move || {
+            let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| FILE_BYTES <= *bytes);
+            for (path, (_, end)) in large {
+                // The file may have another name by now.
+                let _ = advise(folder, &[prefix.as_bytes(), b"/", &path].concat(), end);
+            }
+        });
+        transfer(&mut Advisor { batch: Batch::new(), bytes: 0, batches })
+    })
+}
+
+impl Advisor {
+    pub(super) fn note(&mut self, Chunk { path, offset, bytes }: Chunk<'_>) {
+        let passed = self.batch.entry(path.to_vec()).or_default();
+        *passed = (passed.0 + bytes, offset.saturating_add(bytes as u64));
+        self.bytes += bytes;
+        if BATCH_BYTES <= self.bytes || BATCH_FILES <= self.batch.len() {
+            self.bytes = 0;
+            let _ = self.batches.try_send(std::mem::take(&mut self.batch));
+        }
+    }
+}
+
+/// Starts writing a file's dirty pages before `end`, and frees the clean ones. The path may be
+/// hostile.
+fn advise(folder: &File, path: &[u8], end: u64) -> io::Result<()> {
+    let (flags, inside) = (OFlags::PATH | OFlags::CLOEXEC, ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS);
+    let file = records::reopen_plain(&rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?)?;
+    Ok(rustix::fs::fadvise(file, 0, NonZeroU64::new(end), Advice::DontNeed)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn only_a_plain_file_inside_the_folder_is_opened() {
+        let top = std::env::temp_dir().join(format!("advice-{}", std::process::id()));
+        let inner = top.join("inner");
+        fs::create_dir_all(inner.join("folder")).unwrap();
+        fs::write(top.join("outside"), "x").and(fs::write(inner.join("file"), "x")).unwrap();
+        symlink("../outside", inner.join("link")).unwrap();
+        let (folder, absolute) = (File::open(&inner).unwrap(), top.join("outside").display().to_string());
+        let opened = ["file", "folder", "link", "../outside", &absolute]
+            .map(|path| advise(&folder, path.as_bytes(), 1).is_ok());
+        fs::remove_dir_all(top).unwrap();
+        assert_eq!(opened, [true, false, false, false, false]);
+    }
+}
