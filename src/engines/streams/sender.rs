@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use log_format::event::{Problem, Transfer};
 use projections::plan::orders::{Progress, Shipment};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::Side;
-use super::frame::{self, Message, Plan};
+use super::frame::{self, HEAD_BYTES, Message, Plan};
 use super::local::{self, Watchdog};
 use super::meter::{Meter, Wait};
 use super::tcp::Probe;
@@ -149,7 +149,13 @@ impl Sender<'_> {
         bytes: &[u8],
         due: &mut Instant,
     ) -> io::Result<()> {
-        let Some(mbps) = self.shipment.limit_mbps else { return frame::write(target, bytes).await };
+        let Some(mbps) = self.shipment.limit_mbps else {
+            // Apart from its head, data fills whole TLS records. It is also not copied to a place 5
+            // bytes further into a page, which takes some processors of AMD 15 times as long.
+            let (head, rest) = bytes.split_at(if BURST_BYTES < bytes.len() { HEAD_BYTES } else { 0 });
+            target.write_all(head).await?;
+            return frame::write(target, rest).await;
+        };
         for burst in bytes.chunks(BURST_BYTES) {
             let earliest = Instant::now().checked_sub(CREDIT).unwrap_or(*due);
             *due = earliest.max(*due) + Duration::from_micros(8 * burst.len() as u64) / mbps.max(1);
