@@ -11,6 +11,7 @@
 mod cgroup;
 mod config;
 pub(crate) mod launch;
+mod mounts;
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -61,9 +62,14 @@ impl VpsEngine for Lxc {
         if !fs::symlink_metadata(&rootfs).is_ok_and(|found| found.is_dir()) {
             return Err(invalid(format!("the volume has no folder {ROOTFS}")));
         }
-        records::write_for_this_boot(&place.folder.join(launch::FILE), &launch)?;
-        let config = config::render(&place.name, definition, &launch, &config::Machine::probe());
-        fs::write(place.folder.join("config"), config).doing("write the container's configuration")?;
+        let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
+        for (file, text) in [
+            (launch::FILE, json),
+            ("config", config::render(&place.name, definition, &launch, &config::Machine::probe())),
+            (mounts::FILE, mounts::render(&place.name, &mounts::Machine::probe())),
+        ] {
+            records::provide(&place.folder.join(file), text.as_bytes())?;
+        }
         for log in ["lxc.log", "console.log"] {
             records::remove(&place.folder.join(log)).doing("remove an old log")?;
         }

@@ -31,6 +31,10 @@ const RTM_GETLINK: u16 = 18;
 const NLM_F_REQUEST: u16 = 1;
 const IFLA_ADDRESS: u16 = 1;
 const IFLA_IFNAME: u16 = 3;
+const IFLA_LINKINFO: u16 = 18;
+const IFLA_INFO_KIND: u16 = 1;
+/// The rest of an attribute's number are flags.
+const NLA_TYPE_MASK: u16 = 0x3fff;
 /// `nlmsghdr` and `ifinfomsg`.
 const HEADER_BYTES: usize = 32;
 
@@ -50,8 +54,9 @@ pub(crate) fn be_gateway(interface: &str, card: &Card) -> Result<(), Problem> {
 pub(crate) fn provide_bridge(bridge: &str, card: &Card) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = held(&ONE_AT_A_TIME);
-    if let Ok(found) = ip(&format!("-details -json link show dev {bridge}")) {
-        if found.contains(r#""info_kind":"bridge""#) {
+    if let Some(found) = link(bridge).doing("look for the bridge")? {
+        let kind = attribute(&found, IFLA_LINKINFO).and_then(|info| attribute(info, IFLA_INFO_KIND));
+        if kind == Some(b"bridge\0") {
             return Ok(());
         }
         return Err(invalid(format!(
@@ -71,33 +76,40 @@ pub(crate) fn provide_bridge(bridge: &str, card: &Card) -> Result<(), Problem> {
 
 /// The address that the card has, as the kernel says. The container's own /sys could say anything.
 pub(crate) fn card_mac() -> Result<Mac, Problem> {
-    let answer = ask_about_card().doing("read the card's MAC address")?;
-    let mut attributes = answer.get(HEADER_BYTES..).unwrap_or_default();
-    while let [a, b, c, d, value @ ..] = attributes {
-        if let (IFLA_ADDRESS, Some(address)) = (u16::from_ne_bytes([*c, *d]), value.first_chunk()) {
-            return Ok(Mac(*address));
-        }
-        let length = usize::from(u16::from_ne_bytes([*a, *b])).max(4).next_multiple_of(4);
-        attributes = attributes.get(length..).unwrap_or_default();
-    }
-    Err(failed(format!("the server has no card {CARD}")))
+    let card = link(CARD).doing("read the card's MAC address")?.unwrap_or_default();
+    let address = attribute(&card, IFLA_ADDRESS).and_then(<[u8]>::first_chunk);
+    address.map(|address| Mac(*address)).ok_or_else(|| failed(format!("the server has no card {CARD}")))
 }
 
-fn ask_about_card() -> io::Result<Vec<u8>> {
+fn attribute(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
+    loop {
+        let [a, b, c, d] = *attributes.first_chunk()?;
+        let length = usize::from(u16::from_ne_bytes([a, b]));
+        let value = attributes.get(4..length)?;
+        if u16::from_ne_bytes([c, d]) & NLA_TYPE_MASK == wanted {
+            return Some(value);
+        }
+        attributes = attributes.get(length.next_multiple_of(4)..)?;
+    }
+}
+
+/// The attributes of an interface; `None`: there is none of this name.
+fn link(name: &str) -> io::Result<Option<Vec<u8>>> {
+    let name_bytes = 4 + name.len() + 1;
+    let request_bytes = HEADER_BYTES + name_bytes.next_multiple_of(4);
     let mut request = Vec::new();
-    request.extend((HEADER_BYTES as u32 + 12).to_ne_bytes());
+    request.extend((request_bytes as u32).to_ne_bytes());
     request.extend([RTM_GETLINK, NLM_F_REQUEST].map(u16::to_ne_bytes).concat());
     request.resize(HEADER_BYTES, 0);
-    request.extend([12, IFLA_IFNAME].map(u16::to_ne_bytes).concat());
-    request.extend(CARD.bytes());
-    request.resize(HEADER_BYTES + 12, 0);
+    request.extend([name_bytes as u16, IFLA_IFNAME].map(u16::to_ne_bytes).concat());
+    request.extend(name.bytes());
+    request.resize(request_bytes, 0);
     let socket = net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
     net::send(&socket, &request, SendFlags::empty())?;
     let mut answer = vec![0; 8 << 10];
     let (length, _) = net::recv(&socket, answer.as_mut_slice(), RecvFlags::DONTWAIT)?;
     let is_link = answer.get(4..6) == Some(&RTM_NEWLINK.to_ne_bytes());
-    answer.truncate(if is_link { length } else { 0 });
-    Ok(answer)
+    Ok(answer.get(HEADER_BYTES..length).filter(|_| is_link).map(<[u8]>::to_vec))
 }
 
 /// Gives the card an address, and tells its neighbours. With `arp_notify` and `ndisc_notify` the

@@ -39,11 +39,24 @@ pub(crate) fn write_for_this_boot(path: &Path, value: &impl Serialize) -> Result
     replace(path, value, |_| Ok(()))
 }
 
+/// Makes a file hold these bytes for this boot. Replacing a file can wait for a busy disk, so one
+/// that has them already stays.
+pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
+    if open_plain(path).and_then(contents).is_ok_and(|found| found == bytes) {
+        return Ok(());
+    }
+    replace_bytes(path, bytes, |_| Ok(()))
+}
+
 fn replace(path: &Path, value: &impl Serialize, sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
+    replace_bytes(path, &serde_json::to_vec(value).doing(format_args!("write {}", path.display()))?, sync)
+}
+
+fn replace_bytes(path: &Path, bytes: &[u8], sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
     let draft = path.with_extension("new");
     let steps = || {
         let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
-        file.write_all(&serde_json::to_vec(value)?)?;
+        file.write_all(bytes)?;
         sync(&file)?;
         fs::rename(&draft, path)?;
         path.parent().map_or(Ok(()), |folder| sync(&File::open(folder)?))

@@ -36,7 +36,7 @@ impl Machine {
     }
 }
 
-/// The paths are those that `start.sh` mounts.
+/// The paths are those of [`super::mounts`].
 pub(super) fn render(name: &str, definition: &Definition, launch: &Launch, machine: &Machine) -> String {
     let memory =
         if machine.has_memory_in_cgroup_v1 { "cgroup.memory.limit_in_bytes" } else { "cgroup2.memory.max" };
