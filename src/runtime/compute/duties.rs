@@ -43,7 +43,7 @@ pub(crate) struct DutyTask {
 
 impl Task for DutyTask {
     const NAME: &'static str = "vps_duties";
-    const PAUSE: Duration = Duration::from_millis(20);
+    const PAUSE: Duration = Duration::from_millis(5);
 
     async fn run_once(&mut self) -> Ran {
         let (host, this) = (Arc::clone(&self.engines.host), self.engines.this());
