@@ -28,6 +28,16 @@ const QUESTION: &[u8] = b"engines:";
 const FIGURES_WITHIN: Duration = Duration::from_secs(4);
 /// How long an order that only looks may take.
 pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(20);
+/// How often the service must have confirmed the same release: an older order that it got late may
+/// have overtaken the first one.
+const RELEASES: u8 = 3;
+
+/// What the last lease orders have released, if they renewed nothing and were answered.
+#[derive(Default)]
+struct Released {
+    servers: Vec<VpsId>,
+    times: u8,
+}
 
 /// What other hosts may ask. None of it changes a virtual server.
 #[derive(Serialize, Deserialize)]
@@ -49,7 +59,7 @@ pub(crate) struct EngineHost {
     progress: Mutex<BTreeMap<JobId, Progress>>,
     /// Surveys and renewals go one at a time, so that no old one overtakes a new one.
     surveying: tokio::sync::Mutex<()>,
-    leasing: tokio::sync::Mutex<()>,
+    leasing: tokio::sync::Mutex<Released>,
 }
 
 impl EngineHost {
@@ -125,23 +135,40 @@ impl EngineHost {
     /// Renews the leases. They count from before the majority was asked, so they end before a
     /// takeover that the majority did not know of yet stops waiting.
     pub(super) async fn renew_leases(&self) -> Result<(), Problem> {
-        let _turn = self.leasing.lock().await;
+        let mut last = self.leasing.lock().await;
         let asked = self.host.clocks.now().monotonic;
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.host.confirm().await.ok_or_else(unconfirmed)?;
+        let order = self.lease_order(asked);
+        let releases = only_released(&order).map(<[_]>::to_vec);
+        // An order without an answer may have begun a lease.
+        let earlier = std::mem::take(&mut *last);
+        self.look(order).await?;
+        if let Some(servers) = releases {
+            let times = if servers == earlier.servers { earlier.times.saturating_add(1) } else { 1 };
+            *last = Released { servers, times };
+        }
+        Ok(())
+    }
+
+    /// Whether no server needs a lease, and the service is known to hold none for them.
+    pub(super) async fn is_released(&self) -> bool {
+        let last = self.leasing.lock().await;
+        let order = self.lease_order(self.host.clocks.now().monotonic);
+        RELEASES <= last.times && only_released(&order) == Some(&last.servers)
+    }
+
+    fn lease_order(&self, asked: Duration) -> Order {
         let (this, wanted) = (self.this(), self.wanted_lease());
-        let order = {
-            let compute = &self.host.views().compute;
-            let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
-            // Leases begin before the log knows of them, and end after it knows of their end.
-            match (compute.host(this).map_or(0, |host| host.lease_seconds), wanted) {
-                (0, 0) => duties::release(compute, this),
-                (0, seconds) | (seconds, _) => {
-                    duties::lease(compute, this, Duration::from_secs(seconds.into()).saturating_sub(passed))
-                }
+        let compute = &self.host.views().compute;
+        let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
+        // Leases begin before the log knows of them, and end after it knows of their end.
+        match (compute.host(this).map_or(0, |host| host.lease_seconds), wanted) {
+            (0, 0) => duties::release(compute, this),
+            (0, seconds) | (seconds, _) => {
+                duties::lease(compute, this, Duration::from_secs(seconds.into()).saturating_sub(passed))
             }
-        };
-        self.look(order).await.map(drop)
+        }
     }
 
     pub(super) async fn ship(&self, shipment: &Shipment) -> Result<Transfer, Problem> {
@@ -247,6 +274,12 @@ impl EngineHost {
     async fn figures<T: DeserializeOwned>(&self, host: HostId, question: Question) -> Option<T> {
         timeout(FIGURES_WITHIN, self.ask(host, question)).await.ok()?.ok()
     }
+}
+
+/// The servers that an order releases, if it renews no lease.
+fn only_released(order: &Order) -> Option<&[VpsId]> {
+    let Order::Lease { renewed, released, .. } = order else { return None };
+    renewed.is_empty().then_some(released)
 }
 
 impl Engines for EngineHost {

@@ -83,7 +83,8 @@ impl Task for LeaseTask {
 
     async fn run_once(&mut self) -> Ran {
         let has_servers = self.0.host.views().compute.servers().any(|vps| vps.place.host == self.0.this());
-        let renewed = if has_servers { self.0.renew_leases().await } else { Ok(()) };
+        let is_due = has_servers && !self.0.is_released().await;
+        let renewed = if is_due { self.0.renew_leases().await } else { Ok(()) };
         let next = Next::After(RENEW_EVERY);
         renewed.map_or_else(|problem| Ran::badly(next, problem.detail), |()| Ran::well(next))
     }
