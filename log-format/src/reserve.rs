@@ -11,11 +11,13 @@
 //! A host that accepts commands checks regularly whether [`SpaceLimits::are_crossed`]. If so, it
 //! refuses ordinary writes. Commands that free space or lift a block are still accepted, and the
 //! reserve pays for them. The log deletes the reserve itself when it needs a file on a full disk.
+//! The reserve grows with the log's files, so that it pays for a whole one.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::{self, Access, Disk, DiskError, DiskFile, Space};
+use crate::wal::{names, wal_directory};
 
 /// The file's name in the data directory.
 const NAME: &str = "reserve";
@@ -27,7 +29,7 @@ const PIECE: u64 = 1 << 20;
 /// When a disk counts as nearly full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SpaceLimits {
-    /// Bytes of the reserve.
+    /// Bytes of the reserve at least; it is as large as the newest log file if that is larger.
     pub reserve_bytes: u64,
     /// A disk with less free space than this is low, however small it is.
     pub low_bytes: u64,
@@ -36,8 +38,8 @@ pub struct SpaceLimits {
 }
 
 impl SpaceLimits {
-    /// 64 MiB: one log file, or the essential commands of a night.
-    pub const RESERVE_BYTES: u64 = 64 << 20;
+    /// 16 MiB: two of a new log's files, or four thousand essential commands with a sync each.
+    pub const RESERVE_BYTES: u64 = 16 << 20;
     /// 192 MiB: the spare log files and the one after them.
     pub const LOW_BYTES: u64 = 192 << 20;
     /// File systems slow down beyond this, and an administrator needs some hours to react.
@@ -92,32 +94,32 @@ impl<D: Disk> Reserve<D> {
 
     /// Checks the free space; changes nothing.
     pub(crate) fn state(&self) -> Result<SpaceState, DiskError> {
-        if !self.is_whole()? {
+        if !self.holds(self.limits.reserve_bytes)? {
             return Ok(SpaceState::ReserveSpent);
         }
         let space = self.disk.space(&self.data)?;
         Ok(if self.limits.are_crossed(space) { SpaceState::Low } else { SpaceState::Ample })
     }
 
-    /// Writes the file if it is missing and the disk stays above the mark with it. Call it at the
-    /// start and rarely afterwards, since it takes a moment. A disk that fills up meanwhile is no
-    /// error.
+    /// Writes the file if it is missing or too small, and the disk stays above the mark with it.
+    /// Call it at the start and rarely afterwards, since it takes a moment. A disk that fills up
+    /// meanwhile is no error.
     pub fn keep(&self) -> Result<SpaceState, DiskError> {
         let making = self.data.join(NAME_IN_MAKING);
         disk::remove_if_there(&*self.disk, &making)?;
-        if self.is_whole()? {
+        let bytes = self.wanted_bytes()?;
+        if self.holds(bytes)? {
             return self.state();
         }
         let Space { free, total } = self.disk.space(&self.data)?;
-        let left = Space { free: free.saturating_sub(self.limits.reserve_bytes), total };
-        if self.limits.are_crossed(left) {
-            return Ok(SpaceState::ReserveSpent);
+        if self.limits.are_crossed(Space { free: free.saturating_sub(bytes), total }) {
+            return self.state();
         }
-        match self.make(&making) {
+        match self.make(&making, bytes) {
             Ok(()) => self.state(),
             Err(error) => {
                 disk::remove_if_there(&*self.disk, &making)?;
-                if error.is_full() { Ok(SpaceState::ReserveSpent) } else { Err(error) }
+                if error.is_full() { self.state() } else { Err(error) }
             }
         }
     }
@@ -127,9 +129,17 @@ impl<D: Disk> Reserve<D> {
         spend(&*self.disk, &self.data)
     }
 
-    fn is_whole(&self) -> Result<bool, DiskError> {
+    fn wanted_bytes(&self) -> Result<u64, DiskError> {
+        let directory = wal_directory(&self.data);
+        let newest = names::log_files(&*self.disk, &directory)?.last().copied();
+        let file = newest.map(|newest| self.disk.open(&names::log_file(&directory, newest), Access::Read));
+        let file_bytes = file.map_or(Ok(0), |file| file?.length())?;
+        Ok(self.limits.reserve_bytes.max(file_bytes))
+    }
+
+    fn holds(&self, bytes: u64) -> Result<bool, DiskError> {
         match self.disk.open(&self.data.join(NAME), Access::Read) {
-            Ok(file) => Ok(self.limits.reserve_bytes <= file.length()?),
+            Ok(file) => Ok(bytes <= file.length()?),
             Err(error) if error.is_missing() => Ok(false),
             Err(error) => Err(error),
         }
@@ -137,11 +147,11 @@ impl<D: Disk> Reserve<D> {
 
     /// The bytes are not zeros and do not repeat, so that a compressing file system must allocate
     /// all of them.
-    fn make(&self, path: &Path) -> Result<(), DiskError> {
+    fn make(&self, path: &Path, bytes: u64) -> Result<(), DiskError> {
         let file = self.disk.create(path)?;
         let (mut at, mut state) = (0, 0x9e37_79b9_7f4a_7c15);
-        while at < self.limits.reserve_bytes {
-            let length = self.limits.reserve_bytes.saturating_sub(at).min(PIECE);
+        while at < bytes {
+            let length = bytes.saturating_sub(at).min(PIECE);
             let mut piece = Vec::new();
             while (piece.len() as u64) < length {
                 piece.extend(next(&mut state).to_le_bytes());

@@ -132,7 +132,7 @@ impl<D: Disk> Wal<D> {
             return Err(RecoverError::Exists { directory });
         }
         let mut spares = Spares::open(Arc::clone(&disk), &directory, setup.options, WhenFull::SpendReserve)?;
-        let stamp = (setup.stamps)();
+        let (blank, stamp) = (spares.take()?, (setup.stamps)());
         let header = FileHeader {
             identity: setup.identity,
             sequence: FIRST_FILE,
@@ -142,9 +142,9 @@ impl<D: Disk> Wal<D> {
             conf_state: conf_state.clone(),
             previous_crc: 0,
             created_at: stamp.created_at,
-            file_bytes: setup.options.file_bytes,
+            file_bytes: blank.bytes,
         };
-        let file = begin_file(&*disk, &directory, &mut spares, &header)?;
+        let file = begin_file(&*disk, &directory, blank, &header)?;
         disk.sync_dir(data)?;
         let mut index = Index::new(header.base);
         index.add_file(&header, Arc::clone(&file));
@@ -189,7 +189,8 @@ impl<D: Disk> Wal<D> {
         zero_again(&walk.tail)?;
         walk.tail.file.sync_data()?;
         disk.sync_dir(&directory)?;
-        let spares = Spares::open(Arc::clone(&disk), &directory, setup.options, WhenFull::SpendReserve)?;
+        let mut spares = Spares::open(Arc::clone(&disk), &directory, setup.options, WhenFull::SpendReserve)?;
+        spares.grow_to(walk.tail.header.file_bytes);
         let recovered = Recovered {
             hard_state: walk.hard_state,
             conf_state: walk.conf_state.clone(),
@@ -332,7 +333,7 @@ impl<D: Disk> Wal<D> {
         let mut header = batch::encode(&mut self.buffer, batch);
         let size = header.padded_bytes();
         if self.current.file_bytes < self.current.offset.saturating_add(size) {
-            self.roll()?;
+            self.roll(self.current.file_bytes.saturating_mul(2))?;
         }
         let (offset, number) = (self.current.offset, self.current.next);
         batch::seal(&mut self.buffer, &mut header, self.current.nonce, number);
@@ -361,18 +362,23 @@ impl<D: Disk> Wal<D> {
         self.current.file.sync_data()
     }
 
-    /// Continues in a new file.
-    fn roll(&mut self) -> Result<(), DiskError> {
+    /// Continues in a new file. Spares that are begun afterwards have at least `spare_bytes`.
+    fn roll(&mut self, spare_bytes: u64) -> Result<(), DiskError> {
         let base = self.index_mut().last();
-        let header = self.next_header(base, self.conf_state.clone());
-        let file = begin_file(&*self.disk, &self.directory, &mut spares::lock(&self.spares), &header)?;
+        // Held to the end: zeroing the next spare must not delay the syncs that commands wait for.
+        let pool = Arc::clone(&self.spares);
+        let mut spares = spares::lock(&pool);
+        let blank = spares.take()?;
+        spares.grow_to(spare_bytes);
+        let header = self.next_header(base, self.conf_state.clone(), blank.bytes);
+        let file = begin_file(&*self.disk, &self.directory, blank, &header)?;
         self.index_mut().add_file(&header, Arc::clone(&file));
         self.current = Current::at_start(file, &header);
         Ok(())
     }
 
     /// The header of the file after the current one.
-    fn next_header(&mut self, base: LogPosition, conf_state: ConfState) -> FileHeader {
+    fn next_header(&mut self, base: LogPosition, conf_state: ConfState, file_bytes: u64) -> FileHeader {
         let stamp = (self.setup.stamps)();
         FileHeader {
             identity: self.setup.identity,
@@ -383,7 +389,7 @@ impl<D: Disk> Wal<D> {
             conf_state,
             previous_crc: self.current.last_crc,
             created_at: stamp.created_at,
-            file_bytes: self.setup.options.file_bytes,
+            file_bytes,
         }
     }
 
@@ -457,10 +463,9 @@ pub(crate) fn lock<D: Disk>(disk: &D, data: &Path) -> Result<D::Lock, RecoverErr
 fn begin_file<D: Disk>(
     disk: &D,
     directory: &Path,
-    spares: &mut Spares<D>,
+    blank: Blank<D::File>,
     header: &FileHeader,
 ) -> Result<Arc<D::File>, DiskError> {
-    let blank = spares.take()?;
     blank.file.write_at(0, &header.encode())?;
     blank.file.sync_data()?;
     name_file(disk, directory, blank, header.sequence)

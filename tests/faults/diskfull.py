@@ -27,7 +27,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from common import allow_plain_requests, fail, until  # noqa: E402
 
-# Log files, spare files and the reserve have 64 MiB each, and each round needs a few more of them.
+# Log files, spare files and the reserve grow to 64 MiB each, and each round needs a few more of them.
 DISK_BYTES = 1 << 30
 CLIENTS = 8
 PORT = 25801

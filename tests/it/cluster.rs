@@ -9,6 +9,7 @@
 
 mod api_client;
 mod authority;
+mod disk_size;
 mod guards;
 mod lost_data;
 mod mail;

@@ -33,9 +33,9 @@ const PARALLEL: usize = 4;
 const WRITES: usize = 53;
 /// The last call of each kind that fails while the host accepts writes.
 const LAST: usize = 48;
-/// Calls that fail while a new log is created: the first file is zeroed in 64 pieces and then gets
+/// Calls that fail while a new log is created: the first file is zeroed in 8 pieces and then gets
 /// its header.
-const FRESH: [usize; 5] = [1, 2, 33, 64, 65];
+const FRESH: [usize; 5] = [1, 2, 5, 8, 9];
 /// Spare files that a host keeps ready.
 const SPARES: usize = 2;
 /// The injected failures, in strace's syntax.

@@ -6,8 +6,8 @@ use raft::{Config, ReadOnlyOption};
 
 use super::snapshot::SnapshotPoint;
 
-/// The largest entry. Four of them fit in one batch of the write-ahead log's writer with their
-/// overhead, and one in a peer frame.
+/// The largest entry. It fits in half a batch of the write-ahead log with its overhead, and in a
+/// peer frame.
 pub const MAX_PROPOSAL_BYTES: usize = 2 << 20;
 
 /// Settings of a core.

@@ -70,7 +70,7 @@ impl<D: Disk> Wal<D> {
         if crate::planted::is_on("nothing_left_behind") {
             return Ok(());
         }
-        let begun = self.roll().and_then(|()| {
+        let begun = self.roll(self.current.file_bytes).and_then(|()| {
             let hard_state = self.hard_state;
             let only = Batch { hard_state, entries: &[], conf_state: None, durability: Durability::Sync };
             self.write(&only).map(drop)
@@ -142,12 +142,12 @@ impl<D: Disk> Wal<D> {
         conf_state: &ConfState,
         hard_state: HardState,
     ) -> Result<(), DiskError> {
-        let header = self.next_header(position, conf_state.clone());
+        let blank = spares::lock(&self.spares).take()?;
+        let header = self.next_header(position, conf_state.clone(), blank.bytes);
         let number = header.first_batch;
         let only = Batch { hard_state, entries: &[], conf_state: None, durability: Durability::Sync };
         let mut batch = batch::encode(&mut self.buffer, &only);
         batch::seal(&mut self.buffer, &mut batch, header.nonce, number);
-        let blank = spares::lock(&self.spares).take()?;
         blank.file.write_at(0, &header.encode())?;
         blank.file.sync_data()?;
         blank.file.write_at(super::BLOCK_BYTES, &self.buffer)?;

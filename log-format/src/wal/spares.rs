@@ -2,6 +2,9 @@
 //!
 //! Files are zeroed in small steps: call [`Spares::step`] in idle moments until enough are ready.
 //! Another thread may do so; a writer that needs a file then waits for one step at most.
+//!
+//! A new log has small files. Once it has filled one, new spares have twice that file's size, up to
+//! the largest size, so the space taken ahead follows what the host writes.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -41,12 +44,14 @@ pub enum SpareProgress {
 pub(crate) struct Spares<D: Disk> {
     disk: Arc<D>,
     directory: PathBuf,
+    options: WalOptions,
+    /// Bytes of the next spare that is begun.
     file_bytes: u64,
     when_full: WhenFull,
-    ready: VecDeque<PathBuf>,
+    /// Zeroed files with their bytes.
+    ready: VecDeque<(PathBuf, u64)>,
     making: Option<Making<D::File>>,
-    /// Retired log files that are to be zeroed, with their numbers as spares.
-    retired: VecDeque<(u64, Arc<D::File>)>,
+    retired: VecDeque<Retired<D::File>>,
     next: u64,
 }
 
@@ -80,13 +85,23 @@ struct Making<F> {
     file: F,
     path: PathBuf,
     number: u64,
+    bytes: u64,
     zeroed: u64,
+}
+
+/// A retired log file that is to be zeroed.
+struct Retired<F> {
+    file: Arc<F>,
+    /// Its number as a spare.
+    number: u64,
+    bytes: u64,
 }
 
 /// A zeroed file that is about to get a header and a name.
 pub(crate) struct Blank<F> {
     pub(crate) file: F,
     pub(crate) path: PathBuf,
+    pub(crate) bytes: u64,
 }
 
 impl<D: Disk> Spares<D> {
@@ -100,7 +115,8 @@ impl<D: Disk> Spares<D> {
         let mut spares = Self {
             disk,
             directory: directory.to_owned(),
-            file_bytes: options.file_bytes,
+            options,
+            file_bytes: options.first_file_bytes(),
             when_full,
             ready: VecDeque::new(),
             making: None,
@@ -120,23 +136,30 @@ impl<D: Disk> Spares<D> {
         };
         self.next = self.next.max(number.saturating_add(1));
         let is_ready = matches!(found, Spare::Ready(_)) && self.ready.len() < POOL;
-        if is_ready && self.is_blank(&path)? {
-            self.ready.push_back(path);
+        if is_ready && let Some(bytes) = self.blank_bytes(&path)? {
+            self.grow_to(bytes);
+            self.ready.push_back((path, bytes));
             return Ok(());
         }
         self.disk.remove(&path)
     }
 
-    /// Whether a spare file is still zero. Only its first block may have been written since: a
-    /// header, by a process that ended before the rename.
-    fn is_blank(&self, path: &Path) -> Result<bool, DiskError> {
+    /// The length of a spare file that is usable and still zero. Only its first block may have been
+    /// written since: a header, by a process that ended before the rename.
+    fn blank_bytes(&self, path: &Path) -> Result<Option<u64>, DiskError> {
         let file = self.disk.open(path, Access::Read)?;
-        if file.length()? != self.file_bytes {
-            return Ok(false);
+        let (bytes, sizes) = (file.length()?, self.options.first_file_bytes()..=self.options.file_bytes);
+        if !sizes.contains(&bytes) || !bytes.is_multiple_of(BLOCK_BYTES) {
+            return Ok(None);
         }
         let mut block = vec![0; BLOCK];
         file.read_at(0, &mut block)?;
-        Ok(all_zero(&block))
+        Ok(all_zero(&block).then_some(bytes))
+    }
+
+    /// Makes later spares at least this large, within the largest size.
+    pub(crate) fn grow_to(&mut self, bytes: u64) {
+        self.file_bytes = self.file_bytes.max(bytes.min(self.options.file_bytes));
     }
 
     /// Does one step. A full disk is an error: the reserve is not for files that are not needed
@@ -169,7 +192,7 @@ impl<D: Disk> Spares<D> {
         }
         let number = self.take_number();
         self.disk.rename(path, &names::spare_in_making(&self.directory, number))?;
-        self.retired.push_back((number, file));
+        self.retired.push_back(Retired { file, number, bytes: self.file_bytes });
         Ok(())
     }
 
@@ -189,7 +212,7 @@ impl<D: Disk> Spares<D> {
 
     /// Deletes retired files that are not needed. Readers that have one open keep it.
     fn drop_retired(&mut self) -> Result<SpareProgress, DiskError> {
-        while let Some((number, _)) = self.retired.pop_front() {
+        while let Some(Retired { number, .. }) = self.retired.pop_front() {
             self.disk.remove(&names::spare_in_making(&self.directory, number))?;
         }
         Ok(SpareProgress::Ready)
@@ -197,14 +220,14 @@ impl<D: Disk> Spares<D> {
 
     /// A retired file without readers.
     fn unread(&mut self) -> Option<Making<D::File>> {
-        let (number, file) = self.retired.pop_front()?;
+        let Retired { file, number, bytes } = self.retired.pop_front()?;
         match Arc::try_unwrap(file) {
             Ok(file) => {
                 let path = names::spare_in_making(&self.directory, number);
-                Some(Making { file, path, number, zeroed: 0 })
+                Some(Making { file, path, number, bytes, zeroed: 0 })
             }
             Err(file) => {
-                self.retired.push_back((number, file));
+                self.retired.push_back(Retired { file, number, bytes });
                 None
             }
         }
@@ -223,37 +246,43 @@ impl<D: Disk> Spares<D> {
         let number = self.take_number();
         let path = names::spare_in_making(&self.directory, number);
         let file = self.disk.create(&path)?;
-        Ok(Making { file, path, number, zeroed: 0 })
+        Ok(Making { file, path, number, bytes: self.file_bytes, zeroed: 0 })
     }
 
     fn advance(&mut self, mut making: Making<D::File>) -> Result<(), DiskError> {
-        let piece = self.file_bytes.saturating_sub(making.zeroed).min(STEP);
+        let piece = making.bytes.saturating_sub(making.zeroed).min(STEP);
         making.file.write_zeros_at(making.zeroed, usize::try_from(piece).unwrap_or(BLOCK))?;
         making.file.sync_data()?;
         making.zeroed = making.zeroed.saturating_add(piece);
-        if making.zeroed < self.file_bytes {
+        if making.zeroed < making.bytes {
             self.making = Some(making);
             return Ok(());
         }
         let ready = names::ready_spare(&self.directory, making.number);
         self.disk.rename(&making.path, &ready)?;
         self.disk.sync_dir(&self.directory)?;
-        self.ready.push_back(ready);
+        self.ready.push_back((ready, making.bytes));
         Ok(())
     }
 
-    /// Hands out a zeroed file. Prepares one now if none is ready, with the space of the reserve if
-    /// the caller may use it.
+    /// Hands out a zeroed file. Prepares one now if none is ready. On a full disk it takes the
+    /// space of the reserve if the caller may use it, and then settles for a smaller file.
     pub(crate) fn take(&mut self) -> Result<Blank<D::File>, DiskError> {
         while self.ready.is_empty() {
             match self.step() {
-                Err(error) if error.is_full() && self.spend_reserve()? => {}
+                Err(error) if error.is_full() && (self.spend_reserve()? || self.halve()) => {}
                 step => drop(step?),
             }
         }
-        let path = self.ready.pop_front().unwrap_or_default();
+        let (path, bytes) = self.ready.pop_front().unwrap_or_default();
         let file = self.disk.open(&path, Access::ReadWrite)?;
-        Ok(Blank { file, path })
+        Ok(Blank { file, path, bytes })
+    }
+
+    /// Halves the size of later spares; `false` if it is the smallest already.
+    fn halve(&mut self) -> bool {
+        let half = (self.file_bytes / 2).next_multiple_of(BLOCK_BYTES).max(self.options.first_file_bytes());
+        half < std::mem::replace(&mut self.file_bytes, half)
     }
 
     fn spend_reserve(&self) -> Result<bool, DiskError> {

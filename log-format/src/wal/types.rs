@@ -73,18 +73,25 @@ pub enum Appended {
 /// Sizes of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WalOptions {
-    /// Bytes of each new file; a multiple of 4,096. A batch must fit into one file, so this bounds
-    /// a batch too.
+    /// Bytes of the largest file; a multiple of 4,096. Files begin at [`Self::first_file_bytes`]
+    /// and grow to this as the log fills them.
     pub file_bytes: u64,
 }
 
 impl WalOptions {
     /// 64 MiB: some minutes of heavy traffic, zeroed in well under a second.
     pub const FILE_BYTES: u64 = 64 << 20;
+    /// 8 MiB: little for a host that has nothing to write yet, and room for the largest entries.
+    pub const FIRST_FILE_BYTES: u64 = 8 << 20;
 
-    /// Bytes of the largest batch that such files take.
+    /// Bytes of a new log's files; no file is smaller.
+    pub fn first_file_bytes(&self) -> u64 {
+        self.file_bytes.min(Self::FIRST_FILE_BYTES)
+    }
+
+    /// Bytes of the largest batch: it must fit into any file.
     pub fn max_batch(&self) -> usize {
-        let room = self.file_bytes.saturating_sub(super::BLOCK_BYTES);
+        let room = self.first_file_bytes().saturating_sub(super::BLOCK_BYTES);
         usize::try_from(room).unwrap_or(usize::MAX).min(MAX_BATCH)
     }
 }

@@ -50,7 +50,7 @@ fn files_with_uncommitted_entries_or_the_only_hard_state_stay() {
 
     // A file that was begun and never got a batch.
     let (mut wal, _) = open(&disk).unwrap();
-    wal.roll().unwrap();
+    wal.roll(SMALL).unwrap();
     let commit = Batch { hard_state: hard_state(1, 7), ..batch(&[]) };
     drop(wal);
     let (mut wal, _) = open(&disk).unwrap();
@@ -187,7 +187,7 @@ fn the_log_restarts_after_a_snapshot() {
 #[test]
 fn a_file_that_was_begun_and_never_written_to_keeps_nothing_before_it() {
     let (disk, mut wal) = long_log();
-    wal.roll().unwrap();
+    wal.roll(SMALL).unwrap();
     drop(wal);
     disk.crash(3);
     let (mut wal, _) = open(&disk).unwrap();
