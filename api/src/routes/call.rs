@@ -24,7 +24,7 @@ pub(crate) struct Call {
     pub(super) app: Arc<App>,
     pub(super) request: Request,
     /// The request as the audit log has it.
-    pub(super) asked: HttpRequest,
+    pub(super) asked: Arc<HttpRequest>,
     caller: Option<Principal>,
     path_values: PathValues,
     /// The body or its hash, once it was read: it tells a repeated write from another one.
@@ -39,7 +39,7 @@ impl Call {
         request: Request,
         caller: Option<Principal>,
         path_values: PathValues,
-        asked: HttpRequest,
+        asked: Arc<HttpRequest>,
     ) -> Self {
         Self { app, request, asked, caller, path_values, body: Bytes::new(), is_body_secret: false }
     }
@@ -91,7 +91,7 @@ impl Call {
 
     /// The caller with the credential, for the leader's check and the log.
     pub(super) fn by(&self) -> Result<Caller, ApiError> {
-        Ok(Caller { request: Some(Box::new(self.asked.clone())), ..self.caller()?.caller() })
+        Ok(Caller { request: Some(Box::new(HttpRequest::clone(&self.asked))), ..self.caller()?.caller() })
     }
 
     /// The value of `{name}` in the route's path.

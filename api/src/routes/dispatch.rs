@@ -44,16 +44,18 @@ async fn answer(
     path_values: PathValues,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    let asked = describe(route, &request);
+    let asked = Arc::new(describe(route, &request));
     let caller = authenticate(&app, route.permission, &mut request).await;
     let known = caller.as_ref().ok().and_then(Option::as_ref);
     let name = known.map(|caller| caller.name.clone());
-    let note = begin_note(&app, known, &request, asked.clone());
+    let mut note = begin_note(&app, known, &request, &asked);
     // A browser whose session is over is refused, too, and that is not worth a record.
     let has_credential = known.is_some() || request.headers.contains_key(AUTHORIZATION);
     let request_id = request.id.clone();
     let admitted = match caller {
-        Ok(caller) => admit(route, Call::new(Arc::clone(&app), request, caller, path_values, asked)).await,
+        Ok(caller) => {
+            admit(route, Call::new(Arc::clone(&app), request, caller, path_values, Arc::clone(&asked))).await
+        }
         Err(error) => Err(error),
     };
     let is_turned_away = has_credential && admitted.is_err();
@@ -73,6 +75,7 @@ async fn answer(
         _ => is_turned_away || route.audit != Audit::Nothing,
     };
     if is_noted {
+        note.caller.request = Some(Box::new(Arc::unwrap_or_clone(asked)));
         let note = RequestNoted { status: status.as_u16(), code: Text::new(code.as_bytes()), ..note };
         app.notes().push(note, app.clock());
     }
@@ -109,14 +112,16 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
 
 fn describe(route: &Route, request: &Request) -> HttpRequest {
     let agent = request.header("user-agent").unwrap_or_default();
-    let [id, method, route, path, user_agent] =
-        [request.id.as_str(), route.method.as_str(), route.path, &request.path, agent]
-            .map(|text| Text::new(api_token::before_token(text).as_bytes()));
+    let [id, method, route] =
+        [request.id.as_str(), route.method.as_str(), route.path].map(|text| Text::new(text.as_bytes()));
+    // These come from the client, which may have put a token there.
+    let [path, user_agent] =
+        [&request.path, agent].map(|text| Text::new(api_token::before_token(text).as_bytes()));
     HttpRequest { id, method, route, path, user_agent }
 }
 
-/// The note of a request without its outcome. Also notes the use of a token.
-fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: HttpRequest) -> RequestNoted {
+/// The note of a request without the request itself and its outcome. Also notes the use of a token.
+fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: &HttpRequest) -> RequestNoted {
     let (at, address) = (app.ports.reads.now(), request.address());
     let token = caller.and_then(|caller| caller.rights.token);
     if let Some(token) = token {
@@ -124,7 +129,7 @@ fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: H
         let client = Text::new(&word.take(LONGEST_CLIENT).collect::<Vec<u8>>());
         app.notes().note_use(TokenUse { token, at, address, client });
     }
-    let mut identified = CallerIdentified { request: Some(Box::new(asked)), ..CallerIdentified::default() };
+    let mut identified = CallerIdentified::default();
     if caller.is_none_or(|caller| caller.rights.user.is_some()) {
         let accounts = &app.ports.reads.views().accounts;
         let token = token.map_or_else(|| refused_token(accounts, &request.headers), |id| accounts.token(id));

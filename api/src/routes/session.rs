@@ -91,7 +91,8 @@ fn note_failure(call: &Call, email: Option<&str>, arrival: Arrival, error: &ApiE
     let user =
         email.and_then(|email| app.ports.reads.views().accounts.user_by_email(email).map(User::person));
     if user.is_some() && error.status() == StatusCode::UNAUTHORIZED {
-        let caller = CallerIdentified { user, token_name: None, request: Some(Box::new(call.asked.clone())) };
+        let caller =
+            CallerIdentified { user, token_name: None, request: Some(Box::new((*call.asked).clone())) };
         let (status, code) = (error.status().as_u16(), Text::new(error.code().as_bytes()));
         app.notes().push(
             RequestNoted { at, address, requested: None, caller, status, code, left_out: 0 },

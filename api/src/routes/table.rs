@@ -24,18 +24,27 @@ pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {
 pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathValues), ApiError> {
     let method = if method == Method::HEAD { &Method::GET } else { method };
     let path = path.strip_prefix(PREFIX).unwrap_or_default();
-    let matching = routes().filter_map(|route| Some((route, path_values(route.path, path)?)));
-    let mut matching: Vec<(&Route, PathValues)> = matching.collect();
-    if let Some(place) = matching.iter().position(|(route, _)| route.method == *method) {
-        return Ok(matching.swap_remove(place));
+    let alike = routes().filter(|route| begins_alike(route.path, path));
+    let mut allowed = Vec::new();
+    for (route, values) in alike.filter_map(|route| Some((route, path_values(route.path, path)?))) {
+        if route.method == *method {
+            return Ok((route, values));
+        }
+        allowed.push(route.method.as_str());
     }
-    if matching.is_empty() {
+    if allowed.is_empty() {
         let advice = "no route has this path; /api/v1/openapi.json lists all routes once you have signed in";
         return Err(ApiError::new(Code::NotFound, advice));
     }
-    let allowed: Vec<&str> = matching.iter().map(|(route, _)| route.method.as_str()).collect();
     let allowed = allowed.join(", ").replace("GET", "GET, HEAD");
     Err(ApiError::new(Code::MethodNotAllowed, format!("this path takes {allowed}")).allowing(allowed))
+}
+
+/// Whether the path agrees with the pattern up to its first brace. This rules out most routes
+/// within two bytes, at a fraction of the cost of splitting both.
+fn begins_alike(pattern: &str, path: &str) -> bool {
+    let literal = pattern.bytes().take_while(|byte| *byte != b'{');
+    literal.zip(path.bytes()).all(|(wanted, given)| wanted == given)
 }
 
 /// The values of the pattern's braces; `None` if the path does not match.
@@ -61,6 +70,14 @@ fn path_values(pattern: &'static str, path: &str) -> Option<PathValues> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_route_is_found_by_its_method_and_path() {
+        for route in routes() {
+            let path = format!("{PREFIX}{}", route.path.replace(['{', '}'], "-"));
+            assert_eq!(find(&route.method, &path).unwrap().0.path, route.path);
+        }
+    }
 
     #[test]
     fn path_values_are_decoded_and_named() {
