@@ -32,6 +32,13 @@ impl Node {
         }
     }
 
+    /// Folds the commit that this turn has put off.
+    pub(super) fn fold_unfolded(&mut self, outputs: &mut Vec<Output>) {
+        if let Some(upto) = self.unfolded.take() {
+            self.committed(upto, outputs);
+        }
+    }
+
     /// Folds one piece of a snapshot at the end of a turn, so that other turns come between.
     pub(super) fn fold_piece(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.behind {

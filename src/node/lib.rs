@@ -5,6 +5,7 @@
 //!
 //! ```text
 //! Input ──> handle ──> Output        submit.rs   a command finds the leader, is decided, becomes an entry
+//!                                    groups.rs   which decisions are proposed together
 //!                                    apply.rs    a committed entry is folded, on every host
 //!                                    peers.rs    who answers, and what each host says of itself
 //!                                    membership.rs  who takes part
@@ -22,6 +23,7 @@
 mod apply;
 pub mod chapters;
 mod frame;
+mod groups;
 mod level;
 mod membership;
 mod observations;
@@ -470,13 +472,17 @@ pub struct Node {
     /// A snapshot is folded up to there, a piece a turn; entries committed meanwhile wait behind
     /// it.
     behind: Option<LogIndex>,
+    /// Committed up to there in this turn, and folded once the next group is on its way.
+    unfolded: Option<LogIndex>,
     /// Up to where `model` and `views` were folded when they were restored; the two may differ.
     restored: (LogIndex, LogIndex),
     speculation: Option<Speculation>,
     /// Commands in this leader's log that are not committed yet, with those that wait for them.
     waiting: BTreeMap<LogIndex, Vec<(Term, Requester)>>,
-    /// Decided, handed to consensus at the end of this turn or once the log is written.
+    /// Decided, handed to consensus at the end of this turn or with the next group.
     decided: Vec<(Proposal, Decided)>,
+    /// When the last group was proposed, by the monotonic clock.
+    proposed_at: Duration,
     /// Handed to consensus, which has not said where it put them.
     proposed: BTreeMap<Ticket, Decided>,
     /// Wait for the effect of something decided in this turn, which may not enter the log.
@@ -519,10 +525,12 @@ impl Node {
             applied: LogIndex::new(0),
             hashed: None,
             behind: None,
+            unfolded: None,
             restored: (LogIndex::new(0), LogIndex::new(0)),
             speculation: None,
             waiting: BTreeMap::new(),
             decided: Vec::new(),
+            proposed_at: now.monotonic,
             proposed: BTreeMap::new(),
             following: Vec::new(),
             in_flight: BTreeMap::new(),
@@ -595,6 +603,18 @@ impl Node {
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
+        self.begin_turn(inputs, now, outputs);
+        self.end_turn(now, outputs);
+    }
+
+    /// The first half of [`Node::handle_all`]. A shell that carries out its outputs before
+    /// [`Node::end_turn`] has disks and peers work on the next group while the last one is folded.
+    pub fn begin_turn(
+        &mut self,
+        inputs: impl IntoIterator<Item = Input>,
+        now: Now,
+        outputs: &mut Vec<Output>,
+    ) {
         // What a leader did not take is sent again with the next command or tick, not at once:
         // otherwise a busy leader would be asked without end.
         let mut is_due = false;
@@ -609,6 +629,18 @@ impl Node {
         if is_due {
             self.dispatch(now, outputs);
         }
+        if self.unfolded.is_some() {
+            self.propose_decided(now, outputs);
+            groups::drop_covered(outputs);
+        }
+    }
+
+    /// The second half of [`Node::handle_all`]; it must follow each [`Node::begin_turn`].
+    pub fn end_turn(&mut self, now: Now, outputs: &mut Vec<Output>) {
+        if self.is_halted {
+            return;
+        }
+        self.fold_unfolded(outputs);
         self.fold_piece(outputs);
         self.keep_chapters(now, outputs);
         self.propose_decided(now, outputs);
@@ -619,6 +651,13 @@ impl Node {
     }
 
     fn handle(&mut self, input: Input, now: Now, outputs: &mut Vec<Output>) {
+        let is_raft = matches!(input, Input::Peer { message: PeerMessage::Raft(_), .. });
+        if !is_raft && !matches!(input, Input::Submit { .. } | Input::Persisted { .. }) {
+            self.fold_unfolded(outputs);
+            if self.is_halted {
+                return;
+            }
+        }
         match input {
             Input::Tick => self.tick(now, outputs),
             Input::Peer { from, message } => self.handle_peer_message(from, message, now, outputs),
@@ -634,7 +673,7 @@ impl Node {
                 self.outbox.observe(observation, &mut self.randomness, outputs);
             }
             Input::Spooled(told) => self.outbox.spooled(told, now, &mut self.randomness),
-            Input::Persisted { number } => self.drive(CoreInput::Persisted { number }, now, outputs),
+            Input::Persisted { number } => self.replicate(CoreInput::Persisted { number }, now, outputs),
             Input::Status { status, panic_open } => self.peers.report_own(*status, panic_open),
             Input::Plan => {
                 let plan = projections::plan::firewall::desired(&self.model, self.identity.host, now.wall);
@@ -677,7 +716,7 @@ impl Node {
             // It never leads, so it must not pass for a leader or a candidate.
             _ if message.needs_a_vote() && self.model.is_sensor_only(from) => {}
             PeerMessage::Raft(message) => {
-                self.drive(CoreInput::Peer { from, message }, now, outputs);
+                self.replicate(CoreInput::Peer { from, message }, now, outputs);
                 if self.core.leader() == Some(from) {
                     self.leader_heard = now.monotonic;
                     self.membership.belongs();
@@ -702,8 +741,28 @@ impl Node {
 
     /// Gives consensus one input and carries out what it says.
     fn drive(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
+        self.fold_unfolded(outputs);
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
+        self.carry_out(effects, now, outputs);
+    }
+
+    /// The same, but puts off the fold of a commit if consensus only replicates entries.
+    fn replicate(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
+        let mut effects = Vec::new();
+        self.core.handle(input, &mut effects);
+        let is_plain = |effect: &Effect| {
+            matches!(effect, Effect::Send { .. } | Effect::Persist(_) | Effect::Committed { .. })
+        };
+        if effects.iter().all(is_plain) {
+            effects.retain(|effect| {
+                let Effect::Committed { upto } = effect else { return true };
+                self.unfolded = Some(*upto);
+                false
+            });
+        } else {
+            self.fold_unfolded(outputs);
+        }
         self.carry_out(effects, now, outputs);
     }
 

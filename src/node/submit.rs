@@ -25,9 +25,6 @@ const MAX_IN_FLIGHT: usize = 65_536;
 /// Of these, observations never take the last: however heavy an attack, people come through.
 const KEPT_FOR_PEOPLE: usize = 4_096;
 
-/// Commands decided and kept back while the log writes; more go out at once.
-const MAX_GATHERED: usize = 4_096;
-
 /// Who waits for a command's outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Requester {
@@ -221,21 +218,12 @@ impl Node {
         }
     }
 
-    /// Hands decisions to consensus, all of them at once. While the log still writes earlier ones,
-    /// they wait: the writer would not take them earlier, and a group costs one message and one
-    /// sync on every host.
-    pub(super) fn propose_decided(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        let must_wait = self.core.is_writing() && self.decided.len() < MAX_GATHERED;
-        if !must_wait {
-            self.propose_all(now, outputs);
-        }
-    }
-
     /// Hands what was decided to consensus, whatever the log does.
     pub(super) fn propose_all(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if self.decided.is_empty() {
             return;
         }
+        self.proposed_at = now.monotonic;
         let mut inputs = Vec::with_capacity(self.decided.len());
         for (proposal, decided) in mem::take(&mut self.decided) {
             self.proposed.insert(proposal.ticket, decided);

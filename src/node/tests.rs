@@ -25,6 +25,7 @@ use crate::witness::WitnessKey;
 
 mod chapters;
 mod frame;
+mod groups;
 mod guards;
 mod membership;
 mod settings;

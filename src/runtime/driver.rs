@@ -1,19 +1,20 @@
 //! The thread that owns the node. It passes inputs to the node and distributes the node's outputs.
-//! It does no input or output itself, and waits only for its inbox and the next tick.
+//! It does no input or output itself, and waits only for its inbox and its timers.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use consensus::core::Ticket;
 use consensus::rt::transport::{Delivery, PeerEvent, PeerInput, PeerSender};
-use consensus::rt::writer::Writer;
+use consensus::rt::writer::{HeldCommit, Writer};
 use log_format::ids::{HostId, LogIndex};
-use node::{HaltReason, Input, Node, Now, Output, PeerMessage};
+use node::{HaltReason, Input, Node, Now, Outcome, Output, PeerMessage};
 
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
-use super::inbox::{Message, Receiver};
+use super::inbox::{Commands, Message, Receiver};
 use super::state::SharedState;
 use super::storage::chapters::{self, ChapterJob};
 use super::storage::checkpoints;
@@ -36,6 +37,7 @@ pub(crate) struct Outlets {
     pub(crate) chapters: chapters::ChapterHandle,
     pub(crate) checkpoints: checkpoints::CheckpointHandle,
     pub(crate) host: Arc<HostHandle>,
+    pub(crate) tokio: tokio::runtime::Handle,
 }
 
 struct Driver {
@@ -45,6 +47,11 @@ struct Driver {
     tick: Duration,
     next_tick: Duration,
     persisted: u64,
+    held: HeldCommit,
+    /// Outcomes of this turn.
+    replies: Vec<(Ticket, Outcome)>,
+    /// Until when commands wait in the inbox for the leader's next group.
+    gathers_until: Option<Duration>,
     /// The last applied entry.
     applied: LogIndex,
     /// Peers for which Raft messages were lost in the last turn.
@@ -59,8 +66,19 @@ pub(crate) fn start(
 ) -> std::io::Result<JoinHandle<Result<(), HaltReason>>> {
     let (tick, applied) = (TICK, node.applied());
     let next_tick = outlets.host.clocks.now().monotonic + tick;
-    let driver =
-        Driver { node, inbox, outlets, tick, next_tick, persisted: 0, applied, unreachable: BTreeSet::new() };
+    let driver = Driver {
+        node,
+        inbox,
+        outlets,
+        tick,
+        next_tick,
+        persisted: 0,
+        held: HeldCommit::default(),
+        replies: Vec::new(),
+        gathers_until: None,
+        applied,
+        unreachable: BTreeSet::new(),
+    };
     std::thread::Builder::new().name("driver".to_owned()).spawn(move || driver.run())
 }
 
@@ -80,29 +98,53 @@ impl Driver {
                 std::mem::take(&mut self.unreachable).into_iter().map(|host| Input::Unreachable { host }),
             );
             self.add_ticks(now, &mut inputs);
-            self.node.handle_all(inputs, now, &mut outputs);
-            for output in outputs {
-                self.carry_out(output)?;
+            self.node.begin_turn(inputs, now, &mut outputs);
+            outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
+            self.node.end_turn(now, &mut outputs);
+            outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
+            self.gathers_until = self.node.gathers_until(now);
+            if let Some(job) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
+                self.outlets.writer.submit(job);
             }
             // Comes last, so that woken tasks find members and authorities of these entries.
             let applied = self.applied;
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
             self.outlets.host.state.applied.send_if_modified(advance);
+            self.reply();
             if stop {
                 return Ok(());
             }
         }
     }
 
-    /// Waits for a message or the next tick, then takes the waiting messages. While the node folds
-    /// a snapshot, it does not wait.
+    /// Hands out the turn's outcomes. Several go through one task: from this thread, each of them
+    /// would wake a worker, which answers one request and sleeps again.
+    fn reply(&mut self) {
+        let (replies, host) = (std::mem::take(&mut self.replies), Arc::clone(&self.outlets.host));
+        let is_group = 1 < replies.len();
+        let deliver = move || {
+            for (ticket, outcome) in replies {
+                SharedState::deliver(&host.state.replies, ticket, outcome);
+            }
+        };
+        if is_group {
+            self.outlets.tokio.spawn(async move { deliver() });
+        } else {
+            deliver();
+        }
+    }
+
+    /// Waits for a message or for what is due next, then takes the waiting messages. While the node
+    /// folds a snapshot, it does not wait.
     fn wait(&mut self) -> (Vec<Input>, bool) {
-        let until_tick = match self.node.is_folding() {
+        let due = self.gathers_until.into_iter().chain(self.held.due()).fold(self.next_tick, Duration::min);
+        let commands = if self.gathers_until.is_some() { Commands::Wait } else { Commands::Wake };
+        let within = match self.node.is_folding() {
             true => Duration::ZERO,
-            false => self.next_tick.saturating_sub(self.outlets.host.clocks.now().monotonic),
+            false => due.saturating_sub(self.outlets.host.clocks.now().monotonic),
         };
         let mut inputs = Vec::new();
-        for message in self.inbox.take(until_tick, TURN) {
+        for message in self.inbox.take(within, commands, TURN) {
             match message {
                 Message::Input(input) => inputs.push(input),
                 Message::Peer(event) => inputs.extend(from_peer(event, &self.outlets.host)),
@@ -125,15 +167,19 @@ impl Driver {
         }
     }
 
-    fn carry_out(&mut self, output: Output) -> Result<(), HaltReason> {
+    fn carry_out(&mut self, output: Output, now: Now) -> Result<(), HaltReason> {
         let shared = &self.outlets.host.state;
         match output {
             Output::Send { to, message } => self.send(to, message),
             Output::Spool(record) => self.outlets.spool.append(record),
             Output::SpoolTaken { upto } => self.outlets.spool.taken(upto),
             Output::ReadSpool { from, most } => self.outlets.spool.read(from, most),
-            Output::Persist(job) => self.outlets.writer.submit(job),
-            Output::Reply { ticket, outcome } => SharedState::deliver(&shared.replies, ticket, outcome),
+            Output::Persist(job) => {
+                if let Some(job) = self.held.pass(job, now.monotonic) {
+                    self.outlets.writer.submit(job);
+                }
+            }
+            Output::Reply { ticket, outcome } => self.replies.push((ticket, outcome)),
             Output::Applied { index } => self.applied = index,
             Output::Firewall { changes, upto } => self.outlets.actuator.change(changes, upto),
             Output::LiftProvisional { source } => self.outlets.actuator.lift(source),

@@ -1,5 +1,6 @@
 //! The driver's inbox: a queue from many threads and tasks to the driver's thread, emptied at once.
 //! A sender wakes the driver only if it sleeps, so that senders need no system call under load.
+//! While the leader gathers a group, commands do not wake it at all.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -36,6 +37,16 @@ pub(crate) enum NotTaken {
     Gone,
 }
 
+/// Whether a command wakes the sleeping driver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Commands {
+    /// It does, like every other message.
+    #[default]
+    Wake,
+    /// It is taken with the next other message, or when the time is over.
+    Wait,
+}
+
 /// Sends to the driver.
 #[derive(Clone)]
 pub(crate) struct Inbox(Arc<Shared>);
@@ -57,6 +68,7 @@ struct Queue {
     is_woken: bool,
     /// The driver sleeps.
     is_awaited: bool,
+    commands: Commands,
     is_closed: bool,
 }
 
@@ -118,10 +130,10 @@ impl transport::Inbox for Inbox {
 
 impl Receiver {
     /// Waits for a message, a wake-up or the end of this time. Returns at most `most` messages.
-    pub(crate) fn take(&self, within: Duration, most: usize) -> Vec<Message> {
+    pub(crate) fn take(&self, within: Duration, commands: Commands, most: usize) -> Vec<Message> {
         let mut queue = self.0.lock();
         if queue.messages.is_empty() && !queue.is_woken && !within.is_zero() {
-            queue.is_awaited = true;
+            (queue.is_awaited, queue.commands) = (true, commands);
             let asleep = |queue: &mut Queue| queue.is_awaited;
             let woken = self.0.filled.wait_timeout_while(queue, within, asleep);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
@@ -153,8 +165,12 @@ impl Shared {
     }
 
     fn put(&self, mut queue: MutexGuard<'_, Queue>, message: Message) {
+        let waits =
+            queue.commands == Commands::Wait && matches!(message, Message::Input(Input::Submit { .. }));
         queue.messages.push_back(message);
-        self.rouse(queue);
+        if !waits {
+            self.rouse(queue);
+        }
     }
 
     fn rouse(&self, mut queue: MutexGuard<'_, Queue>) {
@@ -168,9 +184,11 @@ impl Shared {
 
 #[cfg(test)]
 mod tests {
+    use consensus::core::Ticket;
     use consensus::rt::transport::{Inbox as _, PeerInput};
     use futures_util::FutureExt;
-    use log_format::ids::HostId;
+    use log_format::ids::{CommandId, HostId};
+    use projections::decide::{Caller, CommandBody};
 
     use super::*;
 
@@ -184,12 +202,15 @@ mod tests {
         inbox.offer(Input::Tick).unwrap();
         inbox.deliver(event()).now_or_never().unwrap();
         inbox.stop();
-        let turn = receiver.take(Duration::MAX, 2);
+        let turn = receiver.take(Duration::MAX, Commands::Wake, 2);
         assert!(matches!(turn[..], [Message::Input(Input::Tick), Message::Peer(_)]), "{turn:?}");
-        assert!(matches!(receiver.take(Duration::MAX, 2)[..], [Message::Stop]));
+        assert!(matches!(receiver.take(Duration::MAX, Commands::Wake, 2)[..], [Message::Stop]));
         inbox.wake();
-        assert!(receiver.take(Duration::MAX, 2).is_empty(), "woken for something that is no message");
-        assert!(receiver.take(Duration::ZERO, 2).is_empty());
+        assert!(
+            receiver.take(Duration::MAX, Commands::Wake, 2).is_empty(),
+            "woken for something that is no message"
+        );
+        assert!(receiver.take(Duration::ZERO, Commands::Wake, 2).is_empty());
     }
 
     #[test]
@@ -201,18 +222,37 @@ mod tests {
         assert_eq!(inbox.offer(Input::Tick), Err(NotTaken::Full));
         let mut peer = inbox.deliver(event());
         assert!(peer.as_mut().now_or_never().is_none());
-        assert_eq!(receiver.take(Duration::MAX, 1).len(), 1);
+        assert_eq!(receiver.take(Duration::MAX, Commands::Wake, 1).len(), 1);
         assert!(peer.now_or_never().is_some());
-        let held = receiver.take(Duration::MAX, CAPACITY);
+        let held = receiver.take(Duration::MAX, Commands::Wake, CAPACITY);
         assert!(matches!(held.last(), Some(Message::Peer(_))));
     }
 
     #[test]
     fn a_sleeping_driver_is_woken() {
         let (inbox, receiver) = Inbox::new();
-        let driver = std::thread::spawn(move || receiver.take(Duration::from_secs(60), 1).len());
+        let driver =
+            std::thread::spawn(move || receiver.take(Duration::from_secs(60), Commands::Wake, 1).len());
         inbox.offer(Input::Tick).unwrap();
         assert_eq!(driver.join().unwrap(), 1);
+    }
+
+    #[test]
+    fn a_command_wakes_the_driver_unless_it_gathers() {
+        for commands in [Commands::Wake, Commands::Wait] {
+            let (inbox, receiver) = Inbox::new();
+            let mut queue = inbox.0.lock();
+            (queue.is_awaited, queue.commands) = (true, commands);
+            drop(queue);
+            let (ticket, id) = (Ticket::new(1), CommandId::new([1; 16]));
+            inbox
+                .offer(Input::Submit { ticket, id, by: Caller::SYSTEM, body: CommandBody::ExpireBlocks })
+                .unwrap();
+            assert_eq!(inbox.0.lock().is_awaited, commands == Commands::Wait);
+            inbox.deliver(event()).now_or_never().unwrap();
+            assert!(!inbox.0.lock().is_awaited);
+            assert_eq!(receiver.take(Duration::MAX, commands, 3).len(), 2);
+        }
     }
 
     #[test]

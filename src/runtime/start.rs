@@ -138,6 +138,7 @@ impl Host {
             chapters: chapters::start(Arc::clone(&host), tokio.handle().clone())?,
             checkpoints: checkpoint_orders.clone(),
             host: Arc::clone(&host),
+            tokio: tokio.handle().clone(),
         };
         let workshop = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
         checkpoints::start(checkpoint_desk, workshop)?;

@@ -41,8 +41,12 @@ WAIT = 30
 SHARED = 4
 # Clients, and events per request.
 CASES = ((1, 1), (64, 1), (256, 1), (64, 64))
-MANY = "throughput >= 2x, p99 <= 0.5x"
-GOALS = {(1, 1): "p50 <= 1.0x", (64, 1): MANY, (256, 1): MANY, (64, 64): "throughput >= 10x"}
+GOALS = {
+    (1, 1): "p50 <= 1.0x",
+    (64, 1): "throughput >= 3x, p99 <= 0.4x",
+    (256, 1): "throughput >= 2x, p99 <= 0.5x",
+    (64, 64): "throughput >= 10x",
+}
 
 
 class Etcd:

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
 use log_format::time::Timestamp;
-use raft::eraftpb::Message;
+use raft::eraftpb::{Message, MessageType};
 
 /// A message between hosts. `status`, `payload` and `outcome` are opaque here.
 #[derive(Debug, Clone, PartialEq)]
@@ -44,7 +44,7 @@ pub enum PeerMessage {
 impl PeerMessage {
     /// Whether only a leader or a candidate sends this.
     pub fn needs_a_vote(&self) -> bool {
-        use raft::eraftpb::MessageType::{MsgAppendResponse, MsgHeartbeatResponse, MsgReadIndex};
+        use MessageType::{MsgAppendResponse, MsgHeartbeatResponse, MsgReadIndex};
         match self {
             Self::Raft(message) => {
                 !matches!(message.msg_type, MsgAppendResponse | MsgHeartbeatResponse | MsgReadIndex)
@@ -52,6 +52,17 @@ impl PeerMessage {
             Self::Forwarded { .. } => true,
             Self::Ping { .. } | Self::Pong { .. } | Self::Forward { .. } => false,
         }
+    }
+
+    /// Whether this says all that an earlier message to the same host does: that one only announces
+    /// a commit, and this one appends at the same place.
+    pub fn covers(&self, earlier: &Self) -> bool {
+        let (Self::Raft(later), Self::Raft(earlier)) = (self, earlier) else { return false };
+        let place = |message: &Message| (message.msg_type, message.term, message.index, message.log_term);
+        earlier.msg_type == MessageType::MsgAppend
+            && earlier.entries.is_empty()
+            && place(earlier) == place(later)
+            && earlier.commit <= later.commit
     }
 }
 

@@ -6,6 +6,7 @@
 //! proves nothing.
 
 mod gather;
+mod held;
 mod spares;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ use log_format::wal::{HardState, Wal};
 use raft::eraftpb::Message;
 
 pub use self::gather::{Gathered, WriterError, write_hard_state};
+pub use self::held::HeldCommit;
 use self::spares::Spares;
 use crate::core::PersistJob;
 
@@ -31,9 +33,10 @@ use crate::core::PersistJob;
 const MAX_JOBS: usize = 1_024;
 /// One idle step.
 const IDLE_STEP: Duration = Duration::from_millis(10);
-/// Idle steps after which a commit index is written in a batch of its own. Recovery cannot
-/// distinguish the last batch from damage, and this keeps that batch short.
-const IDLE_STEPS_TO_COMMIT: u32 = 5;
+/// Idle steps after which a commit index is written in a batch of its own, besides the one that it
+/// spends in [`HeldCommit`]. Recovery cannot distinguish the last batch from damage, and this keeps
+/// that batch short.
+const IDLE_STEPS_TO_COMMIT: u32 = 4;
 
 /// The driver's handle of the writer.
 pub struct Writer {

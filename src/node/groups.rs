@@ -1,0 +1,51 @@
+//! Proposes decisions in groups. A group costs every host one message, one sync and several thread
+//! switches, however many entries it has.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{Node, Now, Output};
+
+/// Decisions that are kept back for the next group; more go out at once.
+const MAX_GATHERED: usize = 4_096;
+/// With this many uncommitted entries a leader is busy. Single commands never wait for each other.
+const BUSY_FROM: usize = 4;
+/// The longest time between two groups of a busy leader, so that distant hosts get the next group
+/// while the last one is under way.
+const GATHER_FOR: Duration = Duration::from_millis(10);
+
+impl Node {
+    /// Hands decisions to consensus, all of them at once. They wait while the log still writes
+    /// earlier ones, since the writer would not take them sooner, and while a busy leader gathers.
+    pub(super) fn propose_decided(&mut self, now: Now, outputs: &mut Vec<Output>) {
+        let must_wait = self.core.is_writing() || self.gathers_until(now).is_some();
+        if !must_wait || MAX_GATHERED <= self.decided.len() {
+            self.propose_all(now, outputs);
+        }
+    }
+
+    /// While a busy leader waits for its last group to commit: the monotonic time at which it stops
+    /// waiting. It needs a turn then, and none for a new command before.
+    pub fn gathers_until(&self, now: Now) -> Option<Duration> {
+        let until = self.proposed_at + GATHER_FOR;
+        let mut uncommitted = self.in_flight.range(self.unfolded.unwrap_or(self.applied).next()..);
+        (now.monotonic < until && uncommitted.nth(BUSY_FROM - 1).is_some()).then_some(until)
+    }
+}
+
+/// Drops the notice of a commit if the next group follows it in the same turn and carries it too.
+pub(super) fn drop_covered(outputs: &mut Vec<Output>) {
+    let (mut last_to, mut covered) = (BTreeMap::new(), Vec::new());
+    for (place, output) in outputs.iter().enumerate() {
+        if let Output::Send { to, message } = output
+            && let Some((earlier_place, earlier)) = last_to.insert(*to, (place, message))
+            && message.covers(earlier)
+        {
+            covered.push(earlier_place);
+        }
+    }
+    covered.sort_unstable();
+    for place in covered.into_iter().rev() {
+        outputs.remove(place);
+    }
+}
