@@ -270,7 +270,7 @@ impl<D: Disk> Spares<D> {
     pub(crate) fn take(&mut self) -> Result<Blank<D::File>, DiskError> {
         while self.ready.is_empty() {
             match self.step() {
-                Err(error) if error.is_full() && (self.spend_reserve()? || self.halve()) => {}
+                Err(error) if error.is_full() && (self.spend_reserve()? || self.halve()?) => {}
                 step => drop(step?),
             }
         }
@@ -280,9 +280,15 @@ impl<D: Disk> Spares<D> {
     }
 
     /// Halves the size of later spares; `false` if it is the smallest already.
-    fn halve(&mut self) -> bool {
+    fn halve(&mut self) -> Result<bool, DiskError> {
         let half = (self.file_bytes / 2).next_multiple_of(BLOCK_BYTES).max(self.options.first_file_bytes());
-        half < std::mem::replace(&mut self.file_bytes, half)
+        if self.file_bytes <= half {
+            return Ok(false);
+        }
+        self.file_bytes = half;
+        // The space of the spare that did not fit may be free only once its removal is durable.
+        self.disk.sync_dir(&self.directory)?;
+        Ok(true)
     }
 
     fn spend_reserve(&self) -> Result<bool, DiskError> {

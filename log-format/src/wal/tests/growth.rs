@@ -7,7 +7,7 @@ const MIB: u64 = 1 << 20;
 /// Two of them do not fit into a first file.
 const LARGE: usize = 4 << 20;
 const OPTIONS: WalOptions = WalOptions { file_bytes: 20 * MIB };
-const LIMITS: SpaceLimits = SpaceLimits { reserve_bytes: 9 * MIB, low_bytes: 0, low_percent: 0 };
+const LIMITS: SpaceLimits = SpaceLimits { reserve_bytes: 9 * MIB, low_bytes: MIB, low_percent: 0 };
 
 #[test]
 fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
