@@ -26,5 +26,5 @@ mod wire;
 
 pub use client::Client;
 pub use service::{Lifetime, serve, stop_servers};
-pub use spawn::spawn;
+pub use spawn::{spawn, spawn_child};
 pub use user::User;

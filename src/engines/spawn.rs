@@ -5,7 +5,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
@@ -27,6 +27,14 @@ const MAX_LOG_BYTES: u64 = 1 << 20;
 /// blocks until it answers. It outlives the caller, replaces a service that runs in that folder,
 /// and logs to `service.log` there. The caller must be root.
 pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
+    let mut child = spawn_child(program, client, uid)?;
+    thread::spawn(move || child.wait());
+    Ok(())
+}
+
+/// The same for a caller that waits for the process itself: a thread started here would keep the
+/// capabilities that the caller gives up later.
+pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, Problem> {
     let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
     let log = directory.join("service.log");
     if fs::metadata(&log).is_ok_and(|found| found.len() > MAX_LOG_BYTES) {
@@ -46,9 +54,8 @@ pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
         // If a signal has ended it, a third service has taken over, which serves as well.
         has_failed || answering(&directory).is_ok_and(|id| id == child.id() || status.is_some())
     });
-    thread::spawn(move || child.wait());
     if answers && !has_failed {
-        return Ok(());
+        return Ok(child);
     }
     let last_line = records::tail(&log).lines().last().unwrap_or_default().to_owned();
     Err(Problem::new(

@@ -33,18 +33,19 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
     if !rustix::process::geteuid().is_root() || !client.directory().exists() {
         return None;
     }
-    let start = || -> anyhow::Result<()> {
+    let start = || -> anyhow::Result<_> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let answer = runtime.block_on(async { timeout(LOOK_WITHIN, client.order(Order::Observe)).await });
-        if !matches!(answer, Ok(Ok(_))) {
-            engines::spawn(&std::env::current_exe()?, &client, 0)?;
+        if matches!(answer, Ok(Ok(_))) {
+            return Ok(None);
         }
-        Ok(())
+        Ok(Some(engines::spawn_child(&std::env::current_exe()?, &client, 0)?))
     };
-    if let Err(error) = start() {
-        tracing::warn!("cannot start the engine service: {error:#}");
-    }
+    let service = start().inspect_err(|error| tracing::warn!("cannot start the engine service: {error:#}"));
     Some(async move {
+        if let Ok(Some(mut service)) = service {
+            std::thread::spawn(move || service.wait());
+        }
         loop {
             drop(client.order(Order::Observe).await);
             sleep(SURVEY_EVERY / 2).await;
