@@ -22,9 +22,9 @@ use crate::policy::TFTP;
 
 /// Captured bytes of each frame: with libpcap's header, half a page.
 const SHORT: i32 = 1_900;
-/// Their buffer's sizes to try in turn, in MiB. The largest has 6,000 slots, so a host that is busy
-/// elsewhere for 10 ms loses nothing at 500,000 frames a second.
-const SHORT_MIB: [i32; 3] = [12, 4, 2];
+/// Their buffer's sizes to try in turn, in MiB. The largest has 4,200 slots, so a host that is busy
+/// elsewhere for 10 ms loses nothing at 400,000 frames a second.
+const SHORT_MIB: [i32; 3] = [8, 4, 2];
 /// Captured bytes of a long frame: with libpcap's header, four pages. Longer UDP messages come in
 /// fragments. Of TCP segments that the kernel has merged, the end is lost.
 const LONG: i32 = 16_256;

@@ -26,6 +26,10 @@ impl Text {
     /// A person's note as one line of at most [`Text::MAX_NOTE`] characters; an ellipsis shows that
     /// it was cut. Invisible characters are dropped, except those that scripts and emoji need.
     pub fn note(written: &str) -> Self {
+        let is_plain = |byte: u8| byte.is_ascii() && !byte.is_ascii_control();
+        if written.len() <= Self::MAX_NOTE && written.bytes().all(is_plain) {
+            return Self(written.trim().as_bytes().into());
+        }
         let spaced = |character: char| {
             if character.is_whitespace() && is_deceptive(character) { ' ' } else { character }
         };
