@@ -20,7 +20,8 @@ const MAX_COMMANDS: usize = 16_384;
 
 pub(crate) enum FirewallCommand {
     Change {
-        change: FirewallChange,
+        /// Boxed, since the queue takes the memory for all its commands from the start.
+        change: Box<FirewallChange>,
         upto: LogIndex,
     },
     Provisional {
@@ -126,7 +127,7 @@ impl FirewallHandle {
 
     /// Applies a change that the log made to the plan.
     pub(crate) fn change(&self, change: FirewallChange, upto: LogIndex) {
-        self.offer(FirewallCommand::Change { change, upto });
+        self.offer(FirewallCommand::Change { change: Box::new(change), upto });
     }
 
     /// Blocks a source that a sensor found, or one port of it, until the log has decided.
