@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -18,6 +18,7 @@ help:
 	@echo 'make transfers  1,050 copies of snapshots that are cut, changed, stalled or killed'
 	@echo 'make syscalls 300 writes and syncs that fail;  make bench-log    the log alone, and three hosts beside etcd'
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
+	@echo 'make bench-idle  memory and disk of an idle host;  make bench-live  what 100,000 wrong passwords cost it'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
@@ -125,6 +126,16 @@ bench-sensors:
 	target/release/palisade bench sensors --flood
 	target/release/palisade bench sensors --tables
 	tests/bench/sensors.py --palisade target/release/palisade
+
+# Needs root. An idle host with a sensor, nftables, XDP and countries.
+bench-idle: build
+	tests/bench/idle.py --palisade target/release/palisade --countries target/share/palisade/countries.mmdb
+
+# Needs root. Wrong passwords from 50,000 addresses on a wire.
+bench-live:
+	scripts/packages.sh tcpreplay
+	cargo build --locked --release -p palisade
+	tests/bench/guesses.py --palisade target/release/palisade
 
 # Needs root, and ethtool beside what `make demo` needs. What else the machine does disturbs it less than one would think: it counts processor time.
 bench-drops:

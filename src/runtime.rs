@@ -52,6 +52,7 @@ mod twin;
 mod urgent;
 mod workers;
 
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -126,7 +127,7 @@ pub fn run(
 }
 
 /// The runtime starts its threads for tasks first; all later ones run blocking jobs.
-fn start_tokio() -> std::io::Result<Runtime> {
+fn start_tokio() -> io::Result<Runtime> {
     let started = AtomicUsize::new(0);
     let name =
         move || if started.fetch_add(1, Ordering::Relaxed) < TASK_THREADS { "tasks" } else { panics::JOB };
@@ -136,6 +137,16 @@ fn start_tokio() -> std::io::Result<Runtime> {
 
 /// Runs a worker of a host: `palisade worker JOB`, or `palisade worker launcher JOB...`.
 pub(crate) fn work(arguments: &[String]) -> anyhow::Result<()> {
+    let is_closed =
+        |error: &io::Error| [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind());
+    match do_job(arguments) {
+        // The host needs it no more.
+        Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
+        ended => ended,
+    }
+}
+
+fn do_job(arguments: &[String]) -> anyhow::Result<()> {
     let job =
         |argument: &String| Job::from_argument(argument).context("only `palisade serve` starts workers");
     match arguments {

@@ -4,8 +4,8 @@
     tests/bench/idle.py --palisade target/release/palisade [--countries FILE] [--seconds 20]
 
 One new host captures on a veth device, drops there with nftables and XDP, and has the database of
-countries if one is named (`scripts/setup.sh demo` fetches one). Memory is given for all of its
-processes, in MB: `resident` counts each page once, and `rss_sum` counts the program once for each
+countries if one is named (`make setup` fetches one). Memory is given for all of its
+processes, in MiB: `resident` counts each page once, and `rss_sum` counts the program once for each
 process, as a sum over `ps` does. Needs root. Prints one JSON object.
 """
 import argparse
@@ -22,9 +22,11 @@ from pathlib import Path
 from failover import WAIT, Cluster, family, processor_seconds, until
 from veth import HERE, INSIDE, PORT, Wire
 
+MIB = 1 << 20
+
 
 def resident(processes):
-    """MB of pages that these processes have in memory; a page that several have counts once."""
+    """MiB of pages that these processes have in memory; a page that several have counts once."""
     own, shared = 0, set()
     size = os.sysconf("SC_PAGE_SIZE")
     for process in processes:
@@ -38,7 +40,7 @@ def resident(processes):
                 entries = memoryview(pages.read((last - first) * 8)).cast("Q")
                 # Bit 63: the page is there; the lowest 55 bits: its frame.
                 shared.update(entry % (1 << 55) for entry in entries if entry >> 63)
-    return (own + len(shared) * size) / 1e6
+    return (own + len(shared) * size) / MIB
 
 
 def kilobytes(text, field):
@@ -46,7 +48,7 @@ def kilobytes(text, field):
 
 
 def rss(process):
-    return kilobytes(Path(f"/proc/{process}/status").read_text(), "VmRSS:") * 1_024 / 1e6
+    return kilobytes(Path(f"/proc/{process}/status").read_text(), "VmRSS:") * 1_024 / MIB
 
 
 def measure(arguments, folder):
@@ -67,10 +69,10 @@ def measure(arguments, folder):
         processes = family(cluster.processes[1].pid)
         disk = subprocess.run(["du", "-s", "--block-size=1", cluster.folders[1]], check=True, capture_output=True).stdout
         return {
-            "resident_mb": round(resident(processes), 1),
-            "rss_sum_mb": round(sum(map(rss, processes)), 1),
-            "rss_mb": {Path(f"/proc/{process}/comm").read_text().strip(): round(rss(process), 1) for process in processes},
-            "disk_mb": round(int(disk.split()[0]) / 1e6, 1),
+            "resident_mib": round(resident(processes), 1),
+            "rss_sum_mib": round(sum(map(rss, processes)), 1),
+            "rss_mib": {Path(f"/proc/{process}/comm").read_text().strip(): round(rss(process), 1) for process in processes},
+            "disk_mib": round(int(disk.split()[0]) / MIB, 1),
             "percent_of_a_core": round(used / arguments.seconds * 200, 2),
         }
     finally:

@@ -1,6 +1,8 @@
 //! The host's side of a sensor: starts its process, again if it ends, and acts on its reports. A
-//! verdict goes to the firewall at once, as a provisional block, and to the node, as an observation.
+//! verdict goes to the firewall at once, as a provisional block, and to the node, as an
+//! observation.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::net::UdpSocket;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -75,7 +77,8 @@ pub(crate) fn start(
             thread("playback").spawn(move || relay.play_back(&path))?;
         }
         SensorConfig::Devices(devices) => {
-            for device in devices {
+            // Two sensors of one device would replace each other.
+            for device in BTreeSet::from_iter(devices) {
                 let relay = relay(Job::Sensor(device.clone()));
                 urgent.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
             }
