@@ -99,7 +99,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 53] = [
+const READS: [(&str, &str); 54] = [
     ("/vps", "VpsList"),
     ("/vps/pbx1", "VpsWithUsage"),
     ("/vps/pbx1/points", "PointList"),

@@ -1,8 +1,6 @@
 //! The system calls that a process may make, as a filter for seccomp. Any other call fails as
 //! unknown (`ENOSYS`), on which the C library falls back to an older one.
 
-#![expect(clippy::wildcard_imports, reason = "lists of system calls are easier to read without paths")]
-
 use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 
