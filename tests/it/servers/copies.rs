@@ -131,9 +131,13 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run("vps clone pbx1 scratch --exclude-from-backup always");
     lab.run("backup dataset add empty");
     // The first slot is up to a minute away.
-    let has_run = || lab.rows("backup job list")[0]["last_run"]["scheduled_at"].is_string();
-    wait_for(3, "the job runs by itself", has_run);
+    let last_run = || lab.rows("backup job list")[0]["last_run"].clone();
+    let is_checked = || lab.rows("tasks").iter().any(|task| task["kind"] == "drill");
+    wait_for(3, "the job runs by itself, and its backup is checked", is_checked);
     lab.run("backup job pause nightly");
+    // A run is claimed some time before its first task starts, so the tasks alone do not tell.
+    wait_until("the run has ended", || last_run()["state"] != "running");
+    assert!(last_run()["scheduled_at"].is_string());
     lab.settle();
     let backups = lab.rows("backup list --dataset vault");
     assert!(

@@ -199,9 +199,13 @@ impl Lab {
     /// Waits until no task is at work and hosts have removed all that tasks have left.
     pub(super) fn settle(&self) {
         let is_over = |task: &Value| task["state"] != "running" && task["cleaning_up"] == false;
-        wait_until("all tasks have ended", || {
-            self.rows_at(Place::Host3, "tasks --limit 200").iter().all(is_over)
-        });
+        // Commands go to either of these hosts, and the other one may not know of them yet.
+        for place in [Place::Host3, Host1] {
+            wait_until("the host answers", || self.attempt(place, "tasks").0 == 0);
+            wait_until("all tasks have ended", || {
+                self.rows_at(place, "tasks --limit 200").iter().all(is_over)
+            });
+        }
     }
 }
 
