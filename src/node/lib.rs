@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! Input ──> handle ──> Output        submit.rs   a command finds the leader, is decided, becomes an entry
-//!                                    groups.rs   which decisions are proposed together
+//! (exchange.rs)                      groups.rs   which decisions are proposed together
 //!                                    apply.rs    a committed entry is folded, on every host
 //!                                    peers.rs    who answers, and what each host says of itself
 //!                                    membership.rs  who takes part
@@ -22,6 +22,7 @@
 
 mod apply;
 pub mod chapters;
+mod exchange;
 mod frame;
 mod groups;
 mod level;
@@ -44,35 +45,26 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use consensus::core::{Core, CoreError, Effect, Halt, Input as CoreInput, PersistJob, Proposal, Ticket};
+use consensus::core::{Core, CoreError, Effect, Input as CoreInput, Proposal, Ticket};
 pub use consensus::rt::transport::{PeerMessage, TwinSign};
-use log_format::envelope::{Envelope, EnvelopeError};
-use log_format::event::AttackCount;
-use log_format::ids::{
-    ChapterNumber, ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term,
-};
-use log_format::merkle::Hash;
-use log_format::seal::{Seal, hex};
-use log_format::spool::SpoolRecord;
+use log_format::envelope::Envelope;
+use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term};
 use log_format::time::Timestamp;
-use log_format::wal::LogPosition;
-use projections::decide::{Caller, CommandBody, Model, Refusal};
-use projections::host_status::HostStatus;
-use projections::plan::firewall::FirewallPlan;
-use projections::projection::{Folded, Progress};
+use projections::decide::Model;
+use projections::projection::Folded;
 use projections::read::ReadModels;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
 use chapters::ChapterTracker;
 pub use chapters::{ChapterSettings, CountOrder, SealOrder};
+pub use exchange::{HaltReason, Input, Outcome, Output};
 pub use frame::Handover;
 use membership::Membership;
 pub use membership::{Contact, Members, REMOVED, Trust};
 pub use observations::{Spooled, given_before};
 pub use outbox::Observation;
 use outbox::Outbox;
-use panic_open::Switch;
 use peers::Peers;
 pub use peers::{ClusterPicture, HostPicture};
 use reads::Reads;
@@ -116,322 +108,6 @@ pub struct Now {
     pub wall: Timestamp,
     /// Time since the process started, for everything that waits.
     pub monotonic: Duration,
-}
-
-/// What happened.
-#[derive(Debug)]
-pub enum Input {
-    /// One tick went by.
-    Tick,
-    /// A peer said something.
-    Peer {
-        /// The host that the peer's certificate names.
-        from: HostId,
-        /// What.
-        message: PeerMessage,
-    },
-    /// Messages to a peer were lost.
-    Unreachable {
-        /// The peer.
-        host: HostId,
-    },
-    /// A peer reports that this host was removed from the cluster.
-    Removed {
-        /// The peer.
-        by: HostId,
-    },
-    /// A peer says that the cluster knows this host with another incarnation.
-    IncarnationMismatch {
-        /// The peer.
-        by: HostId,
-    },
-    /// A peer says that another machine has this host's identity.
-    Twin {
-        /// The peer.
-        by: HostId,
-        /// How the peer knows.
-        sign: TwinSign,
-    },
-    /// A person wants something. Answered by [`Output::Reply`] with the same ticket.
-    Submit {
-        /// The caller's name for it.
-        ticket: Ticket,
-        /// The command's identity; the same one never takes effect twice.
-        id: CommandId,
-        /// Who asks for it.
-        by: Caller,
-        /// What.
-        body: CommandBody,
-    },
-    /// A sensor of this host saw something.
-    Observe(Observation),
-    /// An answer of the spool.
-    Spooled(Spooled),
-    /// The writer made this job durable.
-    Persisted {
-        /// The job's number.
-        number: u64,
-    },
-    /// What the host reports about itself.
-    Status {
-        /// For every host.
-        status: Box<HostStatus>,
-        /// The last order at its own console, which only the host itself knows.
-        panic_open: Option<Switch>,
-    },
-    /// Asks for the whole plan; answered by [`Output::Plan`].
-    Plan,
-    /// Asks for the state hash; answered by [`Output::StateHash`].
-    StateHash {
-        /// The caller's name for it.
-        ticket: Ticket,
-    },
-    /// Asks where each projection stands; answered by [`Output::Standings`].
-    Standings {
-        /// The caller's name for it.
-        ticket: Ticket,
-    },
-    /// Projections that were rebuilt beside the served ones; answered by [`Output::Handover`].
-    Folded(Box<Folded>),
-    /// Asks to read everything that was acknowledged before now; answered by [`Output::ReadReady`]
-    /// or [`Output::ReadRefused`].
-    Read {
-        /// The caller's name for it.
-        ticket: Ticket,
-    },
-    /// A chapter is sealed here: what [`Output::Seal`] asked for is done.
-    Sealed {
-        /// Its seal, as it is on the disk.
-        seal: Box<Seal>,
-    },
-    /// A chapter's attacks are counted: what [`Output::Count`] asked for is done.
-    Counted {
-        /// The chapter.
-        chapter: ChapterNumber,
-        /// How many attacks each host saw on each day; `None` if the chapter cannot be read now.
-        counts: Option<Vec<AttackCount>>,
-    },
-    /// All chapters that [`Output::Fetch`] named are here, compared with their seals and durable.
-    Fetched {
-        /// The snapshot's index.
-        index: LogIndex,
-        /// The seals of all chapters that are here now, from the first on.
-        seals: Vec<Seal>,
-    },
-    /// They could not be fetched now; the leader offers them again.
-    FetchFailed {
-        /// The snapshot's index.
-        index: LogIndex,
-    },
-    /// Hand leadership to another host, before a planned stop; there is no answer.
-    Transfer {
-        /// The next leader.
-        to: HostId,
-    },
-}
-
-/// What is to be done, in order.
-#[derive(Debug)]
-pub enum Output {
-    /// Send; losing it is allowed.
-    Send {
-        /// The receiver.
-        to: HostId,
-        /// What.
-        message: PeerMessage,
-    },
-    /// Give to the writer.
-    Persist(PersistJob),
-    /// Give to the spool; answered by [`Spooled::Durable`].
-    Spool(SpoolRecord),
-    /// The log has this host's observations up to there: the spool may forget them.
-    SpoolTaken {
-        /// The last number.
-        upto: OriginSequence,
-    },
-    /// Read the spool; answered by [`Spooled::Read`].
-    ReadSpool {
-        /// From this number on.
-        from: OriginSequence,
-        /// So many records at most.
-        most: usize,
-    },
-    /// Return the outcome of a command to the caller.
-    Reply {
-        /// The caller's name for it.
-        ticket: Ticket,
-        /// What became of it.
-        outcome: Outcome,
-    },
-    /// Every host has the same log up to here, and it is folded into this host's views.
-    Applied {
-        /// The last entry folded.
-        index: LogIndex,
-    },
-    /// The desired kernel contents changed by this.
-    Firewall {
-        /// The changes, in log order.
-        changes: projections::plan::firewall::FirewallChange,
-        /// The entry that they come from.
-        upto: LogIndex,
-    },
-    /// The log did not ratify this host's provisional block.
-    LiftProvisional {
-        /// The address.
-        source: std::net::IpAddr,
-    },
-    /// The whole desired kernel contents.
-    Plan {
-        /// What the kernel should hold.
-        plan: FirewallPlan,
-        /// The entry up to which that is so.
-        upto: LogIndex,
-    },
-    /// The cluster as this host sees it, for display.
-    Cluster(ClusterPicture),
-    /// The hash of everything that is a fold of the log.
-    StateHash {
-        /// The caller's name for it.
-        ticket: Ticket,
-        /// The entry up to which everything is folded.
-        index: LogIndex,
-        /// The hash.
-        hash: [u8; 32],
-    },
-    /// Where each projection stands.
-    Standings {
-        /// The caller's name for it.
-        ticket: Ticket,
-        /// One for each.
-        progress: [Progress; 2],
-    },
-    /// What became of rebuilt projections.
-    Handover(Handover),
-    /// This host's views show everything that was acknowledged when the reader asked.
-    ReadReady {
-        /// The caller's name for it.
-        ticket: Ticket,
-        /// The entry up to which everything is folded.
-        index: LogIndex,
-    },
-    /// No quorum confirmed the read in time.
-    ReadRefused {
-        /// The caller's name for it.
-        ticket: Ticket,
-    },
-    /// The members of the cluster changed: speak with these hosts only.
-    Members(Members),
-    /// The authorities that the log names changed: trust these.
-    Trust(Trust),
-    /// Seal this chapter in the background ([`crate::seal::seal`]), then send [`Input::Sealed`].
-    /// Asked for one at a time, and again after a start.
-    Seal(SealOrder),
-    /// Count this chapter's attacks in the background ([`crate::seal::count`]), then send
-    /// [`Input::Counted`].
-    Count(CountOrder),
-    /// Erase the attack data of all chapters up to this one (`log_format::chapter::erase`). There
-    /// is no answer; after a start it is asked for again.
-    Erase {
-        /// The last chapter.
-        upto: ChapterNumber,
-    },
-    /// The log may begin later: its writer removes files whose entries all lie below, and starts a
-    /// new file if the current one was begun before what is erased (`Wal::leave_behind`, then
-    /// `Wal::retire`).
-    Retire {
-        /// Entries below this are in chapters, durably.
-        below: LogIndex,
-        /// The last entry whose attack data is erased.
-        erased: LogIndex,
-    },
-    /// Fetch these chapters from another host (`log_format::chapter::install`), then send
-    /// [`Input::Fetched`] or [`Input::FetchFailed`].
-    Fetch {
-        /// A host that has them.
-        from: HostId,
-        /// What they stand for.
-        at: LogPosition,
-        /// The hashes of all seals, from the first chapter on.
-        seals: Vec<Hash>,
-    },
-    /// Going on would break a promise: log it and end the process.
-    Halt(HaltReason),
-}
-
-/// What became of a command.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
-    /// It is committed, and folded into this host's views if it was submitted here.
-    Committed {
-        /// Where.
-        index: LogIndex,
-    },
-    /// The domain says no.
-    Rejected(Refusal),
-    /// No outcome came in time. It may or may not take effect; asking again with the same id is
-    /// harmless.
-    Unknown,
-    /// It had no effect: too much is under way, or there was no leader to take it. Ask again.
-    Busy,
-}
-
-/// Why a host may not go on.
-#[derive(Debug, Error)]
-pub enum HaltReason {
-    /// A committed record is unreadable: skipping it would fork the state.
-    #[error(
-        "decode committed entry {index}: this palisade is older than what wrote it, or the log is damaged"
-    )]
-    Undecodable {
-        /// Where.
-        index: LogIndex,
-        /// Why.
-        #[source]
-        source: EnvelopeError,
-    },
-    /// The log cannot be read.
-    #[error("read committed entries from {from}")]
-    Unreadable {
-        /// From where.
-        from: LogIndex,
-        /// Why.
-        #[source]
-        source: CoreError,
-    },
-    /// This host's log is not the others': it says something else about the past.
-    #[error(
-        "chapter {chapter} is sealed here as {} and in the log as {}: this host's past differs from the cluster's. Keep its data directory for analysis, and let the host join again",
-        hex(here),
-        hex(log)
-    )]
-    Diverged {
-        /// The chapter.
-        chapter: ChapterNumber,
-        /// The hash of this host's own seal.
-        here: Hash,
-        /// The hash that the log names.
-        log: Hash,
-    },
-    /// What this host once promised and acknowledged is lost: its vote would count for entries that
-    /// it does not have.
-    #[error(
-        "host {by} says that the cluster knows this host with another data directory: this one was created again under its old id, and acknowledged entries were lost. Remove the id from the cluster and let the machine join again, into an empty folder"
-    )]
-    IncarnationMismatch {
-        /// Who says so.
-        by: HostId,
-    },
-    /// Two machines with one id could vote twice in a term.
-    #[error("two machines have this host's identity, says host {by}: {sign}")]
-    Twin {
-        /// Who says so.
-        by: HostId,
-        /// How that host knows.
-        sign: TwinSign,
-    },
-    /// Consensus says so.
-    #[error("consensus")]
-    Consensus(#[source] Halt),
 }
 
 /// Random bytes for ids and salts, from one secret that the shell drew.

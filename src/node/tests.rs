@@ -12,13 +12,16 @@ use log_format::event::{
     Actor, AttackEvent, AttackKind, AttackObserved, ChapterCut, ChapterEvent, ChapterSealed, Event, Evidence,
     Rule, Sanction, Scope, Text,
 };
-use log_format::ids::{Origin, OriginSequence};
+use log_format::ids::{ChapterNumber, Origin, OriginSequence};
+use log_format::merkle::Hash;
+use log_format::seal::{Seal, hex};
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
-    WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Wal, WalIdentity,
+    WalOptions, WalSetup,
 };
-use projections::decide::Verdict;
-use projections::host_status::DiskState;
+use projections::decide::{Caller, CommandBody, Verdict};
+use projections::host_status::{DiskState, HostStatus};
+use projections::projection::Progress;
 
 use super::*;
 use crate::witness::WitnessKey;
