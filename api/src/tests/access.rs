@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 use serde_json::json;
 
-use super::world::{Answer, Client, Host};
+use super::host::{Answer, Client, Host};
 use crate::authorize::Permission;
 use crate::routes::{PREFIX, Route, routes};
 

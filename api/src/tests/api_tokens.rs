@@ -5,7 +5,7 @@ use std::time::Duration;
 use log_format::ids::HostId;
 use serde_json::json;
 
-use super::world::Host;
+use super::host::Host;
 
 const TOKENS: &str = "/api/v1/me/tokens";
 

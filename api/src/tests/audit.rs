@@ -13,7 +13,8 @@ use projections::audit::{Entry, Filter, Found, Index, Log, Query, Span};
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::world::{Client, Host, World};
+use super::host::{Client, Host};
+use super::world::World;
 use crate::audit::{Format, syslog};
 use crate::ports::{AuditLog, PastError, Pieces, Reads, Tail};
 

@@ -7,7 +7,7 @@ use log_format::event::{AddressList, Evidence};
 use projections::decide::{CommandBody, Expiry, ListItem};
 use serde_json::{Value, json};
 
-use super::world::Host;
+use super::host::Host;
 
 /// Two attackers from PL, one of them unproven, one from CN, and a denied network of no country.
 fn host_with_blocks() -> Host {

@@ -10,7 +10,7 @@ use projections::decide::{CommandBody, Report, Wish};
 use projections::plan::orders::{Process, Progress, Space, Usage};
 use serde_json::json;
 
-use super::world::Host;
+use super::host::Host;
 use crate::ports::{Engines, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };

@@ -6,7 +6,7 @@ use http::StatusCode;
 use log_format::event::Evidence;
 use serde_json::{Value, json};
 
-use super::world::Host;
+use super::host::Host;
 use crate::authorize::Permission;
 use crate::error::Code;
 use crate::routes::routes;

@@ -6,7 +6,7 @@ use http::StatusCode;
 use log_format::event::Evidence;
 use serde_json::{Value, json};
 
-use super::world::{Client, Host};
+use super::host::{Client, Host};
 
 const OFFICE: &str = "/api/v1/endpoints/10.1.35.18";
 const RACK: &str = "/api/v1/endpoints/10.1.35.0%2F24";

@@ -12,7 +12,8 @@ use projections::decide::{CommandBody, Expiry, ListItem};
 use projections::read::PanicOpened;
 use serde_json::{Value, json};
 
-use super::world::{Host, REGISTERED};
+use super::host::Host;
+use super::world::REGISTERED;
 
 async fn explained(host: &Host, address: &str) -> Value {
     let answer = host.local().get(&format!("/api/v1/ip/{address}")).await;

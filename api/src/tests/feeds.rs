@@ -7,7 +7,7 @@ use log_format::event::{
 use projections::decide::{CommandBody, Expiry, ListItem};
 use serde_json::json;
 
-use super::world::Host;
+use super::host::Host;
 
 /// Follows a feed that came once, and then did not.
 pub(super) async fn follow(host: &Host) {

@@ -2,7 +2,7 @@
 
 use http::{Method, StatusCode};
 
-use super::world::Host;
+use super::host::Host;
 
 #[tokio::test]
 async fn every_console_path_gets_the_page() {

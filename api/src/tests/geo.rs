@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use super::world::Host;
+use super::host::Host;
 
 #[tokio::test]
 async fn an_uploaded_database_is_selected_and_attributed() {

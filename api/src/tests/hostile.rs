@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::world::Host;
+use super::host::Host;
 use crate::{Limits, Transport};
 
 /// Sends bytes and reads until the server closes.

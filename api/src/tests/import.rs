@@ -4,7 +4,7 @@ use http::{Method, StatusCode};
 use projections::decide::{MAX_ALLOWED, MAX_LISTED};
 use serde_json::{Value, json};
 
-use super::world::{Answer, Client, Host};
+use super::host::{Answer, Client, Host};
 
 async fn import(client: &Client, path: &str, kind: &str, file: &str) -> Answer {
     let client = client.clone().with("content-type", kind);

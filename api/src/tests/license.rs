@@ -9,7 +9,8 @@ use projections::license::LicenseFile;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 
-use super::world::{Host, START};
+use super::host::Host;
+use super::world::START;
 use crate::ports::LicenseFetchError;
 
 const PATH: &str = "/api/v1/license";

@@ -3,9 +3,9 @@
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use super::world::{Client, Host};
+use super::host::{Client, Host};
 
-async fn add(client: &Client, list: &str, items: Value) -> super::world::Answer {
+async fn add(client: &Client, list: &str, items: Value) -> super::host::Answer {
     client.post(&format!("/api/v1/lists/{list}"), &json!({ "items": items })).await
 }
 

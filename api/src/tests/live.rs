@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
-use super::world::{Client, Host};
+use super::host::{Client, Host};
 use crate::{Limits, Transport};
 
 /// Reads a stream message by message, as a browser does.

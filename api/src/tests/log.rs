@@ -4,7 +4,7 @@ use http::StatusCode;
 use log_format::event::Evidence;
 use serde_json::{Value, json};
 
-use super::world::{Client, Host};
+use super::host::{Client, Host};
 
 async fn entries(client: &Client, query: &str) -> Value {
     let answer = client.get(&format!("/api/v1/log{query}")).await;

@@ -8,7 +8,7 @@ use projections::decide::Message;
 use projections::letters::{EXAMPLES, Letter};
 use serde_json::{Value, json};
 
-use super::world::{Answer, Client, Host};
+use super::host::{Answer, Client, Host};
 use crate::ports::{Post, Trial};
 
 /// A host without a network; `tests/it/mail.rs` has the real server.

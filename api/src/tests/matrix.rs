@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::json;
 
-use super::world::{Client, Host};
+use super::host::{Client, Host};
 use crate::routes::{PREFIX, Route, routes};
 
 const ROLES: [(char, &str); 7] = [

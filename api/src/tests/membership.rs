@@ -4,7 +4,8 @@ use http::StatusCode;
 use log_format::event::Evidence;
 use serde_json::json;
 
-use super::world::{Host, START};
+use super::host::Host;
+use super::world::START;
 
 pub(super) fn token(id: char, seconds: u64) -> serde_json::Value {
     let (id, verifier) = (id.to_string().repeat(32), "0f".repeat(32));

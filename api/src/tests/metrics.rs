@@ -2,7 +2,8 @@
 
 use http::{Method, StatusCode};
 
-use super::world::{Host, METRICS_TOKEN};
+use super::host::Host;
+use super::world::METRICS_TOKEN;
 
 #[tokio::test]
 async fn the_metrics_token_only_reads_metrics() {

@@ -12,6 +12,7 @@ mod explain;
 mod feeds;
 mod files;
 mod geo;
+mod host;
 mod hostile;
 mod import;
 mod incidents;

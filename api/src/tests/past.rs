@@ -8,7 +8,8 @@ use log_format::ids::HostId;
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::world::{Client, Host, START, administrator};
+use super::host::{Client, Host};
+use super::world::{START, administrator};
 
 /// Every answer that there is about the past.
 const SHOWN: [&str; 19] = [

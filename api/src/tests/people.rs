@@ -8,7 +8,7 @@ use log_format::ids::SecretId;
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::world::{Answer, Client, Host};
+use super::host::{Answer, Client, Host};
 use crate::ports::{SecretError, Secrets};
 
 pub(super) const PASSWORD: &str = "four plain words here";

@@ -7,7 +7,8 @@ use log_format::event::{AttackEvent, Evidence, Rule, StrikeDelta, StrikesCounted
 use projections::decide::CommandBody;
 use serde_json::json;
 
-use super::world::{Host, REGISTERED};
+use super::host::Host;
+use super::world::REGISTERED;
 
 #[tokio::test]
 async fn a_preview_lists_affected_customers_first() {

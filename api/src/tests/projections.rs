@@ -3,7 +3,7 @@
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use super::world::Host;
+use super::host::Host;
 
 #[tokio::test]
 async fn projections_show_their_progress_and_rebuilds() {

@@ -7,7 +7,8 @@ use log_format::event::Evidence;
 use log_format::ids::LogIndex;
 use serde_json::json;
 
-use super::world::{Host, START, World};
+use super::host::Host;
+use super::world::{START, World};
 use crate::dto::block::enforced_on;
 use crate::ports::{ClusterView, Reads as _};
 

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use serde_json::json;
 
-use super::world::Host;
+use super::host::Host;
 
 const PATH: &str = "/api/v1/selftest";
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::world::Host;
+use super::host::Host;
 
 #[tokio::test]
 async fn devices_and_sip_ports_of_the_machine_are_shown() {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use projections::decide::totp_step;
 use serde_json::{Value, json};
 
+use super::host::{Client, Host};
 use super::people::PASSWORD;
-use super::world::{Client, Host};
 use crate::auth::totp;
 use crate::ports::Reads;
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::world::Host;
+use super::host::Host;
 
 #[tokio::test]
 async fn tasks_show_their_last_run() {

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use super::host::Host;
 use super::people::PASSWORD;
-use super::world::Host;
 
 #[tokio::test]
 async fn a_partitions_administrator_grants_and_takes_over_nothing_beyond_its_own_rights() {

@@ -7,7 +7,7 @@ use log_format::event::Evidence;
 use log_format::ids::HostId;
 use serde_json::{Value, json};
 
-use super::world::{Answer, Client, Host};
+use super::host::{Answer, Client, Host};
 use crate::ports::SubmitError;
 
 const SETTINGS: &str = "/api/v1/settings/firewall";
