@@ -13,19 +13,17 @@ JSON object.
 """
 import argparse
 import json
-import os
 import shutil
 import socket
 import statistics
 import struct
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
 from failover import WAIT, Cluster, family, processor_seconds, until
-from veth import HERE, INSIDE, PORT, THERE, Wire, counts, settled
+from veth import HERE, PORT, THERE, Wire, counts, enter_own_network, settled
 
 SOURCES, GUESSES = 50_000, 2
 VICTIM = "192.0.2.10"
@@ -103,9 +101,7 @@ def main():
     parser.add_argument("--rate", type=int, default=20_000, help="packets per second, responses included")
     parser.add_argument("--dir", default="target", help="the folder for the data, which selects the disk")
     arguments = parser.parse_args()
-    if INSIDE not in os.environ:
-        os.environ[INSIDE] = "1"
-        os.execvp("unshare", ["unshare", "--net", "--", sys.executable, *sys.argv])
+    enter_own_network()
     folder = Path(tempfile.mkdtemp(prefix="bench-guesses-", dir=arguments.dir)).resolve()
     wire = Wire()
     try:

@@ -14,13 +14,12 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
 from failover import WAIT, Cluster, family, processor_seconds, until
-from veth import HERE, INSIDE, PORT, Wire
+from veth import HERE, PORT, Wire, enter_own_network
 
 MIB = 1 << 20
 
@@ -86,9 +85,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=20, help="how long the host idles")
     parser.add_argument("--dir", default="target", help="the folder for the data, which selects the disk")
     arguments = parser.parse_args()
-    if INSIDE not in os.environ:
-        os.environ[INSIDE] = "1"
-        os.execvp("unshare", ["unshare", "--net", "--", sys.executable, *sys.argv])
+    enter_own_network()
     folder = Path(tempfile.mkdtemp(prefix="bench-idle-", dir=arguments.dir)).resolve()
     wire = Wire()
     try:

@@ -32,6 +32,13 @@ HERE, THERE = "wire0", "wire1"
 RATES = "100000,300000,500000,600000"
 
 
+def enter_own_network():
+    """Starts this program again in a new network namespace, unless it is in one."""
+    if INSIDE not in os.environ:
+        os.environ[INSIDE] = "1"
+        os.execvp("unshare", ["unshare", "--net", "--", sys.executable, *sys.argv])
+
+
 class Wire:
     """A veth pair whose other end is in a separate namespace, which is deleted with its process."""
 
@@ -112,9 +119,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=10)
     parser.add_argument("--dir", default="target", help="the folder for the data, which selects the disk")
     arguments = parser.parse_args()
-    if INSIDE not in os.environ:
-        os.environ[INSIDE] = "1"
-        os.execvp("unshare", ["unshare", "--net", "--", sys.executable, *sys.argv])
+    enter_own_network()
     folder = Path(tempfile.mkdtemp(prefix="bench-veth-", dir=arguments.dir)).resolve()
     wire, cluster = Wire(), None
     try:
