@@ -31,6 +31,7 @@ mod identity;
 mod inbox;
 mod license_server;
 mod listeners;
+mod locks;
 mod machine;
 mod metrics;
 mod peers;

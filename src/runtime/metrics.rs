@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use api::ports::{DriftMeasure, DropDelays, DropMeasure, RuleMeasure, TableMeasure};
@@ -11,6 +11,8 @@ use log_format::event::Rule;
 use node::Now;
 use projections::host_status::DropDelay;
 use sensors::Fill;
+
+use crate::runtime::locks::lock;
 
 /// Upper bounds of the delay histogram, in microseconds. The goals are 2 ms for the median and 10
 /// ms for the 99th percentile.
@@ -153,11 +155,6 @@ impl Delays {
             sum: self.sum,
         }
     }
-}
-
-/// Plain numbers stay valid after a panic of another thread.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::Child;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
@@ -30,6 +30,7 @@ use self::channel::{Receiver, Sender};
 use self::job::Job;
 use self::worker::Hello;
 use crate::config::Config;
+use crate::runtime::locks::lock;
 
 /// How long a new process may take until it has confined itself.
 const START_PATIENCE: Duration = Duration::from_secs(60);
@@ -129,8 +130,4 @@ fn hello(reports: &mut Receiver) -> anyhow::Result<ProcessView> {
     let hello: Hello = reports.receive().context("wait for the new process")?;
     reports.set_patience(None)?;
     hello.map_err(|why| anyhow!(why))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -234,7 +234,8 @@ impl Relay {
 
     fn observe(&self, observation: Observation) {
         if self.tools.host.inbox.offer(Input::Observe(observation)).is_err() {
-            self.tools.shared.add([0, 0, 0, 1]);
+            let mut sums = self.tools.shared.counted();
+            sums.dropped = sums.dropped.saturating_add(1);
         }
     }
 
@@ -243,8 +244,13 @@ impl Relay {
         let new = |count: fn(&Counts) -> u64| count(&counts).saturating_sub(count(&self.counts));
         let missed = self.device().map_or(0, missed);
         let lost = new(|counts| counts.lost).saturating_add(missed.saturating_sub(self.missed));
-        let read = [new(|counts| counts.packets), new(|counts| counts.sip_messages)];
-        self.tools.shared.add([read[0], read[1], new(|counts| counts.malformed), lost]);
+        {
+            let mut sums = self.tools.shared.counted();
+            sums.packets = sums.packets.saturating_add(new(|counts| counts.packets));
+            sums.sip_messages = sums.sip_messages.saturating_add(new(|counts| counts.sip_messages));
+            sums.malformed = sums.malformed.saturating_add(new(|counts| counts.malformed));
+            sums.dropped = sums.dropped.saturating_add(lost);
+        }
         let measures = &self.tools.host.state.measures;
         measures.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
         let tables = counts.tables.drain(..).take(MAX_TABLES);

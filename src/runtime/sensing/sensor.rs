@@ -3,23 +3,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard};
 
 use anyhow::bail;
+use projections::host_status::SensorStatus;
 use sensors::Policy;
 
 use crate::config::{Config, SensorConfig};
+use crate::runtime::locks::lock;
 
 /// State that the sensors share with the rest of the host.
 pub(crate) struct SensorState {
     /// The policy with its number; a sensor gets it when the number has changed.
     policy: Mutex<(u64, Policy)>,
     stop: AtomicBool,
-    packets: AtomicU64,
-    sip_messages: AtomicU64,
-    malformed: AtomicU64,
-    dropped: AtomicU64,
+    /// The sums of all sensors.
+    counted: Mutex<SensorStatus>,
     /// Active telephone systems, by sensor.
     systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
 }
@@ -29,16 +29,13 @@ impl SensorState {
         Self {
             policy: Mutex::new((0, policy)),
             stop: AtomicBool::new(false),
-            packets: AtomicU64::new(0),
-            sip_messages: AtomicU64::new(0),
-            malformed: AtomicU64::new(0),
-            dropped: AtomicU64::new(0),
+            counted: Mutex::default(),
             systems: Mutex::new(BTreeMap::new()),
         }
     }
 
     pub(crate) fn set_policy(&self, policy: Policy) {
-        let mut held = self.policy.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = lock(&self.policy);
         if held.1 != policy {
             *held = (held.0 + 1, policy);
         }
@@ -48,20 +45,19 @@ impl SensorState {
         self.stop.store(true, Ordering::Relaxed);
     }
 
-    /// Packets, SIP messages, malformed ones, dropped ones.
-    pub(crate) fn counts(&self) -> [u64; 4] {
-        [&self.packets, &self.sip_messages, &self.malformed, &self.dropped]
-            .map(|count| count.load(Ordering::Relaxed))
+    /// What all sensors have counted; they read from `source`.
+    pub(crate) fn status(&self, source: String) -> SensorStatus {
+        SensorStatus { source, ..*lock(&self.counted) }
     }
 
     /// Active telephone systems on the watched devices.
     pub(crate) fn systems(&self) -> BTreeSet<SocketAddr> {
-        let held = self.systems.lock().unwrap_or_else(PoisonError::into_inner);
+        let held = lock(&self.systems);
         held.values().flatten().copied().collect()
     }
 
     pub(super) fn set_systems(&self, sensor: &str, systems: Vec<SocketAddr>) {
-        let mut held = self.systems.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = lock(&self.systems);
         held.insert(sensor.to_owned(), systems);
     }
 
@@ -71,19 +67,16 @@ impl SensorState {
 
     /// The policy with its number.
     pub(super) fn policy(&self) -> (u64, Policy) {
-        self.policy.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.policy).clone()
     }
 
-    /// Adds to the numbers of [`Self::counts`].
-    pub(super) fn add(&self, more: [u64; 4]) {
-        let totals = [&self.packets, &self.sip_messages, &self.malformed, &self.dropped];
-        for (total, more) in totals.into_iter().zip(more) {
-            total.fetch_add(more, Ordering::Relaxed);
-        }
+    /// The sums of all sensors, to add to them.
+    pub(super) fn counted(&self) -> MutexGuard<'_, SensorStatus> {
+        lock(&self.counted)
     }
 
     pub(super) fn policy_after(&self, number: u64) -> Option<(u64, Policy)> {
-        let held = self.policy.lock().unwrap_or_else(PoisonError::into_inner);
+        let held = lock(&self.policy);
         (held.0 != number).then(|| held.clone())
     }
 }

@@ -10,7 +10,7 @@ use actuators::geo::Geo;
 use api::SessionSources;
 use log_format::ids::LogIndex;
 use node::Input;
-use projections::host_status::{self, GeoStatus, HostStatus, SensorStatus};
+use projections::host_status::{self, GeoStatus, HostStatus};
 
 use super::geoip;
 use crate::exemptions::networks;
@@ -57,7 +57,6 @@ impl Task for StatusReporter {
 
 impl StatusReporter {
     fn status(&self) -> Input {
-        let [packets, sip_messages, malformed, dropped] = self.sensors.counts();
         let Report { state: mode, detail: reason, provisional, switch } = self.firewall.report();
         let shared = &self.host.state;
         let status = HostStatus {
@@ -65,7 +64,7 @@ impl StatusReporter {
             kernel: self.kernel.clone(),
             enforced: self.firewall.enforced(),
             firewall: host_status::FirewallStatus { mode, reason, provisional },
-            sensor: SensorStatus { source: self.source.clone(), packets, sip_messages, malformed, dropped },
+            sensor: self.sensors.status(self.source.clone()),
             drop_delay: shared.measures.drop_delay(),
             geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
             notified: LogIndex::new(shared.told.load(Ordering::Relaxed)),
