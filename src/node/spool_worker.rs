@@ -4,6 +4,7 @@
 use log_format::disk::{Disk, DiskError};
 use log_format::ids::OriginSequence;
 use log_format::spool::{Spool, SpoolError, SpoolRecord};
+use log_format::wal::SpareProgress;
 
 use crate::Spooled;
 
@@ -77,8 +78,8 @@ impl<D: Disk> SpoolWorker<D> {
     }
 
     /// Prepares the next file, for a thread that is idle.
-    pub fn prepare_spare(&mut self) -> Result<(), DiskError> {
-        self.spool.prepare_spare().map(drop)
+    pub fn prepare_spare(&mut self) -> Result<SpareProgress, DiskError> {
+        self.spool.prepare_spare()
     }
 
     /// Makes room of what the log has.

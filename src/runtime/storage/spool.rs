@@ -13,6 +13,7 @@ use std::time::Duration;
 use log_format::disk::StdDisk;
 use log_format::ids::OriginSequence;
 use log_format::spool::{Spool, SpoolError, SpoolRecord};
+use log_format::wal::SpareProgress;
 use node::spool_worker::{SpoolOrder, SpoolWorker};
 use node::{Input, Spooled};
 
@@ -20,6 +21,8 @@ use crate::runtime::inbox::{Inbox, NotTaken};
 
 /// After this time without commands the next file is prepared.
 const IDLE: Duration = Duration::from_millis(50);
+/// With all files prepared, the room on the disk is looked at this often.
+const RESTING: Duration = Duration::from_secs(1);
 /// Records of one group: one write, one sync.
 const GROUP: usize = 4_096;
 /// How long to wait for room in the driver's inbox before trying again.
@@ -64,19 +67,23 @@ pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolOrde
 }
 
 fn run(mut keeper: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolOrder>) {
+    let mut patience = IDLE;
     loop {
-        match orders.recv_timeout(IDLE) {
+        patience = match orders.recv_timeout(patience) {
             Ok(first) => {
                 let group = std::iter::once(first).chain(orders.try_iter().take(GROUP));
                 if let Err(error) = keeper.carry_out(group, &mut |spooled| notify(inbox, &spooled)) {
                     give_up(&error);
                 }
+                IDLE
             }
-            Err(RecvTimeoutError::Timeout) => {
-                let _ = keeper.prepare_spare(); // Otherwise it is made when needed.
-            }
+            Err(RecvTimeoutError::Timeout) => match keeper.prepare_spare() {
+                Ok(SpareProgress::Working) => IDLE,
+                // After an error, the file is made when it is needed.
+                Ok(_) | Err(_) => RESTING,
+            },
             Err(RecvTimeoutError::Disconnected) => return,
-        }
+        };
     }
 }
 
