@@ -80,6 +80,8 @@ use crate::panics;
 const TASK_THREADS: usize = 2;
 /// How often a running host checks that its threads run.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
+/// How often it returns free memory to the system.
+const FREE_EVERY: Duration = Duration::from_secs(5);
 /// How often a host that stops checks whether another leads.
 const HAND_OVER_LOOK: Duration = Duration::from_millis(50);
 /// How many times at most: one second, less than an election.
@@ -175,6 +177,8 @@ impl Host {
         reload: impl Fn(&Self),
     ) -> anyhow::Result<()> {
         let mut check = tokio::time::interval(CHECK_EVERY);
+        let mut free = tokio::time::interval(FREE_EVERY);
+        free.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 () = self.signals.next() => return Ok(()),
@@ -182,6 +186,7 @@ impl Host {
                     Hangup::Reload => reload(self),
                     Hangup::TerminalClosed => return Ok(()),
                 },
+                _ = free.tick() => system::return_free_memory(),
                 _ = check.tick() => {
                     if self.driver.is_finished() || self.firewall.is_finished() {
                         bail!("a thread that must not end has ended");

@@ -1,5 +1,5 @@
-//! What the process asks of its system: priorities of threads, the time, random bytes, signals,
-//! the kernel's release.
+//! What the process asks of its system: priorities of threads, memory, the time, random bytes,
+//! signals, the kernel's release.
 
 #![expect(
     clippy::disallowed_methods,
@@ -32,6 +32,14 @@ pub(crate) fn raise_priority() {
     if let Err(error) = rustix::process::nice(NICE_URGENT) {
         tracing::debug!(%error, "cannot raise this thread's priority");
     }
+}
+
+/// Returns memory that has been free for a second to the system. The allocator does so only during
+/// work, which an idle host lacks, and when a thread ends. Its own call for this is unsafe.
+pub(crate) fn return_free_memory() {
+    let allocate = || drop(std::hint::black_box(Box::new(0_u8)));
+    // Without a thread, the memory stays until the next call.
+    let _ = std::thread::Builder::new().name("free memory".to_owned()).spawn(allocate);
 }
 
 /// The kernel's release, such as `6.12.9-amd64`.
