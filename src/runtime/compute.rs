@@ -3,4 +3,5 @@
 
 pub(crate) mod duties;
 pub(crate) mod host;
+mod released;
 pub(crate) mod tasks;

@@ -19,6 +19,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
+use super::released::Released;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
 
@@ -28,16 +29,6 @@ const QUESTION: &[u8] = b"engines:";
 const FIGURES_WITHIN: Duration = Duration::from_secs(4);
 /// How long an order that only looks may take.
 pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(20);
-/// How often the service must have confirmed the same release: an older order that it got late may
-/// have overtaken the first one.
-const RELEASES: u8 = 3;
-
-/// What the last lease orders have released, if they renewed nothing and were answered.
-#[derive(Default)]
-struct Released {
-    servers: Vec<VpsId>,
-    times: u8,
-}
 
 /// What other hosts may ask. None of it changes a virtual server.
 #[derive(Serialize, Deserialize)]
@@ -140,14 +131,10 @@ impl EngineHost {
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.host.confirm().await.ok_or_else(unconfirmed)?;
         let order = self.lease_order(asked);
-        let releases = only_released(&order).map(<[_]>::to_vec);
         // An order without an answer may have begun a lease.
-        let earlier = std::mem::take(&mut *last);
+        let confirmed = std::mem::take(&mut *last).after(&order);
         self.look(order).await?;
-        if let Some(servers) = releases {
-            let times = if servers == earlier.servers { earlier.times.saturating_add(1) } else { 1 };
-            *last = Released { servers, times };
-        }
+        *last = confirmed;
         Ok(())
     }
 
@@ -155,7 +142,7 @@ impl EngineHost {
     pub(super) async fn is_released(&self) -> bool {
         let last = self.leasing.lock().await;
         let order = self.lease_order(self.host.clocks.now().monotonic);
-        RELEASES <= last.times && only_released(&order) == Some(&last.servers)
+        last.covers(&order)
     }
 
     fn lease_order(&self, asked: Duration) -> Order {
@@ -274,12 +261,6 @@ impl EngineHost {
     async fn figures<T: DeserializeOwned>(&self, host: HostId, question: Question) -> Option<T> {
         timeout(FIGURES_WITHIN, self.ask(host, question)).await.ok()?.ok()
     }
-}
-
-/// The servers that an order releases, if it renews no lease.
-fn only_released(order: &Order) -> Option<&[VpsId]> {
-    let Order::Lease { renewed, released, .. } = order else { return None };
-    renewed.is_empty().then_some(released)
 }
 
 impl Engines for EngineHost {

@@ -1,0 +1,59 @@
+//! Tells when a host whose servers need no lease may stop sending lease orders.
+
+use log_format::ids::VpsId;
+use projections::plan::orders::Order;
+
+/// How often the service must have confirmed the same release: an older order that it got late may
+/// have overtaken the first one.
+const RELEASES: u8 = 3;
+
+/// What the last lease orders have released, if they renewed nothing and were answered.
+#[derive(Default)]
+pub(super) struct Released {
+    servers: Vec<VpsId>,
+    times: u8,
+}
+
+impl Released {
+    /// What is known once the service has confirmed this order.
+    pub(super) fn after(self, order: &Order) -> Self {
+        only_released(order).map_or_else(Self::default, |servers| Self {
+            times: if servers == self.servers { self.times.saturating_add(1) } else { 1 },
+            servers: servers.to_vec(),
+        })
+    }
+
+    /// Whether this order would change nothing.
+    pub(super) fn covers(&self, order: &Order) -> bool {
+        RELEASES <= self.times && only_released(order) == Some(&self.servers)
+    }
+}
+
+/// The servers that an order releases, if it renews no lease.
+fn only_released(order: &Order) -> Option<&[VpsId]> {
+    let Order::Lease { renewed, released, .. } = order else { return None };
+    renewed.is_empty().then_some(released)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_same_release_confirmed_three_times_in_a_row_ends_the_orders() {
+        let [one, two] = [1, 2].map(|byte| VpsId::new([byte; 16]));
+        let order = |renewed, released| Order::Lease { millis: 15_000, renewed, released };
+        let (release, other) = (&order(vec![], vec![one]), &order(vec![], vec![one, two]));
+        let renewal = &order(vec![(two, 60)], vec![one]);
+        let after =
+            |orders: &[&Order]| orders.iter().fold(Released::default(), |known, order| known.after(order));
+        assert_eq!(
+            [release, other, renewal].map(|next| after(&[release; 3]).covers(next)),
+            [true, false, false]
+        );
+        assert!(!after(&[renewal; 3]).covers(renewal));
+        for between in [other, renewal] {
+            assert!(!after(&[release, release, release, between, release, release]).covers(release));
+        }
+    }
+}
