@@ -5,10 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::ops::Range;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::Command;
 
+use log_format::codec::encode_state;
 use log_format::event::PortRange;
 use sensors::LiveCapture;
 use traffic::attackers::AttackOptions;
@@ -17,9 +21,9 @@ use traffic::namespaces::{Namespaces, Place};
 use traffic::stop::Stop;
 
 use crate::metrics::of_host;
-use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
+use crate::support::{KilledOnDrop, Scratch, may_make_namespaces, output_of, thread_in, wait_until};
 use crate::traffic::{Registrar, attack, guessing, with_accounts};
-use crate::wire_cluster::WireCluster;
+use crate::wire_cluster::{WireCluster, binary};
 
 /// Bits of capabilities (capabilities(7)).
 const NET_ADMIN: u64 = 1 << 12;
@@ -123,9 +127,43 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
     cluster.kill(HOST);
     let runs = |id: &u32| fs::read(format!("/proc/{id}/cmdline")).is_ok_and(|line| !line.is_empty());
     wait_until("no worker outlives its host", || !second.values().any(runs));
+    check_other_sensors(&mut cluster);
 }
 
-/// Reads capabilities and filters of every thread from the kernel, and compares the doctor's words.
+/// The filters of system calls that a thread has beyond those of this test.
+fn added_filters(status: &str) -> u32 {
+    let filters = |status: &str| field(status, "Seccomp_filters:").parse::<u32>().unwrap();
+    filters(status) - filters(&fs::read_to_string("/proc/thread-self/status").unwrap())
+}
+
+/// Reads capabilities and filters of every thread of a process from the kernel.
+fn check_threads(job: &str, id: u32, capabilities: u64, filters: u32) {
+    let own = fs::read_to_string("/proc/thread-self/status").unwrap();
+    let mask = |status: &str, name| u64::from_str_radix(&field(status, name), 16).unwrap();
+    let limits = fs::read_to_string(format!("/proc/{id}/limits")).unwrap();
+    assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{job}");
+    for thread in fs::read_dir(format!("/proc/{id}/task")).unwrap() {
+        let Ok(status) = fs::read_to_string(thread.unwrap().path().join("status")) else { continue };
+        // A thread that is ending has given up its filters.
+        if field(&status, "Threads:") == "0" || field(&status, "State:").starts_with(['X', 'Z']) {
+            continue;
+        }
+        for set in ["CapPrm:", "CapEff:"] {
+            assert_eq!(mask(&status, set), capabilities & mask(&own, set), "{job}: {status}");
+        }
+        assert_eq!([field(&status, "NoNewPrivs:"), field(&status, "Seccomp:")], ["1", "2"], "{job}");
+        assert_eq!(added_filters(&status), filters, "{job}");
+    }
+}
+
+/// The same, once the process has all its filters, which it sets last.
+fn check_when_confined(job: &str, id: u32, capabilities: u64, filters: u32) {
+    let status = || fs::read_to_string(format!("/proc/{id}/status")).unwrap();
+    wait_until("the worker has confined itself", || added_filters(&status()) == filters);
+    check_threads(job, id, capabilities, filters);
+}
+
+/// Checks the processes that always run, and compares the doctor's words.
 fn check_rights(cluster: &WireCluster, processes: &BTreeMap<String, u32>) {
     let firewall = NET_ADMIN | BPF_AND_PERFMON;
     let launcher = firewall | NET_RAW | SYS_NICE | SYS_PTRACE_AND_DAC_READ_SEARCH;
@@ -137,29 +175,71 @@ fn check_rights(cluster: &WireCluster, processes: &BTreeMap<String, u32>) {
         ("sensor=eth0", 0, 2),
     ];
     assert_eq!(Vec::from_iter(processes.keys()), expected.map(|(job, _, _)| job));
-    let own = fs::read_to_string("/proc/thread-self/status").unwrap();
-    let mask = |status: &str, name| u64::from_str_radix(&field(status, name), 16).unwrap();
-    let filters = |status: &str| field(status, "Seccomp_filters:").parse::<u32>().unwrap();
-    let doctor = String::from_utf8(cluster.palisade(HOST, &["doctor"]).output().unwrap().stdout).unwrap();
-    for (job, capabilities, added) in expected {
-        let id = processes[job];
-        let limits = fs::read_to_string(format!("/proc/{id}/limits")).unwrap();
-        assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{job}");
-        for thread in fs::read_dir(format!("/proc/{id}/task")).unwrap() {
-            let Ok(status) = fs::read_to_string(thread.unwrap().path().join("status")) else { continue };
-            for set in ["CapPrm:", "CapEff:"] {
-                assert_eq!(mask(&status, set), capabilities & mask(&own, set), "{job}: {status}");
-            }
-            assert_eq!([field(&status, "NoNewPrivs:"), field(&status, "Seccomp:")], ["1", "2"], "{job}");
-            assert_eq!(filters(&status), filters(&own) + added, "{job}");
-        }
-        let name = format!("{} ({id}): ", job.replace('=', " "));
-        let line = doctor.lines().find(|line| line.contains(&name)).unwrap_or_else(|| panic!("{doctor}"));
+    for (job, capabilities, filters) in expected {
+        check_when_confined(job, processes[job], capabilities, filters);
+    }
+    let line_of = |doctor: &str, job: &str| {
+        let name = format!("{} ({}): ", job.replace('=', " "), processes[job]);
+        doctor.lines().find(|line| line.contains(&name)).map(str::to_owned)
+    };
+    let mut doctor = String::new();
+    wait_until("the doctor lists each of them", || {
+        doctor = String::from_utf8(cluster.palisade(HOST, &["doctor"]).output().unwrap().stdout).unwrap();
+        processes.keys().all(|job| line_of(&doctor, job).is_some())
+    });
+    for (job, capabilities, _) in expected {
+        let line = line_of(&doctor, job).unwrap();
         assert_eq!(line.contains("no capabilities"), capabilities == 0, "{line}");
         assert_eq!(line.contains("CAP_NET_ADMIN"), capabilities & NET_ADMIN != 0, "{line}");
         // The kernel shows nothing of Landlock; the rules themselves have a test beside them.
         let has_landlock = doctor.contains("has seccomp and Landlock") && job != "launcher";
         assert!(line.ends_with("; seccomp, Landlock") || !has_landlock, "{line}");
+    }
+}
+
+/// Starts the host again with the two sensors that watch no device.
+fn check_other_sensors(cluster: &mut WireCluster) {
+    let folder = Scratch::new("workers");
+    let pipe = folder.path().join("packets");
+    output_of(Command::new("/usr/bin/mkfifo").arg(&pipe));
+    let sensors = format!("[sensor]\nhep = '127.0.0.1:9060'\nplayback = {:?}", pipe.display().to_string());
+    cluster.reboot(HOST, |text| text.replace("[sensor]\ndevices = [\"eth0\"]", &sensors));
+    // A playback lasts as long as its pipe is open.
+    let _opened = fs::OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
+    for job in ["hep", "playback"] {
+        let find = || {
+            let launcher = *children(cluster.process_id(HOST)).get("launcher")?;
+            children(launcher).get(job).copied()
+        };
+        wait_until("the sensor runs", || find().is_some());
+        check_when_confined(job, find().unwrap(), 0, 2);
+    }
+}
+
+/// The test takes the host's place. The socket has no room for a worker's first message, so each
+/// stays where it has just confined itself.
+#[test]
+fn short_lived_workers_keep_only_their_rights() {
+    if !may_make_namespaces("short_lived_workers_keep_only_their_rights") {
+        return;
+    }
+    let network = Namespaces::create().unwrap();
+    let no_ports = Vec::<PortRange>::new();
+    for (job, settings, capabilities) in [
+        ("flows", encode_state(&()), NET_ADMIN),
+        ("selftest=lo", encode_state(&(no_ports, [0_u8; 16])), 0),
+        ("survey", encode_state(&Vec::<u64>::new()), SYS_PTRACE_AND_DAC_READ_SEARCH),
+    ] {
+        let (settings, (mut ours, mut theirs)) = (settings.unwrap(), UnixStream::pair().unwrap());
+        let (no_file, length) = ([0; 2], u32::try_from(settings.len()).unwrap().to_le_bytes());
+        ours.write_all(&[&no_file[..], &length, &settings].concat()).unwrap();
+        theirs.set_nonblocking(true).unwrap();
+        while theirs.write(&[0; 4_096]).is_ok() {}
+        theirs.set_nonblocking(false).unwrap();
+        let mut command = network.run_in(HOST, binary());
+        let worker =
+            KilledOnDrop(command.args(["worker", job]).stdin(OwnedFd::from(theirs)).spawn().unwrap());
+        check_when_confined(job, worker.0.id(), capabilities, 1);
     }
 }
 
