@@ -149,6 +149,11 @@ impl LiveCapture {
         }
     }
 
+    /// A source has reached a limit or is near one: the next pauses stay short.
+    pub fn hurry(&mut self) {
+        self.pace.hurry();
+    }
+
     /// Waits for a packet, but only for a moment.
     fn wait(&mut self) -> Result<(), OpenCapture> {
         let waited = match self.pace.pause() {

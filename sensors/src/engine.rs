@@ -99,6 +99,7 @@ pub struct Engine {
     checks: VecDeque<DelayedCheck>,
     counted: HashSet<Subject, Key>,
     statistics: Statistics,
+    has_suspect: bool,
 }
 
 /// A message and the way it came.
@@ -173,6 +174,7 @@ impl Engine {
             checks: VecDeque::new(),
             counted: HashSet::with_hasher(key),
             statistics: Statistics::default(),
+            has_suspect: false,
             setting: Setting::new(policy),
         }
     }
@@ -289,6 +291,11 @@ impl Engine {
         // Strikes without consequence on this host must have none on other hosts.
         deltas.retain(|delta| !self.is_excused(delta.source));
         deltas
+    }
+
+    /// Whether a source came near the limit of wrong passwords since the last call.
+    pub fn take_suspicion(&mut self) -> bool {
+        std::mem::take(&mut self.has_suspect)
     }
 
     /// Counters since the start.

@@ -1,5 +1,8 @@
-//! Decides how a capture waits. A wake-up costs several times more than reading a frame, so under
-//! load the capture does not wake for each frame, but reads many after a pause.
+//! Decides how a capture waits. A wake-up costs as much as dozens of frames, most of it for cold
+//! caches. So under load the capture does not wake for each frame, but reads many after a pause.
+//!
+//! A pause delays a block. It grows beyond a millisecond only while the load lasts and no source is
+//! near a limit.
 
 use std::time::Duration;
 
@@ -13,8 +16,14 @@ const BUSY: u32 = 6;
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
 /// The pause in a lasting one: it delays a block by half a millisecond on average.
 const LONG_PAUSE: Duration = Duration::from_millis(1);
-/// Pauses in a row after which a load is lasting.
+/// The longest pause in a calm one. A guesser with 1,000 passwords a second is noticed before its
+/// tenth.
+const CALM_PAUSE: Duration = Duration::from_millis(8);
+/// Frames for which a calm pause waits: a small part of the buffer, in case the load leaps.
+const BATCH: u32 = 256;
+/// Pauses in a row after which a load is lasting, and after which it is calm without an alarm.
 const LASTING: u32 = 100;
+const CALM: u32 = 200;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
@@ -23,9 +32,10 @@ pub(super) struct Pace {
     frames: u32,
     /// Frames of the window before, if that has just ended.
     before: u32,
-    /// Whether a frame came since the last wait.
-    has_news: bool,
+    /// Frames since the last wait.
+    news: u32,
     pauses: u32,
+    last_pause: Duration,
 }
 
 impl Pace {
@@ -39,14 +49,30 @@ impl Pace {
             (self.since, self.frames) = (at, 0);
         }
         self.frames = self.frames.saturating_add(1);
-        self.has_news = true;
+        self.news = self.news.saturating_add(1);
+    }
+
+    /// A source has reached a limit or is near one, so the load is not calm.
+    pub(super) fn hurry(&mut self) {
+        self.pauses = self.pauses.min(LASTING);
     }
 
     /// How long to pause now that all frames are read; `None`: wake for the next frame.
     pub(super) fn pause(&mut self) -> Option<Duration> {
-        let is_busy = std::mem::take(&mut self.has_news) && BUSY <= self.frames.max(self.before);
-        self.pauses = if is_busy { self.pauses.saturating_add(1) } else { 0 };
-        is_busy.then_some(if self.pauses <= LASTING { SHORT_PAUSE } else { LONG_PAUSE })
+        let news = std::mem::take(&mut self.news);
+        if news == 0 || self.frames.max(self.before) < BUSY {
+            self.pauses = 0;
+            return None;
+        }
+        self.pauses = self.pauses.saturating_add(1);
+        self.last_pause = if self.pauses <= LASTING {
+            SHORT_PAUSE
+        } else if self.pauses <= CALM {
+            LONG_PAUSE
+        } else {
+            (self.last_pause * BATCH / news).clamp(LONG_PAUSE, CALM_PAUSE)
+        };
+        Some(self.last_pause)
     }
 }
 
@@ -55,13 +81,16 @@ mod tests {
     use super::*;
 
     /// Wake-ups in a second with a frame each so many microseconds, and the longest pause.
-    fn wake_ups(every: u64) -> (u32, Duration) {
+    fn wake_ups(every: u64, has_alarms: bool) -> (u32, Duration) {
         let (mut pace, mut wake_ups, mut longest) = (Pace::default(), 0, Duration::ZERO);
         let (mut now, mut next) = (Duration::ZERO, Duration::ZERO);
         while now < Duration::from_secs(1) {
             while next <= now {
                 pace.note(Timestamp::from_seconds(9).after(next));
                 next += Duration::from_micros(every);
+            }
+            if has_alarms && wake_ups % 50 == 0 {
+                pace.hurry();
             }
             let pause = pace.pause();
             longest = longest.max(pause.unwrap_or_default());
@@ -73,11 +102,18 @@ mod tests {
 
     #[test]
     fn few_frames_never_wait_and_many_share_their_wake_ups() {
-        assert_eq!(wake_ups(250), (4_000, Duration::ZERO));
+        assert_eq!(wake_ups(250, false), (4_000, Duration::ZERO));
         for every in [2, 50, 125] {
-            let (wake_ups, longest) = wake_ups(every);
+            let (wake_ups, longest) = wake_ups(every, true);
             assert!(wake_ups < 1_100 && longest == LONG_PAUSE, "{every}: {wake_ups}, {longest:?}");
         }
+    }
+
+    #[test]
+    fn a_calm_load_is_read_in_batches_that_fit_the_buffer() {
+        let longest = [125, 50, 10, 2].map(|every| wake_ups(every, false).1.as_micros());
+        assert!(matches!(longest, [8_000, 8_000, 2_500..=2_600, 1_000]), "{longest:?}");
+        assert!(wake_ups(50, false).0 < 350);
     }
 
     #[test]

@@ -172,6 +172,8 @@ pub(crate) struct Outcome {
     pub(crate) failures: u32,
     /// Many of the failing accounts do not belong to the source.
     pub(crate) guesses_at_many: bool,
+    /// The source has a quarter of the strikes that a minute allows.
+    pub(crate) is_near: bool,
 }
 
 impl BadRegistrations {
@@ -236,11 +238,12 @@ impl BadRegistrations {
         let has_business = striker.has_business(facts);
         let triggered = striker.weigh(strike, &limits, facts, is_on);
         let (failures, guesses_at_many) = (striker.failures(now), PIVOT <= striker.strangers());
+        let is_near = minute as usize <= 4 * striker.strikes.len();
         // Strikes that are excused here must not add up on other hosts.
         if self.is_shared && !is_stale && !has_business {
             self.deltas.push(struck, now);
         }
-        Outcome { triggered, is_stale, failures, guesses_at_many }
+        Outcome { triggered, is_stale, failures, guesses_at_many, is_near }
     }
 
     /// Clears the strikes of an account after a success. Returns whether there were any.

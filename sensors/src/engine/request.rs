@@ -387,6 +387,7 @@ impl Engine {
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.aim_at(policy.systems.get(&path.victim));
         let outcome = self.bad_registrations.strike(struck, (attempt.source_port, standing), is_on, seen.now);
+        self.has_suspect |= outcome.is_near;
         if outcome.is_stale {
             let charge = self.charge_of(attempt, Rule::SlowGuessing, sighting);
             let about = (NoteKind::StaleCredential, attempt.account);

@@ -183,16 +183,23 @@ pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
 }
 
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
-    let (mut frames, mut ports) = (0, sensor.ports.clone());
+    let (mut frames, mut is_alarmed, mut ports) = (0, false, sensor.ports.clone());
+    let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
     loop {
         if let Some(frame) = capture.next()? {
-            sensor.read(|engine, findings| engine.frame(&frame, findings))?;
+            sensor.read(|engine, findings| {
+                engine.frame(&frame, findings);
+                is_alarmed |= engine.take_suspicion() || findings.iter().any(is_attack);
+            })?;
             frames += 1;
             if frames < FRAMES_AT_ONCE {
                 continue;
             }
         }
         frames = 0;
+        if std::mem::take(&mut is_alarmed) {
+            capture.hurry();
+        }
         if sensor.housekeeping()? == Due::Yes {
             sensor.lost = capture.lost().unwrap_or(sensor.lost);
         }
