@@ -22,7 +22,7 @@ help:
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
-	@echo 'make fuzz     10 minutes of fuzzing for each of 11 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
+	@echo 'make fuzz     10 minutes of fuzzing for each of 12 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
 	scripts/setup.sh build
@@ -175,7 +175,7 @@ linearity:
 # `rustup toolchain install nightly`, `cargo install cargo-fuzz --locked`. What is found goes to sensors/fuzz/artifacts; what is new to
 # a corpus goes to target/fuzz/corpus, from where a small input may be taken into sensors/fuzz/corpus.
 FUZZ_SECONDS ?= 600
-FUZZ_TARGETS ?= authorization datagram dns hep list mmdb packet reassembly stream tftp websocket
+FUZZ_TARGETS ?= authorization datagram dns hep list mmdb packet reassembly records stream tftp websocket
 fuzz:
 	for name in $(FUZZ_TARGETS); do \
 	    mkdir -p target/fuzz/corpus/$$name; \

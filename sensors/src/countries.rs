@@ -1,23 +1,25 @@
 //! Countries of addresses, from a database in MaxMind's format by DB-IP or MaxMind.
 //!
-//! The file comes from outside. It is read into memory, so that later changes to the file have no
-//! effect. A database is accepted only if it knows the countries of some well-known addresses.
+//! The file comes from outside. It is read once, into a smaller form, so that later changes to the
+//! file have no effect. A database is accepted only if it knows the countries of some well-known
+//! addresses.
 
+mod borders;
 pub(crate) mod sample;
 mod tree;
 mod trial;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::sync::Arc;
+use std::ops::RangeInclusive;
 
 use log_format::event::Country;
 use log_format::time::Timestamp;
 use maxminddb::{MaxMindDbError, PathElement, Reader};
 use thiserror::Error;
 
-pub use self::tree::Networks;
-use self::tree::{Endless, Merged, Tree};
+use self::borders::Borders;
+use self::tree::{Endless, Part, Tree};
 pub use self::trial::Unfit;
 
 /// Maximum size of a database. A country database has about eight million bytes.
@@ -35,21 +37,26 @@ const WELL_KNOWN: [Ipv4Addr; 8] = [
     Ipv4Addr::new(200, 160, 0, 1),
 ];
 
+/// Maximum number of IPv6 networks that stand for all of IPv4. Databases have up to four.
+const MAX_ALIASES: usize = 16;
+
 /// An accepted database.
 pub struct Countries {
-    reader: Reader<Shared>,
-    /// The file, for iterating over all networks.
-    bytes: Shared,
+    v4: Borders,
+    v6: Borders,
+    /// IPv6 networks whose next 32 bits are an IPv4 address, such as those of 6to4: the first
+    /// address of each, and the number of its open bits.
+    aliases: Vec<(u128, u32)>,
+    built_at: Timestamp,
 }
 
-/// The bytes of a file, shared without a copy.
-#[derive(Clone)]
-struct Shared(Arc<Vec<u8>>);
-
-impl AsRef<[u8]> for Shared {
-    fn as_ref(&self) -> &[u8] {
-        &self.0
-    }
+/// Ranges of addresses with both ends included, in order. They neither overlap nor touch.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Networks {
+    /// IPv4 ranges.
+    pub v4: Vec<RangeInclusive<Ipv4Addr>>,
+    /// IPv6 ranges, without IPv4-mapped addresses.
+    pub v6: Vec<RangeInclusive<Ipv6Addr>>,
 }
 
 /// Why a database was rejected.
@@ -77,79 +84,86 @@ pub enum CountriesError {
 
 impl Countries {
     /// Reads a database from the bytes of its file.
-    pub fn read(bytes: Vec<u8>) -> Result<Self, CountriesError> {
+    pub fn read(bytes: &[u8]) -> Result<Self, CountriesError> {
         let size = bytes.len();
         if MAX_COUNTRIES_BYTES < size {
             return Err(CountriesError::TooLarge { size });
         }
-        let bytes = Shared(Arc::new(bytes));
-        let reader = Reader::from_source(bytes.clone()).map_err(CountriesError::Unreadable)?;
-        let countries = Self { reader, bytes };
-        let known = WELL_KNOWN.iter().filter(|address| countries.of(IpAddr::V4(**address)).is_some()).count();
+        let reader = Reader::from_source(bytes).map_err(CountriesError::Unreadable)?;
+        let known =
+            WELL_KNOWN.iter().filter(|address| look_up(&reader, (**address).into()).is_some()).count();
         if known <= WELL_KNOWN.len() / 2 {
             return Err(CountriesError::NoCountries { known });
         }
-        let mut pass = |_, _, _| {};
-        let tree = countries.tree();
-        tree.each_v4(&mut pass)
-            .and_then(|()| tree.each_v6(&mut pass))
-            .map_err(|Endless| CountriesError::Endless)?;
-        Ok(countries)
+        Self::gather(&reader, bytes).map_err(|Endless| CountriesError::Endless)
+    }
+
+    /// Walks the file's tree, and keeps only where a country begins.
+    fn gather(reader: &Reader<&[u8]>, bytes: &[u8]) -> Result<Self, Endless> {
+        let metadata = reader.metadata();
+        let (nodes, record_bits) = (metadata.node_count, metadata.record_size);
+        let tree = Tree { bytes, nodes, record_bits, has_v6: metadata.ip_version == 6 };
+        // By record: a few hundred for hundreds of thousands of networks.
+        let mut known = BTreeMap::new();
+        let mut country = |record, address| *known.entry(record).or_insert_with(|| look_up(reader, address));
+        let (mut v4, mut v6, mut aliases) = (Borders::default(), Borders::default(), Vec::new());
+        tree.each_v4(|Part { record, first, .. }| v4.push(first, country(record, ipv4(first).into())))?;
+        tree.each_v6(|Part { record, first, open }| {
+            let is_alias = record < nodes;
+            if is_alias && u32::BITS <= open && aliases.len() < MAX_ALIASES {
+                aliases.push((first, open));
+            }
+            v6.push(first, if is_alias { None } else { country(record, Ipv6Addr::from_bits(first).into()) });
+        })?;
+        v4.finish();
+        v6.finish();
+        Ok(Self { v4, v6, aliases, built_at: Timestamp::from_seconds(metadata.build_epoch) })
     }
 
     /// The country of an address; `None` if it is unknown, as for private addresses.
     pub fn of(&self, address: IpAddr) -> Option<Country> {
-        // No database lists IPv4-mapped IPv6 addresses.
-        let found = self.reader.lookup(address.to_canonical()).ok()?;
-        let read = |path: &[PathElement<'_>]| {
-            let code: Option<&str> = found.decode_path(path).ok().flatten();
-            code.and_then(Country::read)
+        // Not every database lists IPv4-mapped IPv6 addresses.
+        let bits = match address.to_canonical() {
+            IpAddr::V4(address) => return self.v4.country_of(address.to_bits().into()),
+            IpAddr::V6(address) => address.to_bits(),
         };
-        // DB-IP's free file is flat; MaxMind's is nested.
-        read(&[PathElement::Key("country_code")])
-            .or_else(|| read(&[PathElement::Key("country"), PathElement::Key("iso_code")]))
+        let inner = |(first, open): &(u128, u32)| u32::try_from((bits ^ first) >> (open - u32::BITS)).ok();
+        match self.aliases.iter().find_map(inner) {
+            Some(inner) => self.v4.country_of(inner.into()),
+            None => self.v6.country_of(bits),
+        }
     }
 
-    /// All networks whose country is wanted; `None` stands for those without a country. Takes a
-    /// tenth of a second.
-    pub fn networks(&self, wanted: impl Fn(Option<Country>) -> bool) -> Networks {
-        // By record: a few hundred for hundreds of thousands of networks.
-        let mut known = BTreeMap::new();
-        let mut is_wanted = |record, address: &dyn Fn() -> IpAddr| {
-            *known.entry(record).or_insert_with(|| wanted(self.of(address())))
-        };
-        let (mut v4, mut v6) = (Merged::default(), Merged::default());
-        let mut take_v4 = |record, first, last| {
-            let address = || Ipv4Addr::from_bits(u32::try_from(first).unwrap_or_default()).into();
-            if is_wanted(record, &address) {
-                v4.add(first, last);
-            }
-        };
-        let tree = self.tree();
-        let _ = tree.each_v4(&mut take_v4); // It was seen to have an end when it was read.
-        let mut take_v6 = |record, first, last| {
-            if is_wanted(record, &|| Ipv6Addr::from_bits(first).into()) {
-                v6.add(first, last);
-            }
-        };
-        let _ = tree.each_v6(&mut take_v6);
-        Networks { v4: v4.v4(), v6: v6.v6() }
-    }
-
-    fn tree(&self) -> Tree<'_> {
-        let metadata = self.reader.metadata();
-        Tree {
-            bytes: self.bytes.as_ref(),
-            nodes: metadata.node_count,
-            record_bits: metadata.record_size,
-            has_v6: metadata.ip_version == 6,
+    /// All networks whose country is wanted.
+    pub fn networks(&self, wanted: impl Fn(Country) -> bool) -> Networks {
+        let (v4, v6) = (self.v4.stretches(u32::MAX.into(), &wanted), self.v6.stretches(u128::MAX, &wanted));
+        let ipv6 = Ipv6Addr::from_bits;
+        Networks {
+            v4: v4.into_iter().map(|(first, last)| ipv4(first)..=ipv4(last)).collect(),
+            v6: v6.into_iter().map(|(first, last)| ipv6(first)..=ipv6(last)).collect(),
         }
     }
 
     /// When the database was built.
-    pub fn built_at(&self) -> Timestamp {
-        Timestamp::from_seconds(self.reader.metadata().build_epoch)
+    pub const fn built_at(&self) -> Timestamp {
+        self.built_at
     }
+}
+
+/// What the file says of an address.
+fn look_up(reader: &Reader<&[u8]>, address: IpAddr) -> Option<Country> {
+    let found = reader.lookup(address).ok()?;
+    let read = |path: &[PathElement<'_>]| {
+        let code: Option<&str> = found.decode_path(path).ok().flatten();
+        code.and_then(Country::read)
+    };
+    // DB-IP's free file is flat; MaxMind's is nested.
+    read(&[PathElement::Key("country_code")])
+        .or_else(|| read(&[PathElement::Key("country"), PathElement::Key("iso_code")]))
+}
+
+fn ipv4(number: u128) -> Ipv4Addr {
+    Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
 #[cfg(test)]
@@ -203,7 +217,7 @@ mod tests {
 
     #[test]
     fn both_forms_of_a_record_give_the_country() {
-        let countries = Countries::read(database(&flat("PL"), &nested("BR"))).unwrap();
+        let countries = Countries::read(&database(&flat("PL"), &nested("BR"))).unwrap();
         let of = |address: &str| countries.of(address.parse().unwrap()).map(|country| country.to_string());
         assert_eq!(of("8.8.8.8").as_deref(), Some("PL"));
         assert_eq!(of("200.1.1.1").as_deref(), Some("BR"));
@@ -214,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_file_without_countries_is_refused_with_the_reason() {
-        let refused = |bytes: Vec<u8>| Countries::read(bytes).err().unwrap().to_string();
+        let refused = |bytes: Vec<u8>| Countries::read(&bytes).err().unwrap().to_string();
         assert!(refused(b"a page that says 404".to_vec()).contains("not in MaxMind's format"));
         let known = refused(database(&flat("pl"), &nested("BR")));
         assert!(known.starts_with("it has a country for only 4 of 8 well-known addresses"), "{known}");
@@ -236,16 +250,20 @@ mod tests {
         ("2003::/16", "DE"),
     ];
 
-    fn sample(networks: &[(&str, &str)]) -> Countries {
+    fn file(networks: &[(&str, &str)]) -> Vec<u8> {
         let networks: Vec<_> = networks.iter().map(|(net, code)| (net.parse().unwrap(), *code)).collect();
-        Countries::read(sample::database(&networks, Timestamp::from_seconds(77))).unwrap()
+        sample::database(&networks, Timestamp::from_seconds(77))
+    }
+
+    fn sample(networks: &[(&str, &str)]) -> Countries {
+        Countries::read(&file(networks)).unwrap()
     }
 
     #[test]
     fn all_networks_of_a_country_are_found_and_joined() {
         let countries = sample(&NETWORKS);
         let germany = Country::read("DE");
-        let Networks { v4, v6 } = countries.networks(|country| country == germany);
+        let Networks { v4, v6 } = countries.networks(|country| Some(country) == germany);
         let v4: Vec<_> = v4.iter().map(|range| format!("{}-{}", range.start(), range.end())).collect();
         assert_eq!(v4, ["53.0.0.0-54.255.255.255", "193.0.1.0-193.0.1.76", "193.0.1.78-193.0.1.255"]);
         let v6: Vec<_> = v6.iter().map(|range| format!("{}-{}", range.start(), range.end())).collect();
@@ -261,6 +279,23 @@ mod tests {
         assert_eq!(countries.built_at(), Timestamp::from_seconds(77));
     }
 
+    #[test]
+    fn an_address_of_6to4_has_the_country_of_the_ipv4_address_in_it() {
+        let mut bytes = file(&[&NETWORKS[..], &[("2002::/16", "JP")]].concat());
+        // Where the record after so many bits of an address is.
+        let record = |bytes: &[u8], address: u128, bits: u32| {
+            let node = |at: usize| u32::from_be_bytes(*bytes[at..].first_chunk().unwrap()) as usize;
+            (1..bits).fold(0, |at, bit| node(at) * 8 + (address >> (127 - bit) & 1) as usize * 4)
+        };
+        let (v4, six_to_four) = (record(&bytes, 0, 96), record(&bytes, 0x2002 << 112, 16));
+        bytes.copy_within(v4..v4 + 4, six_to_four);
+        let countries = Countries::read(&bytes).unwrap();
+        let of = |address: &str| countries.of(address.parse().unwrap());
+        let addresses = ["2002:c100:14d::1", "2002:c100:14e::", "::53.0.0.1", "2003::"];
+        assert_eq!(addresses.map(of), ["PL", "DE", "DE", "DE"].map(Country::read));
+        assert_eq!(countries.networks(|country| Some(country) == Country::read("JP")).v6, []);
+    }
+
     /// A tree with loops has more paths than can be walked.
     #[test]
     fn a_tree_without_end_is_refused() {
@@ -273,7 +308,7 @@ mod tests {
             let next = (node as u32 + 1).to_be_bytes();
             bytes[node * 8..][..8].copy_from_slice(&[next, next].concat());
         }
-        assert!(matches!(Countries::read(bytes), Err(CountriesError::Endless)));
+        assert!(matches!(Countries::read(&bytes), Err(CountriesError::Endless)));
     }
 
     proptest! {
@@ -297,8 +332,11 @@ mod tests {
             let (v4, _) = networks[near % networks.len()].0.split_once('/').unwrap();
             let near = v4.parse::<Ipv4Addr>().map_or(0, Ipv4Addr::to_bits);
             let address = Ipv4Addr::from_bits((i64::from(near) + by).clamp(0, u32::MAX.into()) as u32);
-            for wanted in [None, Country::read("DE"), Country::read("US")] {
-                let ranges = countries.networks(|country| country == wanted).v4;
+            let file = file(&networks);
+            let reader = Reader::from_source(&file[..]).unwrap();
+            prop_assert_eq!(countries.of(address.into()), look_up(&reader, address.into()));
+            for wanted in [Country::read("DE"), Country::read("US")] {
+                let ranges = countries.networks(|country| Some(country) == wanted).v4;
                 let is_found = ranges.iter().any(|range| range.contains(&address));
                 prop_assert_eq!(is_found, countries.of(address.into()) == wanted);
                 prop_assert!(ranges.windows(2).all(|two| two[0].end().to_bits() + 1 < two[1].start().to_bits()));

@@ -3,6 +3,7 @@
 
 #![expect(clippy::panic, reason = "a broken promise is what the fuzzer looks for")]
 
+use std::io::Read;
 use std::net::IpAddr;
 
 use log_format::event::PortRange;
@@ -13,6 +14,7 @@ use crate::fragments::{Fragment, Fragments};
 use crate::frame::{Frame, LinkType};
 use crate::keyed::Key;
 use crate::packet::{self, Packet};
+use crate::records::{FILE_HEADER, Next, RECORD_HEADER, Records};
 use crate::streams::{Segment, StreamItem, Streams};
 use crate::websocket::{self, Deframer};
 
@@ -38,12 +40,12 @@ pub fn dns(bytes: &[u8]) {
 
 /// A country database.
 pub fn mmdb(bytes: &[u8]) {
-    let Ok(countries) = crate::Countries::read(bytes.to_vec()) else { return };
+    let Ok(countries) = crate::Countries::read(bytes) else { return };
     for address in [[8, 8, 8, 8], [203, 0, 113, 1], [0; 4], [255; 4]] {
         std::hint::black_box(countries.of(IpAddr::from(address)));
     }
     std::hint::black_box((countries.of(IpAddr::from([0xff; 16])), countries.built_at()));
-    std::hint::black_box(countries.networks(|country| country.is_some()));
+    std::hint::black_box(countries.networks(|_| true));
 }
 
 /// A HEP report.
@@ -62,8 +64,33 @@ pub fn packet(bytes: &[u8]) {
     let original_length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     let frame = Frame { at: NOW, link, bytes, original_length, number: 1 };
     let (open, _) = packet::decode(&frame);
+    if let Some(usual) = packet::usual(&frame) {
+        check(open == Packet::Udp(usual), "the short way decodes like the general one");
+    }
     let mut fragments = Fragments::new(KEY);
     put_together(&mut fragments, open);
+}
+
+/// A classic pcap file, read at once and in two parts. Its last byte says where it is cut.
+pub fn records(bytes: &[u8]) {
+    let read = |first: &[u8], second: &[u8]| {
+        let mut records = Records::open(first.chain(second))?;
+        let mut found = Vec::new();
+        loop {
+            match records.next() {
+                Next::Record(record) => found.push((record.at, records.bytes(&record).to_vec())),
+                end @ (Next::End | Next::Odd) => return Some((found, end)),
+            }
+        }
+    };
+    let place = usize::from(bytes.last().copied().unwrap_or_default());
+    let (one, two) = bytes.split_at_checked(place).unwrap_or((bytes, &[]));
+    let whole = read(bytes, &[]);
+    check(whole == read(one, two), "a short read changes nothing");
+    if let Some((found, Next::End)) = whole {
+        let length = found.iter().map(|(_, packet)| RECORD_HEADER + packet.len()).sum::<usize>();
+        check(FILE_HEADER + length == bytes.len(), "the records make the file");
+    }
 }
 
 /// Fragments: four bytes each give the packet, the place and the length, and the fragment follows.

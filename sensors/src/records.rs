@@ -11,8 +11,8 @@ use log_format::time::Timestamp;
 
 /// Bytes read at once. They are still in the processor's cache when they are analysed.
 const BLOCK: usize = 128 * 1_024;
-const FILE_HEADER: usize = 24;
-const RECORD_HEADER: usize = 16;
+pub(crate) const FILE_HEADER: usize = 24;
+pub(crate) const RECORD_HEADER: usize = 16;
 /// The first word of a file in this machine's byte order, by the unit of its times.
 const MICROS: u32 = 0xa1b2_c3d4;
 const NANOS: u32 = 0xa1b2_3c4d;

@@ -87,9 +87,8 @@ impl Geo {
 
 impl Database {
     /// Takes the bytes of a file.
-    pub fn read(bytes: Vec<u8>) -> anyhow::Result<Self> {
-        let file = SharedFile::of(&bytes);
-        Ok(Self { countries: Countries::read(bytes)?, file })
+    pub fn read(bytes: &[u8]) -> anyhow::Result<Self> {
+        Ok(Self { countries: Countries::read(bytes)?, file: SharedFile::of(bytes) })
     }
 
     /// Takes a file of this machine.
@@ -103,7 +102,7 @@ impl Database {
             file.take(most).read_to_end(&mut bytes)
         });
         read.with_context(|| format!("read {}", path.display()))?;
-        Self::read(bytes).with_context(|| path.display().to_string())
+        Self::read(&bytes).with_context(|| path.display().to_string())
     }
 }
 

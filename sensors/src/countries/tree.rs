@@ -5,23 +5,11 @@
 //! A record equal to that number means no data. A higher one is an offset in the data, the same for
 //! all networks with equal data.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
-use std::ops::RangeInclusive;
-
 /// Maximum number of steps through a tree. A country database has about a million nodes. In a
 /// damaged one, nodes can form loops.
 const MAX_STEPS: u32 = 1 << 23;
 /// Bits before an IPv4 address in an IPv6 tree.
 const BEFORE_V4: u32 = 96;
-
-/// Ranges of addresses with both ends included, in order. They neither overlap nor touch.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Networks {
-    /// IPv4 ranges.
-    pub v4: Vec<RangeInclusive<Ipv4Addr>>,
-    /// IPv6 ranges, without IPv4-mapped addresses.
-    pub v6: Vec<RangeInclusive<Ipv6Addr>>,
-}
 
 /// The tree of a database.
 #[derive(Debug, Clone, Copy)]
@@ -42,46 +30,35 @@ pub(super) struct Endless;
 
 /// A subtree.
 #[derive(Clone, Copy)]
-struct Part {
-    record: u32,
+pub(super) struct Part {
+    pub(super) record: u32,
     /// Its first address, as a number.
-    first: u128,
+    pub(super) first: u128,
     /// Number of address bits below it.
-    open: u32,
+    pub(super) open: u32,
 }
 
 impl Tree<'_> {
-    /// Calls `each` for every IPv4 network in order: its record, and the first and last address as
-    /// numbers.
-    pub(super) fn each_v4(&self, each: &mut impl FnMut(u32, u128, u128)) -> Result<(), Endless> {
+    /// Calls `each` for every IPv4 network in order.
+    pub(super) fn each_v4(&self, each: impl FnMut(Part)) -> Result<(), Endless> {
         self.each(Part { record: self.v4(), first: 0, open: u32::BITS }, None, each)
     }
 
-    /// The same for IPv6.
-    pub(super) fn each_v6(&self, each: &mut impl FnMut(u32, u128, u128)) -> Result<(), Endless> {
+    /// The same for IPv6. A network that contains all of IPv4 comes as one, whose record is a node.
+    pub(super) fn each_v6(&self, each: impl FnMut(Part)) -> Result<(), Endless> {
         if !self.has_v6 {
             return Ok(());
         }
-        // Several IPv6 networks contain all of IPv4 and lead to the same node.
         let v4 = Some(self.v4()).filter(|record| *record < self.nodes);
         self.each(Part { record: 0, first: 0, open: u128::BITS }, v4, each)
     }
 
-    fn each(
-        &self,
-        whole: Part,
-        without: Option<u32>,
-        each: &mut impl FnMut(u32, u128, u128),
-    ) -> Result<(), Endless> {
+    fn each(&self, whole: Part, alias: Option<u32>, mut each: impl FnMut(Part)) -> Result<(), Endless> {
         let mut ahead = vec![whole];
         let mut steps = 0;
-        while let Some(Part { record, first, open }) = ahead.pop() {
-            if Some(record) == without {
-                continue;
-            }
-            if self.nodes <= record {
-                let above = u128::MAX.checked_shl(open).unwrap_or_default();
-                each(record, first, first | !above);
+        while let Some(part @ Part { record, first, open }) = ahead.pop() {
+            if self.nodes <= record || Some(record) == alias {
+                each(part);
                 continue;
             }
             steps += 1;
@@ -113,29 +90,5 @@ impl Tree<'_> {
             Some(&[a, b, c, d, e, f, g, h]) => [[a, b, c, d], [e, f, g, h]].map(u32::from_be_bytes),
             Some(_) | None => [self.nodes; 2],
         }
-    }
-}
-
-/// Ranges under construction.
-#[derive(Default)]
-pub(super) struct Merged(Vec<(u128, u128)>);
-
-impl Merged {
-    /// Appends the next addresses.
-    pub(super) fn add(&mut self, first: u128, last: u128) {
-        match self.0.last_mut() {
-            Some((_, end)) if end.checked_add(1) == Some(first) => *end = last,
-            Some(_) | None => self.0.push((first, last)),
-        }
-    }
-
-    pub(super) fn v4(self) -> Vec<RangeInclusive<Ipv4Addr>> {
-        let address = |number| Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX));
-        self.0.into_iter().map(|(first, last)| address(first)..=address(last)).collect()
-    }
-
-    pub(super) fn v6(self) -> Vec<RangeInclusive<Ipv6Addr>> {
-        let address = Ipv6Addr::from_bits;
-        self.0.into_iter().map(|(first, last)| address(first)..=address(last)).collect()
     }
 }

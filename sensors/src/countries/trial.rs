@@ -127,7 +127,7 @@ mod tests {
         let networks: Vec<_> =
             v4.chain(v6).enumerate().map(|(at, net)| (net.parse().unwrap(), country(at))).collect();
         let networks: Vec<_> = networks.iter().map(|(net, country)| (*net, country.as_str())).collect();
-        Countries::read(database(&networks, built_at)).unwrap()
+        Countries::read(&database(&networks, built_at)).unwrap()
     }
 
     /// One of 60 country codes.

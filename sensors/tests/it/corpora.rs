@@ -13,7 +13,7 @@ mod datagram;
 /// The name of a fuzz target and its function.
 type Target = (&'static str, fn(&[u8]));
 
-const TARGETS: [Target; 10] = [
+const TARGETS: [Target; 11] = [
     ("authorization", authorization::run),
     ("datagram", datagram::run),
     ("dns", sensors::fuzzing::dns),
@@ -21,6 +21,7 @@ const TARGETS: [Target; 10] = [
     ("mmdb", sensors::fuzzing::mmdb),
     ("packet", sensors::fuzzing::packet),
     ("reassembly", sensors::fuzzing::reassembly),
+    ("records", sensors::fuzzing::records),
     ("stream", sensors::fuzzing::stream),
     ("tftp", sensors::fuzzing::tftp),
     ("websocket", sensors::fuzzing::websocket),

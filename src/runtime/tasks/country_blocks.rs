@@ -85,9 +85,8 @@ impl Lookup {
     /// The networks to block. Addresses of unknown countries pass.
     fn networks(&self, protection: &GeoProtection) -> Networks {
         let database = self.geo.now().database.filter(|_| protection.is_on);
-        let networks = database.map(|database| {
-            database.countries.networks(|country| country.is_some_and(|it| protection.drops(it)))
-        });
+        let networks =
+            database.map(|database| database.countries.networks(|country| protection.drops(country)));
         networks.unwrap_or_default()
     }
 }

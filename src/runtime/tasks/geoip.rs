@@ -115,7 +115,12 @@ impl ChosenDatabase {
         }
         let mut problem = String::new();
         if let Some(file) = wanted {
-            match self.files.get(file.digest).map_err(anyhow::Error::from).and_then(Database::read) {
+            match self
+                .files
+                .get(file.digest)
+                .map_err(anyhow::Error::from)
+                .and_then(|bytes| Database::read(&bytes))
+            {
                 Ok(database) => return self.take(database),
                 Err(error) => problem = format!("the cluster's database is not in use here: {error:#}"),
             }
@@ -210,7 +215,7 @@ fn examine(
 ) -> Result<GeoDatabase, Refusal> {
     let wrong = |detail: String| refusal("not_a_database", Some("database"), format!("database: {detail}"));
     let bytes = fetch::unpack(bytes, MAX_COUNTRIES_BYTES).map_err(|error| wrong(error.to_string()))?;
-    let new = Database::read(bytes.clone()).map_err(|error| wrong(format!("{error:#}")))?;
+    let new = Database::read(&bytes).map_err(|error| wrong(format!("{error:#}")))?;
     let current = geo.now().database;
     match new.countries.examine(current.as_ref().map(|current| &current.countries), now) {
         Ok(()) => {}

@@ -1,0 +1,142 @@
+//! Where countries begin in one family of addresses, in a third of the room of a search tree.
+//!
+//! A border is stored as its distance from the one before. Networks begin at round numbers, so one
+//! or two bytes of a distance are enough. A head of 16 bits comes before them:
+//!
+//! ```text
+//! country (10 bits) | zero bytes at the low end of the distance (4) | place in `WIDTHS` (2)
+//! ```
+
+use log_format::event::Country;
+
+/// Borders between two that can be found directly. A lookup reads half as many on average.
+const RUN: usize = 32;
+/// The bytes in which a distance may be stored.
+const WIDTHS: [usize; 4] = [1, 2, 4, 16];
+const LETTERS: u16 = 26;
+/// The number of no country.
+const NOWHERE: u16 = LETTERS * LETTERS;
+
+/// The first address of a stretch as a number, and the country up to the next border.
+type Border = (u128, Option<Country>);
+
+#[derive(Default)]
+pub(super) struct Borders {
+    bytes: Vec<u8>,
+    /// The first address of each run, and where the run is in `bytes`.
+    firsts: Vec<u128>,
+    offsets: Vec<usize>,
+    count: usize,
+    last: Option<Border>,
+}
+
+impl Borders {
+    /// Says that this country holds the addresses from `first` on, which is above all earlier ones.
+    pub(super) fn push(&mut self, first: u128, country: Option<Country>) {
+        if self.last.is_some_and(|(_, before)| before == country) {
+            return;
+        }
+        if self.count.is_multiple_of(RUN) {
+            self.firsts.push(first);
+            self.offsets.push(self.bytes.len());
+        }
+        let distance = first - self.last.map_or(0, |(before, _)| before);
+        let zeros = (distance.trailing_zeros() / 8).min(15);
+        let digits = distance >> (8 * zeros);
+        let needed = (u128::BITS - digits.leading_zeros()).div_ceil(8) as usize;
+        let (place, width) = (0..).zip(WIDTHS).find(|(_, width)| needed <= *width).unwrap_or((3, 16));
+        let head = number_of(country) << 6 | (zeros as u16) << 2 | place;
+        self.bytes.extend(head.to_le_bytes().into_iter().chain(digits.to_le_bytes().into_iter().take(width)));
+        (self.count, self.last) = (self.count + 1, Some((first, country)));
+    }
+
+    /// Frees the room for further borders.
+    pub(super) fn finish(&mut self) {
+        self.bytes.shrink_to_fit();
+        self.firsts.shrink_to_fit();
+        self.offsets.shrink_to_fit();
+    }
+
+    pub(super) fn country_of(&self, address: u128) -> Option<Country> {
+        let run = self.firsts.partition_point(|first| *first <= address).checked_sub(1)?;
+        self.starting_with(run).take_while(|(first, _)| *first <= address).last()?.1
+    }
+
+    /// The first and last address of every stretch of wanted countries, in order; `end` is the
+    /// highest address of the family.
+    pub(super) fn stretches(&self, end: u128, wanted: impl Fn(Country) -> bool) -> Vec<(u128, u128)> {
+        let (mut stretches, mut open) = (Vec::new(), None);
+        for (first, country) in self.starting_with(0) {
+            if country.is_some_and(&wanted) {
+                open.get_or_insert(first);
+            } else {
+                stretches.extend(open.take().map(|start| (start, first - 1)));
+            }
+        }
+        stretches.extend(open.map(|start| (start, end)));
+        stretches
+    }
+
+    /// The borders from the start of this run on.
+    fn starting_with(&self, run: usize) -> impl Iterator<Item = Border> {
+        let mut rest = self.offsets.get(run).and_then(|offset| self.bytes.get(*offset..)).unwrap_or_default();
+        let (mut known, mut first) = (self.firsts.get(run).copied(), 0);
+        std::iter::from_fn(move || {
+            let (head, digits) = rest.split_first_chunk()?;
+            let head = u16::from_le_bytes(*head);
+            let (digits, after) = digits.split_at_checked(*WIDTHS.get(usize::from(head & 3))?)?;
+            let digits = digits.iter().rev().fold(0, |number, digit| number << 8 | u128::from(*digit));
+            first = known.take().unwrap_or_else(|| first + (digits << (8 * (head >> 2 & 15))));
+            rest = after;
+            Some((first, country_of(head >> 6)))
+        })
+    }
+}
+
+fn number_of(country: Option<Country>) -> u16 {
+    let letters = country.map(|country| <[u8; 2]>::from(country).map(|letter| u16::from(letter - b'A')));
+    letters.map_or(NOWHERE, |[high, low]| high * LETTERS + low)
+}
+
+/// [`NOWHERE`] begins with the character after Z, which is no country's.
+fn country_of(number: u16) -> Option<Country> {
+    Country::try_from([number / LETTERS, number % LETTERS].map(|letter| b'A' + letter as u8)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn country() -> impl Strategy<Value = Option<Country>> {
+        proptest::sample::select(&["AA", "DE", "ZZ", "--"]).prop_map(Country::read)
+    }
+
+    /// Numbers with any count of zeros at both ends.
+    fn address() -> impl Strategy<Value = u128> {
+        (any::<u128>(), 0..128_u32, 0..128_u32).prop_map(|(bits, high, low)| bits >> high << low)
+    }
+
+    proptest! {
+        #[test]
+        fn borders_answer_like_a_plain_map(
+            plain in proptest::collection::btree_map(address(), country(), 0..200),
+        ) {
+            let mut borders = Borders::default();
+            plain.iter().for_each(|(first, country)| borders.push(*first, *country));
+            let expected = |plain: &BTreeMap<u128, _>, address| *plain.range(..=address).next_back()?.1;
+            let is_wanted = |country| Some(country) != Country::read("DE");
+            let stretches = borders.stretches(u128::MAX, is_wanted);
+            for address in plain.keys().flat_map(|first| [first.wrapping_sub(1), *first]).chain([0, u128::MAX]) {
+                let country: Option<Country> = expected(&plain, address);
+                prop_assert_eq!(borders.country_of(address), country);
+                let is_inside = stretches.iter().any(|(first, last)| (*first..=*last).contains(&address));
+                prop_assert_eq!(is_inside, country.is_some_and(is_wanted));
+            }
+            prop_assert!(stretches.windows(2).all(|two| two[0].1 + 1 < two[1].0));
+        }
+    }
+}
