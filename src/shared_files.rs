@@ -186,7 +186,7 @@ impl SharedFiles {
         fs::read_dir(&self.folder).into_iter().flatten().filter_map(Result::ok)
     }
 
-    fn path(&self, digest: FileDigest) -> PathBuf {
+    pub(crate) fn path(&self, digest: FileDigest) -> PathBuf {
         self.folder.join(hex(&digest.get()))
     }
 

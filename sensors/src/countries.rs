@@ -106,7 +106,7 @@ impl Countries {
         // By record: a few hundred for hundreds of thousands of networks.
         let mut known = BTreeMap::new();
         let mut country = |record, address| *known.entry(record).or_insert_with(|| look_up(reader, address));
-        let (mut v4, mut v6, mut aliases) = (Borders::default(), Borders::default(), Vec::new());
+        let ([mut v4, mut v6], mut aliases) = ([bytes.len() / 4; 2].map(Borders::with_room), Vec::new());
         tree.each_v4(|Part { record, first, .. }| v4.push(first, country(record, ipv4(first).into())))?;
         tree.each_v6(|Part { record, first, open }| {
             let is_alias = record < nodes;
@@ -115,8 +115,6 @@ impl Countries {
             }
             v6.push(first, if is_alias { None } else { country(record, Ipv6Addr::from_bits(first).into()) });
         })?;
-        v4.finish();
-        v6.finish();
         Ok(Self { v4, v6, aliases, built_at: Timestamp::from_seconds(metadata.build_epoch) })
     }
 

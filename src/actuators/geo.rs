@@ -3,13 +3,14 @@
 #![expect(clippy::disallowed_methods, reason = "this shell reads a host's own database")]
 
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
 use log_format::event::{Country, SharedFile};
+use memmap2::MmapMut;
 use sensors::{Countries, MAX_COUNTRIES_BYTES};
 use tokio::sync::watch;
 
@@ -93,16 +94,15 @@ impl Database {
 
     /// Takes a file of this machine.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
-        let mut bytes = Vec::new();
-        // One byte more than it may have says that it is too large.
-        let most = u64::try_from(MAX_COUNTRIES_BYTES).unwrap_or(u64::MAX).saturating_add(1);
-        let read = File::open(path).and_then(|file| {
-            // A buffer that grows leaves its earlier sizes behind in memory.
-            bytes.reserve_exact(usize::try_from(file.metadata()?.len().min(most)).unwrap_or(0) + 1);
-            file.take(most).read_to_end(&mut bytes)
-        });
-        read.with_context(|| format!("read {}", path.display()))?;
-        Self::read(&bytes).with_context(|| path.display().to_string())
+        let read = || {
+            // One byte more than it may have says that it is too large. These pages go back to the
+            // system; the allocator would reuse them, and so keep them resident.
+            let mut bytes = MmapMut::map_anon(MAX_COUNTRIES_BYTES + 1)?;
+            let length = io::copy(&mut File::open(path)?.take(bytes.len() as u64), &mut bytes.as_mut())?;
+            io::Result::Ok((bytes, usize::try_from(length).unwrap_or_default()))
+        };
+        let (bytes, length) = read().with_context(|| format!("read {}", path.display()))?;
+        Self::read(bytes.get(..length).unwrap_or_default()).with_context(|| path.display().to_string())
     }
 }
 

@@ -31,6 +31,11 @@ pub(super) struct Borders {
 }
 
 impl Borders {
+    /// Room that is not used takes no memory; a buffer that grows leaves its earlier sizes behind.
+    pub(super) fn with_room(bytes: usize) -> Self {
+        Self { bytes: Vec::with_capacity(bytes), ..Self::default() }
+    }
+
     /// Says that this country holds the addresses from `first` on, which is above all earlier ones.
     pub(super) fn push(&mut self, first: u128, country: Option<Country>) {
         if self.last.is_some_and(|(_, before)| before == country) {
@@ -48,13 +53,6 @@ impl Borders {
         let head = number_of(country) << 6 | (zeros as u16) << 2 | place;
         self.bytes.extend(head.to_le_bytes().into_iter().chain(digits.to_le_bytes().into_iter().take(width)));
         (self.count, self.last) = (self.count + 1, Some((first, country)));
-    }
-
-    /// Frees the room for further borders.
-    pub(super) fn finish(&mut self) {
-        self.bytes.shrink_to_fit();
-        self.firsts.shrink_to_fit();
-        self.offsets.shrink_to_fit();
     }
 
     pub(super) fn country_of(&self, address: u128) -> Option<Country> {

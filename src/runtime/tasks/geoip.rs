@@ -115,12 +115,7 @@ impl ChosenDatabase {
         }
         let mut problem = String::new();
         if let Some(file) = wanted {
-            match self
-                .files
-                .get(file.digest)
-                .map_err(anyhow::Error::from)
-                .and_then(|bytes| Database::read(&bytes))
-            {
+            match self.open(file) {
                 Ok(database) => return self.take(database),
                 Err(error) => problem = format!("the cluster's database is not in use here: {error:#}"),
             }
@@ -140,6 +135,14 @@ impl ChosenDatabase {
             tracing::warn!(problem, "countries");
         }
         self.geo.tell(problem);
+    }
+
+    fn open(&self, file: SharedFile) -> anyhow::Result<Database> {
+        match Database::open(&self.files.path(file.digest)) {
+            Ok(database) if database.file == file => Ok(database),
+            // This says what is wrong, and removes a damaged file.
+            Ok(_) | Err(_) => Database::read(&self.files.get(file.digest)?),
+        }
     }
 
     fn take(&self, database: Database) {
