@@ -42,6 +42,15 @@ fn an_office_behind_one_address_is_never_blocked_and_leaves_no_strikes() {
 }
 
 #[test]
+fn the_third_wrong_password_of_a_source_raises_suspicion() {
+    let mut wire = wire();
+    guess(&mut wire, 2, Registrar::Checks);
+    assert!(!wire.engine.take_suspicion());
+    wire.try_to_register(&phone(ATTACKER, 5060, "1001"), "a third one", Registrar::Checks);
+    assert_eq!([wire.engine.take_suspicion(), wire.engine.take_suspicion()], [true, false]);
+}
+
+#[test]
 fn an_office_that_answers_with_old_nonces_first_is_not_blocked() {
     let mut wire = wire();
     for number in 0..100 {
