@@ -144,7 +144,7 @@ fn check_threads(job: &str, id: u32, capabilities: u64, filters: u32) {
     assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{job}");
     for thread in fs::read_dir(format!("/proc/{id}/task")).unwrap() {
         let Ok(status) = fs::read_to_string(thread.unwrap().path().join("status")) else { continue };
-        // A thread that is ending has given up its filters.
+        // Of a thread that has just ended, the kernel shows only a part.
         if field(&status, "Threads:") == "0" || field(&status, "State:").starts_with(['X', 'Z']) {
             continue;
         }
