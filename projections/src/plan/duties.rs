@@ -255,7 +255,8 @@ fn definition(compute: &Compute, profile: &VpsProfile, pool: &str) -> Definition
     let card = |Nic { network, address, mac }: &Nic| {
         let network = compute.network(network)?;
         let address = IpNet::new(*address, network.range.prefix_len()).ok()?;
-        Some(Card { bridge: Some(network.bridge.clone()), address, gateway: network.gateway, mac: *mac })
+        let bridge = Some(network.bridge.clone());
+        Some(Card { bridge, awaits_bridge: false, address, gateway: network.gateway, mac: *mac })
     };
     Definition {
         name: profile.name.clone(),
@@ -264,6 +265,7 @@ fn definition(compute: &Compute, profile: &VpsProfile, pool: &str) -> Definition
         memory_bytes: profile.memory_bytes,
         may_emulate: profile.may_emulate,
         card: profile.nic.as_ref().and_then(card),
+        expects_sip: false,
     }
 }
 

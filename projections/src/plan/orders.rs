@@ -50,9 +50,13 @@ impl std::fmt::Debug for Password {
 /// The network card of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
-    /// The host's bridge; `None`: the card leads nowhere. A bridge that the host lacks is made, and
-    /// the host gets the gateway's address on it. One that exists stays as it is.
+    /// The host's bridge; `None`: the card leads nowhere.
     pub bridge: Option<String>,
+    /// Whether the bridge is the administrator's, so that a start fails while it is missing.
+    /// Otherwise a missing bridge is made with the gateway's address, unless the host reaches the
+    /// network's range already.
+    #[serde(default)]
+    pub awaits_bridge: bool,
     /// The server's address, with the prefix of its network.
     pub address: IpNet,
     /// The default route.
@@ -76,6 +80,22 @@ pub struct Definition {
     pub may_emulate: bool,
     /// Its network card, if it has one.
     pub card: Option<Card>,
+    /// Whether [`Order::Try`] waits longer for SIP, since the server is known to answer it.
+    #[serde(default)]
+    pub expects_sip: bool,
+}
+
+/// What a host must have before a virtual server is stopped for it elsewhere.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Needs {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// Its engine, pool and bridge must be usable.
+    pub definition: Definition,
+    /// The pool must hold this snapshot, and have room for a volume made from it.
+    pub point: Option<PointId>,
+    /// Whether the server's memory must be available.
+    pub is_memory_checked: bool,
 }
 
 /// An order.
@@ -89,6 +109,27 @@ pub enum Order {
     Space,
     /// Answered by [`Answer::Usage`], within a second or two however busy the host is.
     Inspect(VpsId),
+    /// Answered by [`Answer::Points`]. A pool that cannot be used is an error, never an empty list.
+    Points {
+        /// The virtual server whose snapshots are listed.
+        vps: VpsId,
+        /// The pool.
+        pool: String,
+    },
+    /// Counts the data of a snapshot, which may take long. Answered by [`Answer::Bytes`].
+    Measure {
+        /// Its virtual server.
+        vps: VpsId,
+        /// The pool.
+        pool: String,
+        /// The snapshot.
+        point: PointId,
+    },
+    /// Fails with the reason if this host could not start a virtual server. It changes nothing.
+    Check(Needs),
+    /// Sends OPTIONS requests to a running server, for two seconds at most. Answered by
+    /// [`Answer::Tried`]; a server that does not run does not answer.
+    Probe(VpsId, Option<Card>),
     /// Makes a pool, and answers with the new [`Answer::Survey`].
     MakePool {
         /// Its name.
@@ -109,8 +150,9 @@ pub enum Order {
         /// Root's password. An OCI image needs one that is not its own.
         password: Option<Password>,
     },
-    /// Defines a virtual server as given and starts it, unless it runs. Then announces it to its
-    /// neighbours, and answers with [`Answer::Started`].
+    /// Defines a virtual server as given and starts it. One that runs is plugged into its bridge
+    /// and continued, if it needs that. Then announces it to its neighbours, and answers with
+    /// [`Answer::Started`].
     Start(Fence, Definition),
     /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and answers
     /// SIP. Then kills it. Answered by [`Answer::Tried`].
@@ -154,6 +196,9 @@ pub struct Running {
     pub vps: VpsId,
     /// The MAC address that its card really has.
     pub mac: Option<Mac>,
+    /// Whether it has lost its bridge or is paused. [`Order::Start`] mends that, or says why not.
+    #[serde(default)]
+    pub is_impaired: bool,
 }
 
 /// The size of a pool.
@@ -210,9 +255,13 @@ pub enum Answer {
     Space(Vec<Space>),
     /// What a virtual server uses.
     Usage(Usage),
+    /// The finished snapshots.
+    Points(Vec<PointId>),
+    /// The data of a snapshot.
+    Bytes(u64),
     /// It runs.
     Started(Running),
-    /// It started and stayed up.
+    /// It was asked for SIP; after [`Order::Try`], it also stayed up.
     Tried {
         /// Whether it answered an OPTIONS request on port 5060.
         answers_sip: bool,

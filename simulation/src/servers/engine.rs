@@ -90,7 +90,12 @@ impl Engine {
     }
 
     pub(super) fn running(&self) -> Option<Vec<Running>> {
-        self.is_up().then(|| self.guests.iter().map(|(vps, mac)| Running { vps: *vps, mac: *mac }).collect())
+        self.is_up().then(|| {
+            self.guests
+                .iter()
+                .map(|(vps, mac)| Running { vps: *vps, mac: *mac, is_impaired: false })
+                .collect()
+        })
     }
 
     pub(super) fn survey(&self) -> Option<Survey> {
@@ -136,6 +141,10 @@ impl Engine {
             | Order::Observe
             | Order::Space
             | Order::Inspect(_)
+            | Order::Points { .. }
+            | Order::Measure { .. }
+            | Order::Check(_)
+            | Order::Probe(..)
             | Order::MakePool { .. }
             | Order::DropSnapshot { .. }
             | Order::Lease { .. } => Ok(()),
@@ -147,7 +156,14 @@ impl Engine {
         self.begin(order)?;
         let missing = || problem(ProblemCode::Missing);
         match order {
-            Order::Survey | Order::Observe | Order::Space | Order::Inspect(_) => {
+            Order::Survey
+            | Order::Observe
+            | Order::Space
+            | Order::Inspect(_)
+            | Order::Points { .. }
+            | Order::Measure { .. }
+            | Order::Check(_)
+            | Order::Probe(..) => {
                 return Err(problem(ProblemCode::Invalid));
             }
             Order::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
@@ -158,7 +174,7 @@ impl Engine {
                 }
                 self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
                 let mac = *self.guests.entry(*vps).or_insert(definition.card.as_ref().map(|card| card.mac));
-                return Ok(Answer::Started(Running { vps: *vps, mac }));
+                return Ok(Answer::Started(Running { vps: *vps, mac, is_impaired: false }));
             }
             Order::Try(fence, _) => {
                 return self
@@ -173,7 +189,7 @@ impl Engine {
             }
             Order::SetMac(Fence { vps, .. }, mac) => {
                 *self.guests.get_mut(vps).ok_or_else(missing)? = Some(*mac);
-                return Ok(Answer::Started(Running { vps: *vps, mac: Some(*mac) }));
+                return Ok(Answer::Started(Running { vps: *vps, mac: Some(*mac), is_impaired: false }));
             }
             Order::Wipe(Fence { vps, .. }) => {
                 self.volumes.remove(vps);

@@ -19,6 +19,8 @@ const MAX_INTERFACE_NAME: usize = 15;
 pub(super) fn order(order: &Order) -> Result<(), Problem> {
     match order {
         Order::Start(_, given) | Order::Try(_, given) => definition(given),
+        Order::Check(needs) => definition(&needs.definition),
+        Order::Probe(_, given) => given.as_ref().map_or(Ok(()), card),
         Order::Stop(_, seconds) => grace(*seconds),
         Order::SetMac(_, given) => mac(*given),
         Order::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
@@ -33,6 +35,8 @@ pub(super) fn order(order: &Order) -> Result<(), Problem> {
         | Order::Observe
         | Order::Space
         | Order::Inspect(_)
+        | Order::Points { .. }
+        | Order::Measure { .. }
         | Order::MakePool { .. }
         | Order::MakeVolume { .. }
         | Order::Wipe(_)

@@ -36,6 +36,9 @@ impl Service {
             Order::Observe => Ok(Answer::Running(self.observe())),
             Order::Space => Ok(Answer::Space(self.pools.space())),
             Order::Inspect(vps) => self.inspect(vps).map(Answer::Usage),
+            Order::Points { .. } | Order::Measure { .. } | Order::Check(_) | Order::Probe(..) => {
+                Err(invalid("the engine service does not know this order"))
+            }
             Order::MakePool { name, kind, site } => {
                 self.pools.make(&name, kind, &site, work).map(|()| Answer::Survey(self.survey()))
             }
@@ -81,7 +84,7 @@ impl Service {
     fn observe(&self) -> Vec<Running> {
         let running = |place: &Place| {
             let guest = guest(place).filter(|_| !is_trial(place))?;
-            Some(Running { vps: place.vps, mac: guest.mac() })
+            Some(Running { vps: place.vps, mac: guest.mac(), is_impaired: false })
         };
         self.places.all().iter().filter_map(running).collect()
     }
@@ -142,7 +145,7 @@ impl Service {
         {
             tracing::warn!(vps = %fence.vps, "cannot announce a server: {problem}");
         }
-        Ok(Running { vps: fence.vps, mac: guest.mac() })
+        Ok(Running { vps: fence.vps, mac: guest.mac(), is_impaired: false })
     }
 
     fn boot(&self, place: &Place, definition: &Definition) -> Result<Box<dyn Guest>, Problem> {
@@ -197,7 +200,7 @@ impl Service {
         let guest = guest(&self.places.of(fence.vps));
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         guest.set_mac(mac)?;
-        Ok(Running { vps: fence.vps, mac: guest.mac() })
+        Ok(Running { vps: fence.vps, mac: guest.mac(), is_impaired: false })
     }
 
     fn wipe(&self, fence: Fence, work: &Work) -> Result<(), Problem> {

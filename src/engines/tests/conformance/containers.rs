@@ -83,7 +83,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         // Nothing is sent to it from here on, so only an announcement changes the entry.
         let is_known_as =
             |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
-        let changed = Running { vps: vps(number), mac: Some(mac(77)) };
+        let changed = Running { vps: vps(number), mac: Some(mac(77)), is_impaired: false };
         assert_eq!(host.ok(Order::SetMac(fence(number), mac(77))), Answer::Started(changed));
         wait_until("a live change is announced", || is_known_as(77));
         host.stop(number, 0);
@@ -96,7 +96,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         wait_until("a start is announced", || is_known_as(number));
     }
     host.shell(1, &format!("ip link set eth0 address {}", mac(88)));
-    assert_eq!(host.running(), [Running { vps: vps(1), mac: Some(mac(88)) }, running(2)]);
+    assert_eq!(host.running(), [Running { vps: vps(1), mac: Some(mac(88)), is_impaired: false }, running(2)]);
 }
 
 #[test]

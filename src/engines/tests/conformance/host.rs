@@ -197,7 +197,9 @@ impl Host {
             pool: POOL.to_owned(),
             memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
             may_emulate: true,
+            expects_sip: false,
             card: Some(Card {
+                awaits_bridge: false,
                 bridge: Some("br9".to_owned()),
                 address: format!("10.9.0.{number}/24").parse().unwrap(),
                 gateway: "10.9.0.254".parse().unwrap(),
@@ -305,7 +307,7 @@ pub(crate) fn fence_in(number: u8, epoch: u64) -> Fence {
 }
 
 pub(crate) fn running(number: u8) -> Running {
-    Running { vps: vps(number), mac: Some(mac(number)) }
+    Running { vps: vps(number), mac: Some(mac(number)), is_impaired: false }
 }
 
 pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> Order {

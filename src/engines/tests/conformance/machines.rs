@@ -74,7 +74,7 @@ fn kvm_vps_had_the_wrong_mac_a_machine_boots_is_read_back_and_stops_gracefully()
     host.refuses(Order::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
     wait_until("the guest's change shows", || {
-        host.running() == [Running { vps: vps(1), mac: Some(mac(88)) }]
+        host.running() == [Running { vps: vps(1), mac: Some(mac(88)), is_impaired: false }]
     });
     assert!(host.stop(1, 120).unwrap().is_graceful);
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
