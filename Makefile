@@ -2,13 +2,14 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
 	@echo 'make test     everything that CI runs'
 	@echo 'make test-long  that, then make seeds and make bugs'
 	@echo 'make build    the binary, optimised: target/release/palisade'
+	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make check    formatting, clippy, advisories: the quick part of the tests'
@@ -30,11 +31,17 @@ setup:
 setup-test:
 	scripts/setup.sh test
 
-console: setup
+# Only after a change: a console that is built anew compiles the program again.
+console: setup api/console/dist/index.html
+
+api/console/dist/index.html: $(shell find api/console -mindepth 1 \( -name node_modules -o -name dist \) -prune -o -print) | setup
 	cd api/console && npm run --silent build
 
 build: console
-	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked --release -p palisade
+	PALISADE_NAME_COMMIT=1 PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked --release -p palisade
+
+fast: console
+	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked --profile fast -p palisade
 
 deb release: build
 	scripts/setup.sh package

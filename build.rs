@@ -7,6 +7,9 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
+/// `make build` sets it to 1. Other builds name no commit, so that a commit alone compiles nothing.
+const NAME_COMMIT: &str = "PALISADE_NAME_COMMIT";
+
 /// A change in any of them builds the program again in any case.
 const SOURCES: [&str; 8] = [
     "Cargo.lock",
@@ -20,15 +23,12 @@ const SOURCES: [&str; 8] = [
 ];
 
 fn main() {
-    for source in SOURCES {
-        println!("cargo::rerun-if-changed={source}");
-    }
-    // A debug build is not repeated for a commit alone: it keeps that of its last compilation.
-    if env::var("PROFILE").is_ok_and(|profile| profile == "release") {
-        let moves = git(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|path| Path::new(path).exists());
-        moves.iter().for_each(|path| println!("cargo::rerun-if-changed={path}"));
-    }
-    println!("cargo::rustc-env=PALISADE_COMMIT={}", commit().unwrap_or_else(|| "unknown".to_owned()));
+    println!("cargo::rerun-if-env-changed={NAME_COMMIT}");
+    // `cargo install --git` leaves `.cargo-ok` in its checkout, which it builds only once.
+    let is_for_users =
+        env::var(NAME_COMMIT).is_ok_and(|value| value == "1") || Path::new(".cargo-ok").exists();
+    let commit = is_for_users.then(watched_commit).flatten();
+    println!("cargo::rustc-env=PALISADE_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
     if env::var_os("DEP_PALISADE_CONSOLE_BUILT").is_none() {
         println!(
             "cargo::warning=built without the console: install Node 20 or newer, then run `make build` or \
@@ -37,7 +37,12 @@ fn main() {
     }
 }
 
-fn commit() -> Option<String> {
+/// Also has Cargo run this script again when the answer may have changed.
+fn watched_commit() -> Option<String> {
+    let moves = git(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|path| Path::new(path).exists());
+    for path in SOURCES.into_iter().chain(moves.as_deref()) {
+        println!("cargo::rerun-if-changed={path}");
+    }
     let commit = git(&["rev-parse", "--short=12", "HEAD"])?;
     let changes = git(&["--no-optional-locks", "status", "--porcelain", "--untracked-files=no"])?;
     Some(if changes.is_empty() { commit } else { format!("{commit}, changed") })
