@@ -114,7 +114,7 @@ impl VpsEngine for Lxc {
         if let Some(volume) = store.volume(place.vps)? {
             File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
         }
-        cgroups.while_frozen(|| store.snapshot(place.vps, point, None, work))
+        store.snapshot_paused(place.vps, point, &|instant| cgroups.while_frozen(instant), work)
     }
 
     fn clean_up(&self, _: &Place) {}

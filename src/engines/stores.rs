@@ -28,7 +28,8 @@ use log_format::ids::{PointId, VpsId};
 pub(crate) use files::failed;
 pub use inbox::Inbox;
 pub use pools::Pools;
-pub(crate) use tree::no_snapshot;
+pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
+pub(crate) use work::CANCELLED;
 pub use work::Work;
 
 /// The disk in a volume of the store `qcow2`. Other files beside it are plain and small, and there
@@ -37,6 +38,9 @@ pub const DISK: &str = "disk.qcow2";
 
 /// Makes a new qcow2 file at this path that holds the disk of a running machine at one instant.
 pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
+
+/// Calls its argument once, while no process of the guest runs.
+pub type Pause<'a> = &'a dyn Fn(&mut dyn FnMut() -> Result<(), Problem>) -> Result<(), Problem>;
 
 /// What a volume uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -118,6 +122,17 @@ pub trait VolumeStore: Send + Sync {
         running: Option<CopyDisk<'_>>,
         work: &Work,
     ) -> Result<(), Problem>;
+
+    /// The same for a container that runs. The store pauses it no longer than it must.
+    fn snapshot_paused(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        pause: Pause<'_>,
+        work: &Work,
+    ) -> Result<(), Problem> {
+        pause(&mut || self.snapshot(vps, point, None, work))
+    }
 
     /// Removes a snapshot and what has arrived of it. It cannot be made or received afterwards.
     fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {

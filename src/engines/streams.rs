@@ -1,7 +1,7 @@
 //! Copies snapshots between pools.
 //!
 //! The two engine services read and write the stream, and check it from end to end. The two host
-//! processes carry it: [`send`] also measures and paces, and [`receive`] asks its caller whether
+//! processes carry it: [`ship`] also measures and paces, and [`receive`] asks its caller whether
 //! the log wants the snapshot. docs/internals/transfers.md has the protocol.
 
 mod base;
@@ -11,6 +11,7 @@ mod meter;
 mod noise;
 mod rate;
 mod receiver;
+mod retreat;
 mod sender;
 mod service;
 mod source;
@@ -25,12 +26,15 @@ use serde::{Deserialize, Serialize};
 
 pub use self::noise::measure;
 pub use self::receiver::receive;
-pub use self::sender::send;
+pub use self::sender::{send, ship};
 pub(crate) use self::service::serve;
 use crate::Client;
 
 /// A transfer fails after this long without progress. There is no limit on its whole time.
 pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A transfer has at most an incremental stream and a full one.
+const MAX_STREAMS: usize = 2;
 
 /// The part of a service in a transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,9 +49,22 @@ pub async fn copy(
     shipment: &Shipment,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    let (near, far) = tokio::net::UnixStream::pair().map_err(local::unreachable)?;
-    // The sender learns of every problem of the receiver.
-    tokio::join!(send(client, near, shipment, report), receive(client, far, |_| async { Ok(()) })).0
+    let (connected, mut waiting) = tokio::sync::mpsc::channel(MAX_STREAMS);
+    let connect = move || {
+        let pair = tokio::net::UnixStream::pair().map_err(local::unreachable);
+        std::future::ready(pair.map(|(near, far)| {
+            // Without its other end, the connection fails as any other does.
+            let _ = connected.try_send(far);
+            near
+        }))
+    };
+    let receiving = async {
+        while let Some(far) = waiting.recv().await {
+            // The sender learns of every problem of the receiver.
+            let _ = receive(client, far, |_| async { Ok(()) }).await;
+        }
+    };
+    tokio::join!(ship(client, connect, shipment, report), receiving).0
 }
 
 fn timed_out(after: Duration) -> Problem {

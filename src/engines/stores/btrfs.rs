@@ -1,6 +1,7 @@
 //! The store `btrfs`: volumes and snapshots are subvolumes.
 
 mod cache;
+mod nested;
 mod stream;
 
 use std::fs::File;
@@ -14,12 +15,15 @@ use log_format::ids::{PointId, VpsId};
 use super::files::{self, failed};
 use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
-use super::{Cargo, CopyDisk, Guid, Inbox, Incoming, Room, Snapshot, VolumeSize, VolumeStore, Work};
+use super::{Cargo, CopyDisk, Guid, Inbox, Incoming, Pause, Room, Snapshot, VolumeSize, VolumeStore, Work};
 
 /// The number by which `statfs` names btrfs.
 const MAGIC: u32 = 0x9123_683e;
 /// Receives into the subvolume `$1`, and reaches nothing else: not by a path, a link or a device.
 const CONFINED: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
+/// Actions of `find`.
+const UNLOCK: [&str; 10] = ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
+const DELETE: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
 
 pub(super) struct Btrfs {
     tree: Tree,
@@ -57,7 +61,7 @@ impl Btrfs {
     /// can be dropped meanwhile.
     fn copy_base(&self, cargo: &Cargo, folder: &Path, work: &Work) -> Result<Option<Guid>, Problem> {
         let Some(base) = cargo.base else { return Ok(None) };
-        let copy = folder.join("base");
+        let copy = folder.join(stream::BASE_NAME);
         freeze(&self.tree.existing_point((cargo.vps, base.point))?, &copy, work)?;
         Ok(Some(show(&copy)?.own))
     }
@@ -103,12 +107,34 @@ impl VolumeStore for Btrfs {
         _: Option<CopyDisk<'_>>,
         work: &Work,
     ) -> Result<(), Problem> {
+        self.snapshot_paused(vps, point, &|instant| instant(), work)
+    }
+
+    fn snapshot_paused(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        pause: Pause<'_>,
+        work: &Work,
+    ) -> Result<(), Problem> {
         let _turn = self.inbox().reserve(vps, point, work)?;
         let path = self.tree.point((vps, point));
         if path.exists() {
             return Ok(());
         }
-        freeze(&self.tree.volume(vps).ok_or_else(|| no_volume(vps))?, &path, work)
+        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+        self.tree.quarantine((vps, point), |folder| {
+            let mut parts = Vec::new();
+            pause(&mut || {
+                parts = nested::capture(&volume, folder, work)?;
+                if parts.is_empty() { freeze(&volume, &path, work) } else { Ok(()) }
+            })?;
+            if parts.is_empty() {
+                return Ok(());
+            }
+            nested::graft(&volume, folder, &parts, work)?;
+            freeze(&folder.join(nested::WHOLE), &path, work)
+        })
     }
 
     fn size(&self, vps: VpsId, work: &Work) -> Result<VolumeSize, Problem> {
@@ -209,21 +235,20 @@ fn delete(path: &Path) -> Result<(), Problem> {
     if !path.exists() || run(subvolume("delete").arg(path), &work).is_ok() {
         return Ok(());
     }
+    // Ours lie directly in it, and are found without a walk through all of their files.
+    if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE), &work).is_ok() {
+        return Ok(());
+    }
+    // Nothing can be deleted in a read-only one.
+    run(find_subvolumes(path, &[]).args(UNLOCK), &work)?;
+    run(find_subvolumes(path, &[]).args(DELETE), &work).map(drop)
+}
+
+/// `find` for the subvolumes at and below a path, the innermost first. It follows no link.
+fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
     let mut find = command("find");
-    find.arg(path).args([
-        "-depth",
-        "-type",
-        "d",
-        "-inum",
-        "256",
-        "-exec",
-        "btrfs",
-        "subvolume",
-        "delete",
-        "{}",
-        "+",
-    ]);
-    run(&mut find, &work).map(drop)
+    find.arg(path).args(options).args(["-depth", "-type", "d", "-inum", "256"]);
+    find
 }
 
 fn show(path: &Path) -> Result<Subvolume, Problem> {

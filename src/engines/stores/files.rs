@@ -20,7 +20,7 @@ const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
     move |error| match error.downcast::<Problem>() {
         Ok(problem) => problem,
-        Err(error) if error.kind() == ErrorKind::StorageFull => {
+        Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
             Problem::new(ProblemCode::NoSpace, format!("cannot {doing}: {error}"))
         }
         Err(error) => Problem::new(ProblemCode::EngineFailed, format!("cannot {doing}: {error}")),

@@ -1,6 +1,7 @@
 //! Snapshots on their way into a pool: the bytes that have arrived, and which are not wanted any
 //! more.
 
+use std::collections::VecDeque;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -11,10 +12,13 @@ use log_format::ids::{PointId, VpsId};
 
 use super::turns::{Turn, Turns};
 use super::{Work, files};
+use crate::records::held;
 
 /// How many dropped snapshots a pool remembers. A late transfer is minutes late, not thousands of
 /// snapshots.
 const MAX_DROPPED: usize = 4_096;
+/// How many snapshots a pool remembers whose incremental stream it has refused.
+const MAX_REFUSED: usize = 256;
 /// How long the bytes of a cut transfer wait for the next attempt.
 const SPOOL_LIFE: Duration = Duration::from_secs(7 * 86_400);
 
@@ -37,6 +41,7 @@ pub struct Inbox {
     spools: PathBuf,
     /// Hashes of the last dropped snapshots. The file is outside the pool, which may be full.
     dropped: Mutex<PathBuf>,
+    refused: Mutex<VecDeque<Key>>,
     turns: Turns<Key>,
 }
 
@@ -44,7 +49,12 @@ impl Inbox {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
         let spools = home.join("spools");
         files::make_folder(&spools)?;
-        Ok(Self { spools, dropped: Mutex::new(records.join("dropped")), turns: Turns::new() })
+        Ok(Self {
+            spools,
+            dropped: Mutex::new(records.join("dropped")),
+            refused: Mutex::default(),
+            turns: Turns::new(),
+        })
     }
 
     /// The right to receive a snapshot. An earlier attempt, whose sender has given up, is
@@ -67,6 +77,18 @@ impl Inbox {
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
         Ok(())
+    }
+
+    /// Notes that the store has refused an incremental stream of a snapshot.
+    pub(crate) fn note_refusal(&self, vps: VpsId, point: PointId) {
+        let mut refused = held(&self.refused);
+        refused.push_front((vps, point));
+        refused.truncate(MAX_REFUSED);
+    }
+
+    /// Whether this snapshot can only come as a full stream.
+    pub(crate) fn wants_full(&self, vps: VpsId, point: PointId) -> bool {
+        held(&self.refused).contains(&(vps, point))
     }
 
     /// The file with the bytes that have arrived of a snapshot.

@@ -64,9 +64,17 @@ pub(super) fn run_watched(
     work: &Work,
     watch: impl FnMut(),
 ) -> Result<String, Problem> {
+    output(command, work, watch).map(|output| text_of(&output))
+}
+
+/// The same as [`run`], for output that need not be text.
+pub(super) fn run_raw(command: &mut Command, work: &Work) -> Result<Vec<u8>, Problem> {
+    output(command, work, || {}).map(|output| bytes_of(&output))
+}
+
+fn output(command: &mut Command, work: &Work, watch: impl FnMut()) -> Result<File, Problem> {
     let (output, theirs) = scratch().map_err(failed("make room for a program's output"))?;
-    Running::start(command.stdout(theirs))?.finish(work, watch)?;
-    Ok(text_of(&output))
+    Running::start(command.stdout(theirs))?.finish(work, watch).map(|()| output)
 }
 
 /// Runs a program and passes its output on.
@@ -184,7 +192,8 @@ impl Running {
             return Ok(());
         }
         let errors = text_of(&self.errors);
-        let is_full = errors.contains("No space left") || errors.contains("out of space");
+        let is_full =
+            ["No space left", "out of space", "quota exceeded"].iter().any(|words| errors.contains(words));
         let code = if is_full { ProblemCode::NoSpace } else { ProblemCode::EngineFailed };
         Err(Problem::new(code, format!("`{}` failed ({status}): {errors}", self.name)))
     }
@@ -204,9 +213,13 @@ fn scratch() -> io::Result<(File, File)> {
     Ok((file.try_clone()?, file))
 }
 
-fn text_of(mut file: &File) -> String {
+fn text_of(file: &File) -> String {
+    String::from_utf8_lossy(&bytes_of(file)).into_owned()
+}
+
+fn bytes_of(mut file: &File) -> Vec<u8> {
     let mut bytes = Vec::new();
     // A file in memory has no errors.
     let _ = file.rewind().and_then(|()| file.take(MAX_OUTPUT).read_to_end(&mut bytes));
-    String::from_utf8_lossy(&bytes).into_owned()
+    bytes
 }

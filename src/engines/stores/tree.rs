@@ -8,6 +8,8 @@ use log_format::ids::{PointId, VpsId};
 use super::files;
 use super::inbox::{Inbox, Key, key_of, name_of};
 
+/// How the problem of a stream begins that a store does not take.
+pub(crate) const REFUSED: &str = "the stream is refused";
 /// The ending of a snapshot that is dropped and not yet removed.
 const GONE: &str = "gone";
 
@@ -32,8 +34,8 @@ pub(crate) fn no_snapshot(point: PointId) -> Problem {
     Problem::new(ProblemCode::Missing, format!("the pool has no recovery point {point}"))
 }
 
-pub(super) fn bad_stream(what: impl std::fmt::Display) -> Problem {
-    Problem::new(ProblemCode::CorruptStream, format!("the stream is refused: {what}"))
+pub(crate) fn bad_stream(what: impl std::fmt::Display) -> Problem {
+    Problem::new(ProblemCode::CorruptStream, format!("{REFUSED}: {what}"))
 }
 
 impl Tree {

@@ -6,6 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use log_format::event::{Problem, ProblemCode};
 use projections::plan::orders::Progress;
 
+/// What a cancelled call says.
+pub(crate) const CANCELLED: &str = "the order was cancelled";
+
 /// Carries progress out of a blocking call, and the wish to cancel into it. Clones share both.
 #[derive(Clone, Default)]
 pub struct Work {
@@ -27,7 +30,7 @@ impl Work {
     /// Fails once the call is cancelled.
     pub fn check(&self) -> Result<(), Problem> {
         if self.is_cancelled.load(Ordering::Relaxed) {
-            return Err(Problem::new(ProblemCode::EngineFailed, "the order was cancelled"));
+            return Err(Problem::new(ProblemCode::EngineFailed, CANCELLED));
         }
         Ok(())
     }

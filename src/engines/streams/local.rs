@@ -28,7 +28,7 @@ pub(super) fn unreachable(error: io::Error) -> Problem {
 /// The problem of an error on the connection to another host.
 pub(super) fn lost(host: impl std::fmt::Display, error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
-        Problem::new(ProblemCode::TargetUnreachable, format!("{host} unreachable: {}", plain(&error)))
+        Problem::new(ProblemCode::TargetUnreachable, format!("{host} is unreachable: {}", plain(&error)))
     })
 }
 

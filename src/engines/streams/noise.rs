@@ -24,7 +24,7 @@ const ANSWER_TIME: Duration = Duration::from_secs(30);
 pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Result<Rate, Problem> {
     let meter = Meter::new(Probe::of(&stream));
     let (mut input, mut output) = tokio::io::split(stream);
-    let lost = |error| local::lost("target", error);
+    let lost = |error| local::lost("the target", error);
     let opening = async {
         Message::Measure.write(&mut output).await?;
         acks(&mut input, &meter, 0).await

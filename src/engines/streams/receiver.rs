@@ -54,7 +54,7 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
 }
 
 fn lost(error: io::Error) -> Problem {
-    local::lost("source", error)
+    local::lost("the source", error)
 }
 
 /// Passes the service's messages on, except for its last one.

@@ -13,11 +13,11 @@ use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use super::Side;
 use super::frame::{self, HEAD_BYTES, Message, Plan};
 use super::local::{self, Watchdog};
 use super::meter::{Meter, Wait};
 use super::tcp::Probe;
+use super::{Side, retreat};
 use crate::Client;
 
 /// How often progress is reported.
@@ -29,23 +29,61 @@ const CREDIT: Duration = Duration::from_millis(50);
 
 struct Sender<'a> {
     shipment: &'a Shipment,
+    /// The service is shown none of the target's bases.
+    is_full: bool,
     meter: Meter,
     watchdog: Watchdog,
     plan: OnceLock<Plan>,
     acked: Notify,
 }
 
-/// Copies a snapshot to the host at the other end of the stream, which calls [`super::receive`].
-/// Dropping the future cancels it, and the next attempt continues where this one ended.
+/// Why one stream did not arrive.
+struct Failure {
+    problem: Problem,
+    was_incremental: bool,
+}
+
+/// Copies a snapshot to the host that `connect` reaches, which calls [`super::receive`]. If a store
+/// fails at an incremental stream, a full one follows on a second connection. Dropping the future
+/// cancels it, and the next attempt continues where this one ended.
+pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = Result<S, Problem>>>(
+    client: &Client,
+    mut connect: impl FnMut() -> F,
+    shipment: &Shipment,
+    mut report: impl FnMut(Progress),
+) -> Result<Transfer, Problem> {
+    let first = match attempt(client, connect().await?, shipment, false, &mut report).await {
+        Err(Failure { problem, was_incremental: true }) if retreat::is_of_store(&problem) => problem,
+        result => return result.map_err(|failure| failure.problem),
+    };
+    tracing::warn!(vps = %shipment.fence.vps, problem = %first, "an incremental copy failed; a full one follows");
+    match attempt(client, connect().await?, shipment, true, report).await {
+        Ok(transfer) => Ok(Transfer { fallback: Some(retreat::reason(&first)), ..transfer }),
+        Err(failure) => Err(retreat::both(&failure.problem, &first)),
+    }
+}
+
+/// The same as [`ship`] over one connection, so no second stream follows.
 pub async fn send(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
     shipment: &Shipment,
-    mut report: impl FnMut(Progress),
+    report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
+    attempt(client, stream, shipment, false, report).await.map_err(|failure| failure.problem)
+}
+
+async fn attempt(
+    client: &Client,
+    stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
+    shipment: &Shipment,
+    is_full: bool,
+    mut report: impl FnMut(Progress),
+) -> Result<Transfer, Failure> {
     let meter = Meter::new(Probe::of(&stream));
     let sender = Sender {
         shipment,
+        is_full,
         meter,
         watchdog: Watchdog::default(),
         plan: OnceLock::new(),
@@ -55,7 +93,7 @@ pub async fn send(
         let mut service = local::open(client, Side::Source, shipment).await?;
         let (from_service, to_service) = service.split();
         let (from_target, mut to_target) = tokio::io::split(stream);
-        Message::Ship(shipment.clone()).write(&mut to_target).await.map_err(|error| sender.lost(error))?;
+        Message::Ship(shipment.clone()).write(&mut to_target).await.map_err(lost)?;
         tokio::select! {
             biased;
             result = sender.listen(from_target, to_service) => result,
@@ -63,7 +101,10 @@ pub async fn send(
             problem = sender.keep_reporting(&mut report) => Err(problem),
         }
     };
-    let transfer = sender.watchdog.guard(client.copy_timeout, transfer).await?;
+    let transfer = sender.watchdog.guard(client.copy_timeout, transfer).await.map_err(|problem| Failure {
+        problem,
+        was_incremental: sender.plan.get().is_some_and(|plan| plan.base.is_some()),
+    })?;
     let done_bytes = sender.meter.offsets().1;
     report(Progress {
         done_bytes,
@@ -74,9 +115,17 @@ pub async fn send(
     Ok(transfer)
 }
 
+fn lost(error: io::Error) -> Problem {
+    local::lost("the target", error)
+}
+
 impl Sender<'_> {
-    fn lost(&self, error: io::Error) -> Problem {
-        local::lost(format_args!("target {}", self.shipment.to_host), error)
+    /// A target of an earlier version calls itself by its number.
+    fn without_number(&self, problem: Problem) -> Problem {
+        match problem.detail.strip_prefix(&format!("target {}:", self.shipment.to_host)) {
+            Some(room) => Problem::new(problem.code, format!("the target has{room}")),
+            None => problem,
+        }
     }
 
     /// Reads what the target says, up to its last word.
@@ -87,16 +136,17 @@ impl Sender<'_> {
     ) -> Result<Transfer, Problem> {
         let mut bytes = Vec::new();
         loop {
-            match (
-                frame::read(&mut target, &mut bytes).await.map_err(|error| self.lost(error))?,
-                self.plan.get(),
-            ) {
+            match (frame::read(&mut target, &mut bytes).await.map_err(lost)?, self.plan.get()) {
                 (Some(Message::Ack(offset)), _) => {
                     self.meter.ack(offset);
                     self.acked.notify_one();
                 }
                 (Some(Message::Busy), _) => {}
                 // A service that has stopped reading says why.
+                (Some(Message::Inventory(kind, mut points)), _) if self.is_full => {
+                    points.retain(|(point, _)| *point == self.shipment.point);
+                    drop(Message::Inventory(kind, points).write(&mut service).await);
+                }
                 (Some(Message::Inventory(..) | Message::Resume(..)), _) => {
                     drop(frame::write(&mut service, &bytes).await)
                 }
@@ -108,8 +158,8 @@ impl Sender<'_> {
                         rate: self.meter.whole(),
                     });
                 }
-                (Some(Message::Failed(problem)), _) => return Err(problem),
-                _ => return Err(self.lost(frame::out_of_turn())),
+                (Some(Message::Failed(problem)), _) => return Err(self.without_number(problem)),
+                _ => return Err(lost(frame::out_of_turn())),
             }
             self.watchdog.progress();
         }

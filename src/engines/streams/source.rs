@@ -4,9 +4,9 @@ use std::io::{self, Write};
 
 use log_format::event::{Problem, ProblemCode};
 
-use super::base;
 use super::frame::{self, Hash, MAX_BODY, Message, Plan};
 use super::service::Part;
+use super::{base, retreat};
 use crate::stores::{Cargo, no_snapshot};
 
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
@@ -37,7 +37,7 @@ fn plan(part: &Part<'_>) -> io::Result<(Cargo, Plan)> {
             kind.name()
         ));
     }
-    let (base, fallback) = match inventory.iter().find(|(theirs, _)| *theirs == point) {
+    let (base, mut fallback) = match inventory.iter().find(|(theirs, _)| *theirs == point) {
         Some((_, guid)) if *guid == snapshot.guid => {
             (Some(snapshot), Some(format!("the target has recovery point {point} already")))
         }
@@ -51,9 +51,20 @@ fn plan(part: &Part<'_>) -> io::Result<(Cargo, Plan)> {
             base::choose(&candidates, &inventory, part.shipment.expected_base)
         }
     };
-    let cargo = Cargo { vps, snapshot, base };
-    let estimate = if base == Some(snapshot) { Ok(0) } else { part.store.estimate(&cargo, part.work) };
-    let (base, estimate) = (base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
+    let mut cargo = Cargo { vps, snapshot, base };
+    let estimate = match base == Some(snapshot) {
+        true => Ok(0),
+        false => part.store.estimate(&cargo, part.work),
+    };
+    let estimate = estimate.or_else(|problem| {
+        if base.is_none() || !retreat::is_of_store(&problem) {
+            return Err(problem);
+        }
+        (cargo.base, fallback) = (None, Some(retreat::reason(&problem)));
+        part.store.estimate(&cargo, part.work)
+    });
+    let (base, estimate) =
+        (cargo.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
     Ok((cargo, Plan { guid: snapshot.guid, base, fallback, estimate }))
 }
 

@@ -10,8 +10,9 @@ use log_format::event::{Problem, ProblemCode};
 use projections::decide::bytes_in_words;
 
 use super::frame::{self, Message, Plan};
+use super::retreat::{self, GIVEN_UP};
 use super::service::Part;
-use crate::stores::{Cargo, Incoming, Snapshot, failed};
+use crate::stores::{Cargo, Incoming, Snapshot, bad_stream, failed};
 
 /// An acknowledgement is sent after so many bytes, or after so much time.
 const ACK_BYTES: u64 = 1 << 20;
@@ -22,7 +23,10 @@ const PIECE_BYTES: usize = 256 << 10;
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
     let _turn = part.store.inbox().admit(vps, point, part.work).map_err(io::Error::other)?;
-    let own = part.store.snapshots(vps).map_err(io::Error::other)?;
+    let mut own = part.store.snapshots(vps).map_err(io::Error::other)?;
+    if part.store.inbox().wants_full(vps, point) {
+        own.retain(|own| own.point == point);
+    }
     part.line
         .say(&Message::Inventory(part.store.kind(), own.iter().map(|own| (own.point, own.guid)).collect()))?;
     let Message::Plan(plan) = part.line.listen()? else { return Err(frame::out_of_turn()) };
@@ -39,7 +43,7 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     match result {
         // Only a cut leaves the bytes for the next attempt.
         Err(_) if part.work.check().is_err() => {
-            let detail = "the target gave the transfer up: its recovery point was removed, or is sent again";
+            let detail = format!("{GIVEN_UP}: its recovery point was removed, or is sent again");
             Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
         }
         result => {
@@ -79,7 +83,17 @@ fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<
         acked: None,
         has_ended: false,
     };
-    part.store.receive(cargo, &mut inflow, part.work).map_err(io::Error::other)
+    part.store.receive(cargo, &mut inflow, part.work).map_err(|problem| refusal(part, cargo, problem))
+}
+
+/// A source of an earlier version does not turn to a full stream by itself. But it tries again after
+/// a corrupt stream, and is then offered no base.
+fn refusal(part: &Part<'_>, cargo: &Cargo, problem: Problem) -> io::Error {
+    if cargo.base.is_none() || part.work.check().is_err() || !retreat::is_of_store(&problem) {
+        return io::Error::other(problem);
+    }
+    part.store.inbox().note_refusal(cargo.vps, cargo.snapshot.point);
+    io::Error::other(if problem.code == ProblemCode::CorruptStream { problem } else { bad_stream(problem) })
 }
 
 /// A connection that has closed cancels the work, even before the watch has seen it.
@@ -94,8 +108,8 @@ fn spare_bytes(part: &Part<'_>, cargo: &Cargo, estimate: u64) -> Result<u64, Pro
     let estimate = estimate.saturating_add(part.store.overhead(cargo)?);
     let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {
-        let (host, free, need) = (part.shipment.to_host, bytes_in_words(free), bytes_in_words(need));
-        Problem::new(ProblemCode::NoSpace, format!("target {host}: {free} free, about {need} needed"))
+        let (free, need) = (bytes_in_words(free), bytes_in_words(need));
+        Problem::new(ProblemCode::NoSpace, format!("the target has {free} free, about {need} needed"))
     })
 }
 
@@ -183,7 +197,7 @@ impl Read for Inflow<'_> {
 impl Incoming for Inflow<'_> {
     fn approve(&mut self) -> Result<(), Problem> {
         if !self.fill_buf().map_err(failed("read the stream"))?.is_empty() {
-            return Err(Problem::new(ProblemCode::CorruptStream, "the stream goes on after its snapshot"));
+            return Err(bad_stream("it goes on after its snapshot"));
         }
         self.part.check()
     }

@@ -11,6 +11,9 @@ use crate::stores::{Cargo, Guid, Work};
 /// The name of the subvolume that a stream makes, whatever its sender called it.
 pub(super) const NAME: &str = "snapshot";
 
+/// The name of the copy of its base, which lies beside it.
+pub(super) const BASE_NAME: &str = "base";
+
 const START: &[u8; 17] = b"btrfs-stream\0\x01\0\0\0";
 const MAX_COMMAND: u32 = 64 << 10;
 const MAX_PATH: usize = 4_096;
@@ -108,6 +111,9 @@ pub(super) fn pass(
             for (number, value) in &mut attributes {
                 adapt((head.number, *number), value, cargo, base_copy)?;
             }
+            if head.number == CLONE {
+                redirect(&mut attributes, cargo.snapshot.guid);
+            }
             out.write_all(&encode(head.number, &attributes))?;
         } else {
             out.write_all(&head.bytes)?;
@@ -194,13 +200,29 @@ fn adapt(place: (u16, u16), value: &mut Vec<u8>, cargo: &Cargo, base_copy: Optio
         }
         (_, CLONE_PATH) => {
             let mut parts = value.split(|byte| matches!(byte, b'/' | 0));
-            if parts.any(|part| matches!(part, b"" | b"..")) {
+            if MAX_PATH < value.len() || parts.any(|part| matches!(part, b"" | b"..")) {
                 return Err(refuse("it copies from outside its snapshot"));
             }
         }
         _ => {}
     }
     Ok(())
+}
+
+/// Makes a checked clone from the base one from the snapshot itself, by a path that leads to the
+/// copy of the base. btrfs-progs 6.2 finds any other source only by its received UUID, which that
+/// copy may lack, and which other subvolumes may share.
+fn redirect(clone: &mut Attributes, own: Guid) {
+    if clone.iter().all(|(number, value)| *number != CLONE_UUID || *value == own) {
+        return;
+    }
+    for (number, value) in clone {
+        match *number {
+            CLONE_UUID => *value = own.into(),
+            CLONE_PATH => *value = [b"../", BASE_NAME.as_bytes(), b"/", value].concat(),
+            _ => {}
+        }
+    }
 }
 
 fn start(input: &mut dyn BufRead) -> io::Result<()> {
@@ -300,7 +322,7 @@ mod tests {
         let sent = whole(&[opening("../x", OWN, BASE), clone(BASE, "b/c"), clone(OWN, "d")]);
         assert_eq!(
             passed(&sent).unwrap(),
-            whole(&[opening(NAME, OWN, COPY), clone(COPY, "b/c"), clone(OWN, "d")])
+            whole(&[opening(NAME, OWN, COPY), clone(OWN, "../base/b/c"), clone(OWN, "d")])
         );
     }
 
@@ -310,8 +332,7 @@ mod tests {
             let offset = 9_u64.to_le_bytes().into();
             encode(WRITE, &vec![(PATH, path.into()), (FILE_OFFSET, offset), (DATA, vec![7; 200])])
         };
-        let stream =
-            |name, base| whole(&[opening(name, OWN, base), write("a"), clone(base, "b"), write("c")]);
+        let stream = |name, base| whole(&[opening(name, OWN, base), write("a"), clone(OWN, "b"), write("c")]);
         let sent = stream("x", BASE);
         for size in 1..=sent.len() {
             let (mut input, mut paths) = (io::BufReader::with_capacity(size, &*sent), Vec::new());
@@ -340,6 +361,8 @@ mod tests {
             (vec![good(), clone([9; 16], "b")], "builds on another"),
             (vec![good(), clone(BASE, "b/../../c")], "from outside"),
             (vec![good(), clone(OWN, "/c")], "from outside"),
+            (vec![good(), clone(OWN, "../base/c")], "from outside"),
+            (vec![good(), clone(BASE, &"c".repeat(MAX_PATH + 1))], "from outside"),
             (vec![good(), vec![0xff; 10]], "too long"),
         ] {
             let error = passed(&whole(&commands)).unwrap_err().to_string();

@@ -52,6 +52,33 @@ fn a_snapshot_that_was_made_writable_is_no_base() {
 }
 
 #[test]
+fn streams_that_clone_stay_incremental_in_both_directions() {
+    isolated(async {
+        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        a.create(MIB);
+        sh(&format!("cd {}; mkdir log; fallocate -l 8M log/journal", a.volume().display()));
+        // The second and third go forth, and the fourth back to a base that was never received.
+        for (number, from, to) in [(1, &a, &b), (2, &a, &b), (3, &a, &b), (4, &b, &a)] {
+            if number == 4 {
+                b.restore(VPS, 3);
+            }
+            sh(&format!(
+                "cd {}; dd if=/dev/urandom of=log/journal bs=64k count=4 seek={} conv=notrunc,fsync
+                cp --reflink data old{number}; head -c 64k /dev/urandom > new{number}; cp --reflink new{number} same{number}",
+                from.volume().display(),
+                4 * number
+            ));
+            from.snapshot(number);
+            let base = Some(number - 1).filter(|base| 0 < *base);
+            let sent = from.ship(to, &shipment(number, base)).await.unwrap();
+            assert_eq!((sent.base, sent.fallback), (base.map(point), None));
+            assert!(base.is_none() || sent.rate.bytes < MIB as u64, "{:?}", sent.rate);
+            sh(&format!("diff -r {} {}", path_of(&a, number), path_of(&b, number)));
+        }
+    });
+}
+
+#[test]
 fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
     isolated(async {
         sh(
@@ -77,7 +104,7 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
             assert_eq!(streams::copy(&host.client, &backup, |_| {}).await.unwrap().base, base.map(point));
         }
         let list = |pool: &str| {
-            let find = "find . ! -name nested -printf '%p %y %m %U:%G %n %l\\n' | sort; cat data later e/same | cksum";
+            let find = "find . -printf '%p %y %m %U:%G %n %l\\n' | sort; cat data later e/same | cksum";
             sh(&format!("cd /mnt/fs/{pool}/palisade/points/{VPS}-{}; {find}", point(2)))
         };
         assert_eq!(list("backup"), list(POOL));

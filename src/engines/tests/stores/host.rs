@@ -198,6 +198,7 @@ pub(crate) async fn connect(listener: TcpListener) -> (TcpStream, TcpStream) {
     (near, far)
 }
 
+/// A second stream, if one follows, gets a connection of its own.
 pub(crate) async fn ship(
     source: &Client,
     target: &Client,
@@ -208,11 +209,31 @@ pub(crate) async fn ship(
     fn sendable<F: Send>(future: F) -> F {
         future
     }
-    let mut done_bytes = 0;
+    let (mut done_bytes, mut first) = (0, Some(near));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let connect = || {
+        let first = first.take();
+        async move {
+            match first {
+                Some(near) => Ok(near),
+                None => Ok(TcpStream::connect(address).await.unwrap()),
+            }
+        }
+    };
     let sending =
-        sendable(streams::send(source, near, shipment, |progress| done_bytes = progress.done_bytes));
-    let (sent, received) =
-        tokio::join!(sending, sendable(streams::receive(target, far, |_| async { Ok(()) })));
+        sendable(streams::ship(source, connect, shipment, |progress| done_bytes = progress.done_bytes));
+    let receive = |far| sendable(streams::receive(target, far, |_| async { Ok(()) }));
+    let (has_ended, ending) = tokio::sync::oneshot::channel();
+    let receiving = async {
+        let received = receive(far).await;
+        tokio::select! {
+            biased;
+            second = listener.accept() => receive(second.unwrap().0).await,
+            _ = ending => received,
+        }
+    };
+    let (sent, received) = tokio::join!(async { (sending.await, has_ended.send(())).0 }, receiving);
     if let Ok(transfer) = &sent {
         assert_eq!((received, done_bytes), (Ok(()), transfer.resumed_from + transfer.rate.bytes));
     }

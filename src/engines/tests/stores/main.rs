@@ -33,5 +33,7 @@ mod host;
 mod machine;
 mod pools;
 mod rates;
+mod retreats;
+mod subvolumes;
 mod transfers;
 mod volumes;

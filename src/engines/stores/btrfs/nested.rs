@@ -1,0 +1,186 @@
+//! Subvolumes that a guest has made. btrfs leaves them out of a snapshot and puts an empty stub in
+//! their place, so each gets a snapshot of its own, whose files are then reflinked over the stub.
+//!
+//! Every path here is a guest's. It is opened without following a link, and programs get the
+//! descriptor as their input.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs::{File, FileTimes};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::thread;
+
+use log_format::event::{Problem, ProblemCode};
+use rustix::fs::{AtFlags, IFlags, Mode, OFlags, ResolveFlags};
+
+use super::subvolume;
+use crate::problem::{self, quoted};
+use crate::stores::Work;
+use crate::stores::files::{self, failed};
+use crate::stores::program::{command, run, run_raw};
+
+/// Maximum subvolumes in one volume.
+const MAX_NESTED: usize = 1_024;
+/// So many snapshots are taken at once. They share a transaction, which keeps the freeze short.
+const AT_ONCE: usize = 16;
+/// A program's input, as a path.
+const INPUT: &str = "/proc/self/fd/0";
+/// In the folder of a snapshot that is put together: the writable snapshot of the volume.
+pub(super) const WHOLE: &str = "whole";
+/// Beside it: the snapshots of the subvolumes, each named by its number.
+const PARTS: &str = "parts";
+
+/// A subvolume of a guest.
+pub(super) struct Part {
+    number: u64,
+    /// From the volume.
+    path: PathBuf,
+}
+
+/// Takes snapshots of a volume and of all subvolumes in it, in a new subvolume `folder`. Parents come
+/// before their children. If there are none, nothing is made.
+pub(super) fn capture(volume: &Path, folder: &Path, work: &Work) -> Result<Vec<Part>, Problem> {
+    let top = File::open(volume).map_err(failed("open the volume"))?;
+    let (mut waiting, mut parts) = (children(&top, work)?, Vec::new());
+    if waiting.is_empty() {
+        return Ok(parts);
+    }
+    run(subvolume("create").arg(folder), work)?;
+    files::make_folder(&folder.join(PARTS))?;
+    run(subvolume("snapshot").arg(volume).arg(folder.join(WHOLE)), work)?;
+    let own = run(inspect("rootid").arg(volume), work)?;
+    let prefix = locate(own.trim(), volume, work)?;
+    let take = |number: u64| {
+        let path = locate(&number.to_string(), volume, work)?;
+        let path =
+            path.strip_prefix(&prefix).map_err(|_| problem::failed("a subvolume has left the volume"))?;
+        let part = Part { number, path: path.to_owned() };
+        part.capture(&top, folder, work).map_err(|problem| part.blame(&problem)).map(|below| (part, below))
+    };
+    while !waiting.is_empty() {
+        let batch = waiting.split_off(waiting.len().saturating_sub(AT_ONCE));
+        let taken: Vec<_> = thread::scope(|scope| {
+            let threads: Vec<_> = batch.into_iter().map(|number| scope.spawn(move || take(number))).collect();
+            threads.into_iter().map(thread::ScopedJoinHandle::join).collect()
+        });
+        for result in taken {
+            let (part, below) = result.map_err(|_| problem::failed("a snapshot's thread has failed"))??;
+            waiting.extend(below);
+            if MAX_NESTED <= parts.len() + waiting.len() {
+                let detail = format!("the server has more than {MAX_NESTED} subvolumes");
+                return Err(part.blame(&problem::invalid(detail)));
+            }
+            parts.push(part);
+        }
+    }
+    Ok(parts)
+}
+
+/// Makes the parts plain folders of the snapshot [`WHOLE`] in `folder`. The guest runs meanwhile.
+pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &Work) -> Result<(), Problem> {
+    let whole = File::open(folder.join(WHOLE)).map_err(failed("open the snapshot"))?;
+    let mut count = command("du");
+    count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(PARTS));
+    let count = run(&mut count, work)?.split_whitespace().next().and_then(|word| word.parse().ok());
+    let count = count.ok_or_else(|| problem::failed("`du` gives no number of files"))?;
+    pass_inodes(volume, &whole, count, work).map_err(failed("prepare the copies of subvolumes"))?;
+    parts.iter().try_for_each(|part| part.graft(&whole, folder, work).map_err(|problem| part.blame(&problem)))
+}
+
+/// `btrfs send` takes two files for the same if they have one inode number and were made in one
+/// transaction. The snapshot goes on with the same numbers as the volume, so a copy could pass for a
+/// file that the guest makes at that moment. Therefore the volume first uses up the next `count`
+/// numbers, and its transaction is ended.
+fn pass_inodes(volume: &Path, whole: &File, count: u64, work: &Work) -> io::Result<()> {
+    let next = |folder: &File| {
+        let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
+        File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?).metadata().map(|file| file.ino())
+    };
+    let (volume, last) = (File::open(volume)?, next(whole)?.saturating_add(count));
+    while next(&volume)? < last {
+        work.check().map_err(io::Error::other)?;
+    }
+    Ok(rustix::fs::syncfs(volume)?)
+}
+
+impl Part {
+    fn snapshot(&self, folder: &Path) -> PathBuf {
+        folder.join(PARTS).join(self.number.to_string())
+    }
+
+    /// Takes its snapshot, and returns the numbers of its children.
+    fn capture(&self, volume: &File, folder: &Path, work: &Work) -> Result<Vec<u64>, Problem> {
+        let open = beneath(volume, &self.path).map_err(failed("open it"))?;
+        let below = children(&open, work)?;
+        run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), work)?;
+        Ok(below)
+    }
+
+    fn graft(&self, whole: &File, folder: &Path, work: &Work) -> Result<(), Problem> {
+        let source = self.snapshot(folder);
+        let place = self.replace_stub(whole, &source).map_err(failed("make its folder"))?;
+        let mut copy = command("cp");
+        // Unless they are named, attributes that cannot be copied are left out without an error.
+        copy.args(["--archive", "--preserve=xattr", "--reflink=auto", "--no-target-directory"]);
+        run(copy.arg(source).arg(format!("{INPUT}/.")).stdin(place), work).map(drop)
+    }
+
+    /// Puts an empty folder in the place of its stub.
+    fn replace_stub(&self, whole: &File, source: &Path) -> io::Result<File> {
+        let (parent, name) = self.path.parent().zip(self.path.file_name()).ok_or(io::ErrorKind::NotFound)?;
+        let parent = beneath(whole, &Path::new(".").join(parent))?;
+        let before = parent.metadata()?;
+        rustix::fs::unlinkat(&parent, name, AtFlags::REMOVEDIR)?;
+        rustix::fs::mkdirat(&parent, name, Mode::RWXU)?;
+        parent
+            .set_times(FileTimes::new().set_accessed(before.accessed()?).set_modified(before.modified()?))?;
+        let place = beneath(&parent, Path::new(name))?;
+        // New files inherit this flag, and share blocks only with files that agree in it.
+        let no_cow = rustix::fs::ioctl_getflags(File::open(source)?)? & IFlags::NOCOW;
+        rustix::fs::ioctl_setflags(&place, no_cow)?;
+        Ok(place)
+    }
+
+    fn blame(&self, problem: &Problem) -> Problem {
+        let path = quoted(Path::new("/").join(&self.path).display());
+        let remedy = match problem.code == ProblemCode::NoSpace {
+            true => "make room in the pool",
+            false => "move its files into a plain folder",
+        };
+        Problem::new(
+            problem.code,
+            format!("cannot copy the subvolume {path} of the volume; {remedy}: {problem}"),
+        )
+    }
+}
+
+fn beneath(folder: &File, path: &Path) -> io::Result<File> {
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
+    Ok(rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?.into())
+}
+
+fn inspect(verb: &str) -> Command {
+    let mut btrfs = command("btrfs");
+    btrfs.args(["inspect-internal", verb]);
+    btrfs
+}
+
+/// The numbers of the subvolumes whose parent is this one. A name with a line break can add a
+/// number to them, but hide none.
+fn children(parent: &File, work: &Work) -> Result<Vec<u64>, Problem> {
+    let input = parent.try_clone().map_err(failed("open a subvolume"))?;
+    let list = run(subvolume("list").args(["-o", INPUT]).stdin(input), work)?;
+    let number = |line: &str| line.strip_prefix("ID ")?.split_once(" gen ")?.0.parse().ok();
+    Ok(list.lines().filter_map(number).collect::<BTreeSet<_>>().into_iter().collect())
+}
+
+/// The path of a subvolume from the top of the file system that holds `volume`.
+fn locate(number: &str, volume: &Path, work: &Work) -> Result<PathBuf, Problem> {
+    let line = run_raw(inspect("subvolid-resolve").arg(number).arg(volume), work)?;
+    Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).into())
+}

@@ -1,0 +1,61 @@
+//! When a failed incremental stream is followed by a full one. Pure.
+
+use log_format::event::{Problem, ProblemCode};
+
+use crate::stores::{CANCELLED, REFUSED};
+
+/// What a target says when its transfer was cancelled.
+pub(super) const GIVEN_UP: &str = "the target gave the transfer up";
+/// Maximum characters of a store's error in the reason for a full copy.
+const MAX_REASON: usize = 300;
+
+/// Whether a service's problem lies in its store and this stream, so that a full one may work. A
+/// lack of room, a cut, a cancel and bytes that were changed on the way do not.
+///
+/// Hosts of earlier versions tell these apart by their words alone.
+pub(super) fn is_of_store(problem: &Problem) -> bool {
+    let begins = |words| problem.detail.starts_with(words);
+    (problem.code == ProblemCode::EngineFailed && !begins(GIVEN_UP) && !begins(CANCELLED))
+        || (problem.code == ProblemCode::CorruptStream && begins(REFUSED))
+        || problem.code == ProblemCode::Missing
+}
+
+/// The reason for a full copy.
+pub(super) fn reason(problem: &Problem) -> String {
+    format!("the incremental copy failed, sending FULL: {:.MAX_REASON$}", problem.detail)
+}
+
+/// The problem of a full copy that followed a failed incremental one.
+pub(super) fn both(full: &Problem, incremental: &Problem) -> Problem {
+    Problem::new(
+        full.code,
+        format!("{full}; this full copy followed a failed incremental one: {incremental}"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use ProblemCode::{
+        CopyTimeout, CorruptStream, EngineFailed, Fenced, Missing, NoSpace, TargetUnreachable,
+    };
+
+    use super::*;
+
+    #[test]
+    fn the_words_of_released_versions_are_understood() {
+        for (code, detail, expected) in [
+            (EngineFailed, "`btrfs receive` failed (exit status: 1): ERROR: clone: did not find", true),
+            (CorruptStream, "the stream is refused: it builds on another snapshot than was announced", true),
+            (Missing, "the pool has no recovery point 01", true),
+            (EngineFailed, "the target gave the transfer up: its recovery point was removed", false),
+            (EngineFailed, "the order was cancelled", false),
+            (CorruptStream, "stream hash mismatch at 9; discarded, will restart", false),
+            (NoSpace, "`btrfs receive` failed (exit status: 1): No space left on device", false),
+            (TargetUnreachable, "source unreachable: the connection was closed", false),
+            (CopyTimeout, "replication copy timeout", false),
+            (Fenced, "epoch 1 < 2", false),
+        ] {
+            assert_eq!(is_of_store(&Problem::new(code, detail)), expected, "{detail}");
+        }
+    }
+}
