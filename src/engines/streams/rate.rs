@@ -4,13 +4,18 @@ use log_format::event::{Limiter, Rate};
 
 /// Below this, the start of TCP and the round trips hide the speed of the link.
 const ENOUGH_BYTES: u64 = 8 << 20;
+/// After so long they hide nothing any more, however little was sent.
+const ENOUGH_MILLIS: u64 = 5_000;
+/// A small transfer that is over within this time has not even met its limit.
+const AT_ONCE_MILLIS: u64 = 1_000;
 
 /// A link that was busy for so long has shown its speed.
 const ENOUGH_BUSY_MILLIS: u64 = 2_000;
 
 /// Judges a measurement. It ends after a few seconds, so little data means a slow link.
 pub(super) fn of_noise(rate: Rate) -> Rate {
-    let is_slow = rate.limiter == Limiter::TooLittleData && ENOUGH_BUSY_MILLIS <= rate.busy_millis;
+    let busy = if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis };
+    let is_slow = rate.limiter == Limiter::TooLittleData && ENOUGH_BUSY_MILLIS <= busy;
     if is_slow { Rate { limiter: Limiter::Link, ..rate } } else { rate }
 }
 
@@ -37,12 +42,15 @@ impl Reading {
             self.busy_millis.map(|busy| busy.saturating_sub(earlier.busy_millis.unwrap_or(0)).min(millis));
         let starved = self.starved_millis.saturating_sub(earlier.starved_millis);
         let paced = self.paced_millis.saturating_sub(earlier.paced_millis);
+        let is_small = self.bytes < ENOUGH_BYTES;
         let limiter = match busy {
+            _ if is_small && self.millis < AT_ONCE_MILLIS => Limiter::TooLittleData,
             _ if millis < 2 * paced => Limiter::Limit,
-            _ if self.bytes < ENOUGH_BYTES => Limiter::TooLittleData,
+            _ if is_small && self.millis < ENOUGH_MILLIS => Limiter::TooLittleData,
             // Over a long distance even a trickle keeps data in flight.
             _ if millis < 2 * starved => Limiter::Source,
-            None => Limiter::TooLittleData,
+            // The data was ready and did not get away. A slow target looks the same from here.
+            None => Limiter::Link,
             Some(busy) if 7 * millis < 10 * busy => Limiter::Link,
             Some(busy) if starved < millis.saturating_sub(busy + starved + paced) => Limiter::Target,
             Some(_) => Limiter::Source,
@@ -71,6 +79,11 @@ mod tests {
         for (case, bytes, times, limiter) in [
             ("160 KB dripped by a slow source", 160 << 10, [2_080, 4, 2_000, 0], Limiter::TooLittleData),
             ("160 KB at once over 20 Mbps", 160 << 10, [56, 52, 0, 0], Limiter::TooLittleData),
+            ("160 KB at once under a limit", 160 << 10, [90, 4, 0, 80], Limiter::TooLittleData),
+            ("4 MB under a limit", 4 * MIB, [3_400, 40, 0, 3_300], Limiter::Limit),
+            ("4 MB over 2 Mbps", 4 * MIB, [16_800, 16_700, 10, 0], Limiter::Link),
+            ("4 MB from a slow source", 4 * MIB, [16_800, 90, 16_600, 0], Limiter::Source),
+            ("4 MB to a slow target", 4 * MIB, [16_800, 90, 10, 0], Limiter::Target),
             ("16 MB over 20 Mbps", 16 * MIB, [7_045, 6_700, 10, 0], Limiter::Link),
             ("16 MB over 100 Mbps", 16 * MIB, [1_511, 1_462, 10, 0], Limiter::Link),
             ("a slow source nearby", 16 * MIB, [9_000, 300, 8_800, 0], Limiter::Source),
@@ -105,15 +118,22 @@ mod tests {
 
     #[test]
     fn noise_that_keeps_a_link_busy_is_enough_to_judge_it() {
-        for (busy, limiter) in [(4_900, Limiter::Link), (40, Limiter::TooLittleData)] {
-            let rate = reading(MIB, [5_000, busy, 0, 0]).since(Reading::default());
+        for (busy, limiter) in [(3_900, Limiter::Link), (0, Limiter::Link), (40, Limiter::TooLittleData)] {
+            let rate = reading(MIB, [4_000, busy, 0, 0]).since(Reading::default());
             assert_eq!(of_noise(rate).limiter, limiter);
         }
     }
 
     #[test]
-    fn without_the_kernels_counters_neither_link_nor_target_is_blamed() {
-        let blind = Reading { busy_millis: None, ..reading(16 * MIB, [7_000, 0, 0, 0]) };
-        assert_eq!(blind.since(Reading::default()).limiter, Limiter::TooLittleData);
+    fn without_the_kernels_counters_bytes_and_time_decide() {
+        for (bytes, millis, starved, limiter) in [
+            (41 * MIB, 24_000, 30, Limiter::Link),
+            (2 * MIB, 24_000, 30, Limiter::Link),
+            (41 * MIB, 24_000, 23_000, Limiter::Source),
+            (1_020, 12, 0, Limiter::TooLittleData),
+        ] {
+            let blind = Reading { busy_millis: None, ..reading(bytes, [millis, 0, starved, 0]) };
+            assert_eq!(blind.since(Reading::default()).limiter, limiter, "{bytes} in {millis}");
+        }
     }
 }

@@ -162,8 +162,11 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
         Calls::Host => {
             allowed.always(&[NETWORK, HOST, own::HOST]);
             allowed.with(SYS_socket, 0, &[AF_INET, AF_INET6, AF_UNIX])?;
-            let routes = [Argument(0, Eq, AF_NETLINK.into()), Argument(2, Eq, NETLINK_ROUTE.into())];
-            allowed.when(SYS_socket, routes)?;
+            // The second one tells how long the connection of a transfer was busy.
+            for protocol in [NETLINK_ROUTE, NETLINK_SOCK_DIAG] {
+                let netlink = [Argument(0, Eq, AF_NETLINK.into()), Argument(2, Eq, protocol.into())];
+                allowed.when(SYS_socket, netlink)?;
+            }
         }
         Calls::Launcher => allowed.always(&[NETWORK, FIREWALL, LAUNCHER]),
     }
@@ -222,5 +225,17 @@ mod tests {
         assert_eq!(works(|_| Calls::Survey), [true, false, false, true, true]);
         assert_eq!(works(|_| Calls::Firewall), [true, false, true, true, true]);
         assert_eq!(works(|_| Calls::Host), [true, true, false, true, true]);
+    }
+
+    #[test]
+    fn a_host_can_ask_about_its_connections_and_cannot_reach_the_firewall() {
+        use rustix::net::{AddressFamily, SocketType, netlink, socket};
+
+        let tried = std::thread::spawn(|| {
+            assert_eq!(restrict(Calls::Host).unwrap(), Guard::InForce);
+            [netlink::SOCK_DIAG, netlink::NETFILTER]
+                .map(|protocol| socket(AddressFamily::NETLINK, SocketType::DGRAM, Some(protocol)).is_ok())
+        });
+        assert_eq!(tried.join().unwrap(), [true, false]);
     }
 }
