@@ -235,6 +235,7 @@ fn delete(path: &Path) -> Result<(), Problem> {
     if !path.exists() || run(subvolume("delete").arg(path), &work).is_ok() {
         return Ok(());
     }
+    files::refuse_mounts(path)?;
     // Ours lie directly in it, and are found without a walk through all of their files.
     if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE), &work).is_ok() {
         return Ok(());

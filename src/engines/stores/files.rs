@@ -57,10 +57,28 @@ pub(super) fn make_folder(path: &Path) -> Result<(), Problem> {
 /// Removes a file or a folder with all in it, if it is there.
 pub(super) fn remove(path: &Path) -> Result<(), Problem> {
     let is_folder = fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
+    if is_folder {
+        refuse_mounts(path)?;
+    }
     match if is_folder { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.map_err(failed(format_args!("remove {}", path.display()))),
     }
+}
+
+/// Fails if something is mounted on a folder or in it: a removal must not reach into that.
+pub(super) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
+    let table = read_or_empty(Path::new("/proc/self/mounts"))?;
+    let (table, mut own) = (String::from_utf8_lossy(&table), folder.display().to_string());
+    for (plain, escaped) in [("\\", r"\134"), (" ", r"\040"), ("\t", r"\011"), ("\n", r"\012")] {
+        own = own.replace(plain, escaped);
+    }
+    let mut places = table.lines().filter_map(|line| line.split(' ').nth(1));
+    places.find(|place| Path::new(place).starts_with(&own)).map_or(Ok(()), |place| {
+        let detail =
+            format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
+        Err(Problem::new(ProblemCode::EngineFailed, detail))
+    })
 }
 
 /// Renames, and writes the new name to the disk.

@@ -71,6 +71,7 @@ impl Pools {
         let record = Record { name: name.to_owned(), kind, site: site.clone(), is_made: false };
         let mut others = held(&self.records).clone();
         let earlier = others.iter().position(|other| other.name == name).map(|place| others.remove(place));
+        let is_repeated = earlier.is_some();
         match earlier {
             Some(earlier) if earlier.is_made && (earlier.kind, &earlier.site) == (kind, site) => {
                 return Ok(());
@@ -86,12 +87,16 @@ impl Pools {
             Some(earlier) => self.check(&record, &others).and_then(|()| self.site(&earlier).clear())?,
             None => self.check(&record, &others)?,
         }
-        self.save([others.as_slice(), std::slice::from_ref(&record)].concat())?;
         let site = self.site(&record);
+        if !(is_repeated && site.is_unfinished()) {
+            site.check_vacant()?;
+        }
+        self.save([others.as_slice(), std::slice::from_ref(&record)].concat())?;
         match site.prepare(work).and_then(|()| site.open()) {
             Ok(store) => {
                 held(&self.opened).insert(name.to_owned(), store);
-                self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())
+                self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())?;
+                site.finish()
             }
             // A place that existed may hold the pool's own folder now, so its record stays.
             Err(problem) if matches!(record.site, PoolSite::Existing(_)) => Err(problem),

@@ -123,7 +123,10 @@ impl Tree {
     /// Removes the dropped snapshots that were in use at their time.
     pub(super) fn collect(&self) {
         let folder = self.home.join("points");
-        for name in files::names(&folder).unwrap_or_default().iter().filter(|name| name.ends_with(GONE)) {
+        let is_dropped = |name: &&String| {
+            name.split_once('.').is_some_and(|(key, end)| end == GONE && key_of(key).is_some())
+        };
+        for name in files::names(&folder).unwrap_or_default().iter().filter(is_dropped) {
             self.remove_or_leave(&folder.join(name));
         }
     }

@@ -24,6 +24,9 @@ const SYSTEM: &[&str] =
     &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
 /// The loop file, in the pool's own folder.
 const IMAGE: &str = "pool.img";
+/// In the same folder, which was empty before: this file proves that an attempt to make a pool has
+/// put everything there, and has not ended.
+const UNFINISHED: &str = "unfinished";
 /// The folder or dataset that a pool makes for itself in a place that existed.
 const HOME: &str = "palisade";
 
@@ -71,14 +74,50 @@ impl Site<'_> {
         Ok(())
     }
 
+    /// Whether the pool's own folder holds the remains of an attempt to make it.
+    pub(super) fn is_unfinished(&self) -> bool {
+        self.records.join(UNFINISHED).exists()
+    }
+
+    /// Refuses if anything is in the pool's own folder: it may be a pool whose record was lost.
+    pub(super) fn check_vacant(&self) -> Result<(), Problem> {
+        let names = if self.records.exists() { files::names(&self.records)? } else { Vec::new() };
+        let names = names.iter().filter(|name| *name != "lost+found");
+        let (found, remedy) = match names.max_by_key(|name| [IMAGE, HOME].contains(&name.as_str())) {
+            Some(name) => (
+                self.records.join(name).display().to_string(),
+                format!("move {} away", self.records.display()),
+            ),
+            // A zpool stays imported when its file is moved.
+            None if self.has_zpool()? => {
+                (format!("the zpool {}", self.zpool()), format!("run `zpool export {}`", self.zpool()))
+            }
+            None => return Ok(()),
+        };
+        Err(invalid(format!(
+            "{found} exists, but pools.json lists no such pool. It may hold servers and backups, so it is left \
+             as it is. Put the old pools.json back and restart the engine service, or give the new pool \
+             another name with `--name`, or {remedy}"
+        )))
+    }
+
+    /// Ends an attempt whose pool is listed now.
+    pub(super) fn finish(&self) -> Result<(), Problem> {
+        files::remove(&self.records.join(UNFINISHED))
+    }
+
     /// Prepares the place. It holds nothing yet but what an earlier attempt left.
     pub(super) fn prepare(&self, work: &Work) -> Result<(), Problem> {
-        files::make_folder(&self.records)?;
-        if let PoolSite::Loop(bytes) = self.record.site {
+        if let PoolSite::Loop(_) = self.record.site {
             self.clear()?;
-            files::make_folder(&self.records)?;
+        }
+        files::make_folder(&self.records)?;
+        let mark = self.records.join(UNFINISHED);
+        let marked = File::create(&mark).and_then(|_| File::open(&self.records)?.sync_all());
+        marked.map_err(failed(format_args!("make {}", mark.display())))?;
+        if let PoolSite::Loop(bytes) = self.record.site {
             let image = self.records.join(IMAGE);
-            let made = File::create(&image).and_then(|file| file.set_len(bytes));
+            let made = File::create_new(&image).and_then(|file| file.set_len(bytes));
             made.map_err(failed(format_args!("make {}", image.display())))?;
             let zpool = self.zpool();
             let (program, arguments) = match self.record.kind {
@@ -95,17 +134,26 @@ impl Site<'_> {
         }
     }
 
-    /// Removes what a failed attempt left in the service's folder.
+    /// Removes what a failed attempt left in the service's folder, and refuses anything else.
     pub(super) fn clear(&self) -> Result<(), Problem> {
+        if !self.is_unfinished() {
+            return self.check_vacant();
+        }
         let (work, mount) = (Work::default(), self.records.join("mount"));
         if files::is_mounted(&mount) {
             run(command("umount").arg(mount), &work)?;
         }
-        let is_zpool = matches!((self.record.kind, &self.record.site), (StoreKind::Zfs, PoolSite::Loop(_)));
-        if is_zpool && zfs::exists(&self.zpool())? {
+        if self.has_zpool()? {
             run(command("zpool").args(["destroy", &self.zpool()]), &work)?;
         }
-        files::remove(&self.records)
+        // The proof goes last.
+        ["mount", IMAGE, HOME, UNFINISHED].iter().try_for_each(|name| files::remove(&self.records.join(name)))
+    }
+
+    /// Whether this is a pool of ZFS in a loop file, and a zpool of its name is imported.
+    fn has_zpool(&self) -> Result<bool, Problem> {
+        let is_zpool = matches!((self.record.kind, &self.record.site), (StoreKind::Zfs, PoolSite::Loop(_)));
+        Ok(is_zpool && zfs::exists(&self.zpool())?)
     }
 
     pub(super) fn open(&self) -> Result<Arc<dyn VolumeStore>, Problem> {

@@ -6,8 +6,10 @@ use engines::stores::{Pools, Work};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 use projections::plan::orders::{Answer, Order};
 
-use crate::host::{Host, POOL};
+use crate::host::{Host, MIB, POOL, VPS};
 use crate::machine::{isolated, isolated_with_zfs, sh};
+
+for_every_store!(a_pool_that_is_not_listed_is_never_erased);
 
 fn existing(place: &str) -> PoolSite {
     PoolSite::Existing(place.to_owned())
@@ -68,6 +70,73 @@ fn a_pool_is_refused_where_it_could_do_harm() {
             survey,
             [("folder".into(), "/mnt/good".into(), None), ("dataset".into(), "tank".into(), None)]
         );
+    });
+}
+
+async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
+    let own = PoolSite::Loop(256 << 20);
+    let host = Host::new("a", kind, &own);
+    let (data, folder) = (host.create(MIB), host.client.directory().display().to_string());
+    let make = |kind, site: &PoolSite| {
+        Pools::open(host.client.directory()).unwrap().make(POOL, kind, site, &Work::default())
+    };
+    sh(&format!("cp {folder}/pools.json /mnt/listed; mkdir /mnt/empty"));
+    // The list is lost, or is one from before the pool was finished.
+    for list in ["true", "sed s/true/false/ /mnt/listed"] {
+        for (kind, site) in [
+            (kind, own.clone()),
+            (StoreKind::Btrfs, PoolSite::Loop(128 << 20)),
+            (StoreKind::Qcow2, PoolSite::Default),
+            (StoreKind::Qcow2, existing("/mnt/empty")),
+        ] {
+            sh(&format!("{list} > {folder}/pools.json"));
+            let problem = make(kind, &site).unwrap_err();
+            assert!(problem.detail.starts_with(&format!("{folder}/pools/main/pool.img exists")), "{problem}");
+        }
+    }
+    if kind == StoreKind::Zfs {
+        sh(&format!("cd {folder}; rm pools.json; mv pools/main /mnt/away"));
+        assert!(make(kind, &own).unwrap_err().detail.contains("zpool export"));
+        sh(&format!("mv /mnt/away {folder}/pools/main"));
+    }
+    sh(&format!("cp /mnt/listed {folder}/pools.json"));
+    let (_, volume) = Pools::open(host.client.directory()).unwrap().find_volume(VPS).unwrap().unwrap();
+    assert!(host.read(&volume) == data);
+}
+
+#[test]
+fn only_the_remains_of_an_attempt_are_cleared() {
+    isolated(async {
+        let host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
+        let folder = host.client.directory().display().to_string();
+        let make = |site: &PoolSite| {
+            Pools::open(host.client.directory()).unwrap().make(POOL, StoreKind::Qcow2, site, &Work::default())
+        };
+        sh(&format!("cd {folder}; sed s/true/false/ pools.json > /mnt/begun; rm pools.json"));
+        let problem = make(&PoolSite::Default).unwrap_err();
+        assert!(problem.detail.starts_with(&format!("{folder}/pools/main/palisade exists")), "{problem}");
+
+        // As a service leaves it that is killed before the pool is listed.
+        sh(&format!("cd {folder}; cp /mnt/begun pools.json; touch pools/main/unfinished"));
+        make(&PoolSite::Loop(128 << 20)).unwrap();
+        assert_eq!(sh(&format!("ls {folder}/pools/main")), "mount\npool.img");
+    });
+}
+
+#[test]
+fn a_wipe_does_not_reach_into_what_is_mounted_in_a_volume() {
+    isolated(async {
+        sh("cd /mnt; truncate -s 128M disk; mkfs.btrfs -q disk; mkdir fs; mount disk fs");
+        sh("cd /mnt/fs; btrfs subvolume create theirs; echo kept > theirs/file");
+        for (name, kind) in [("a", StoreKind::Btrfs), ("b c", StoreKind::Qcow2)] {
+            let host = Host::new(name, kind, &PoolSite::Loop(256 << 20));
+            let draft = host.store.draft(VPS, None, &Work::default()).unwrap().display().to_string();
+            let own = if kind == StoreKind::Btrfs { "btrfs subvolume create" } else { "mkdir" };
+            sh(&format!("cd '{draft}'; {own} own; mkdir other; mount --bind /mnt/fs other"));
+            assert!(host.store.wipe(VPS).unwrap_err().detail.contains("/other; unmount it"));
+            assert_eq!(sh(&format!("umount '{draft}/other'; cat /mnt/fs/theirs/file")), "kept");
+            host.store.wipe(VPS).unwrap();
+        }
     });
 }
 
