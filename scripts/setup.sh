@@ -3,6 +3,7 @@
 #   scripts/setup.sh build    what `make demo` needs
 #   scripts/setup.sh demo     what the demo needs beside that for its virtual server
 #   scripts/setup.sh test     that, and what `make test` needs
+#   scripts/setup.sh hosting  what `make test-hosting` needs beside that
 #   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -88,6 +89,35 @@ need_guest_kernel() {
     rm -rf $folder/package
 }
 
+# QEMU 10, as Debian 13 has it, for scripts/with-qemu-10.sh. It is unpacked from the backports for Debian 12, with the
+# libraries that this machine lacks. Nothing is installed, and apt's own lists stay as they are.
+need_qemu_10() {
+    local folder=$PWD/target/tools/qemu-10 options package program
+    [ -x "$folder/bin/qemu-system-x86_64" ] && return
+    say "fetching QEMU 10 (about 25 MB) from bookworm-backports into target/tools/qemu-10"
+    rm -rf "$folder"
+    mkdir -p "$folder"/{apt/lists/partial,apt/archives/partial,root,bin}
+    printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian %s main\n' \
+        bookworm bookworm-backports >"$folder/apt/sources.list"
+    options=(-qq -o "Dir::Etc::SourceList=$folder/apt/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$folder/apt"
+        -o "Dir::State::Lists=$folder/apt/lists" -o Debug::NoLocking=true -o "APT::Sandbox::User=$(id -un)")
+    apt-get "${options[@]}" update
+    apt-get "${options[@]}" install -y --download-only --reinstall --no-install-recommends -t bookworm-backports \
+        qemu-system-x86 qemu-system-common qemu-system-data qemu-utils seabios >/dev/null
+    for package in "$folder"/apt/archives/*.deb; do dpkg -x "$package" "$folder/root"; done
+    rm -rf "$folder/apt"
+    # QEMU finds its modules beside itself, but not its firmware.
+    for program in qemu-img qemu-io qemu-system-x86_64; do
+        cat >"$folder/bin/$program" <<'WRAPPER'
+#!/bin/sh
+usr=${0%/*}/../root/usr program=${0##*/}
+[ "$program" != qemu-system-x86_64 ] || set -- -L "$usr/share/qemu" -L "$usr/share/seabios" "$@"
+LD_LIBRARY_PATH=$usr/lib/x86_64-linux-gnu exec "$usr/bin/$program" "$@"
+WRAPPER
+        chmod +x "$folder/bin/$program"
+    done
+}
+
 need_rust
 need_node
 case "${1:-build}" in
@@ -119,12 +149,15 @@ test)
     need_python_tool schemathesis 4.32.5
     need_python_tool aiosmtpd 1.4.6
     ;;
+hosting)
+    need_qemu_10
+    ;;
 package)
     need_packages dpkg-dev xz-utils
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, demo, test or package)"
+    say "unknown: $1 (build, demo, test, hosting or package)"
     exit 2
     ;;
 esac
