@@ -7,7 +7,8 @@ use log_format::event::{Lack, Mac, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
 use projections::plan::orders::{self, Card, Contents, Definition, Password};
 
-use crate::network::SipProbe;
+use crate::network::netlink::Link;
+use crate::network::sip::SipProbe;
 use crate::process::millis;
 use crate::stores::{VolumeStore, Work};
 use crate::user::User;
@@ -48,10 +49,29 @@ pub(crate) struct Load {
     pub(crate) processes: Vec<orders::Process>,
 }
 
+/// What the engine shows of a running server.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct State {
+    /// The address that its card really has.
+    pub(crate) mac: Option<Mac>,
+    pub(crate) pause: Option<Pause>,
+}
+
+/// Why a machine stands still.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pause {
+    /// A write to its disk found no room.
+    Write,
+    Other,
+}
+
 /// One kind of virtual server.
 pub(crate) trait VpsEngine: Send + Sync {
     /// What the host lacks for it.
     fn lack(&self) -> Option<Lack>;
+
+    /// Refuses a server that this host's processor cannot run.
+    fn admit(&self, definition: &Definition) -> Result<(), Problem>;
 
     /// Puts all that a server needs to run into a draft.
     fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem>;
@@ -81,8 +101,14 @@ pub(crate) trait VpsEngine: Send + Sync {
 
 /// One run of a virtual server. It never means a later one.
 pub(crate) trait Guest: Send + Sync {
-    /// The address that its card really has.
-    fn mac(&self) -> Option<Mac>;
+    /// A machine that does not answer within a few seconds shows nothing.
+    fn state(&self) -> State;
+
+    /// The host's end of its card, among the host's interfaces.
+    fn port<'a>(&self, links: &'a [Link]) -> Result<Option<&'a Link>, Problem>;
+
+    /// Continues it, if it is paused.
+    fn resume(&self) -> Result<(), Problem>;
 
     /// Tells the neighbours where its addresses are.
     fn announce(&self) -> Result<(), Problem>;
@@ -101,11 +127,17 @@ pub(crate) trait Guest: Send + Sync {
     /// A probe for a server whose card leads nowhere; `None`: nothing can reach it.
     fn sip_probe(&self, card: Option<&Card>) -> Result<Option<SipProbe>, Problem>;
 
+    /// A probe for a server on its bridge, if something can reach it.
+    fn live_probe(&self, card: Option<&Card>) -> Option<SipProbe>;
+
+    /// The processor time that it has used since its start.
+    fn processor_time(&self) -> Option<Duration>;
+
     /// Measures for a moment. On a busy host that can take long.
     fn load(&self) -> Load;
 
-    /// Lets it run on, if an earlier service left it frozen.
-    fn thaw(&self);
+    /// Undoes what an earlier service left of a snapshot: a freeze, or files that it holds open.
+    fn recover(&self);
 
     /// Asks it to end, and kills it after the grace period.
     fn stop(&self, grace: Duration) -> Result<Stop, Problem> {

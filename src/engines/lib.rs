@@ -25,6 +25,7 @@ pub mod virtualization;
 mod wire;
 
 pub use client::Client;
+pub use network::bridges::{BridgeView, Interface, look_for_bridge};
 pub use service::{Lifetime, serve, stop_servers};
 pub use spawn::{spawn, spawn_child};
 pub use user::User;

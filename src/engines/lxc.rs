@@ -23,8 +23,10 @@ use projections::plan::orders::{Card, Definition};
 
 use self::cgroup::Cgroups;
 use self::launch::Launch;
-use crate::engine::{Filling, Guest, KILL_LIMIT, Load, Place, VpsEngine};
-use crate::network::{self, SipProbe};
+use crate::engine::{Filling, Guest, KILL_LIMIT, Load, Place, State, VpsEngine};
+use crate::network::netlink::Link;
+use crate::network::sip::SipProbe;
+use crate::network::{self, ports};
 use crate::problem::{Doing, failed, invalid, lack_of};
 use crate::process::{Process, wait_for};
 use crate::stores::{VolumeStore, Work, program};
@@ -45,6 +47,10 @@ struct Container {
 impl VpsEngine for Lxc {
     fn lack(&self) -> Option<Lack> {
         lack_of(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
+    }
+
+    fn admit(&self, _: &Definition) -> Result<(), Problem> {
+        Ok(())
     }
 
     fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
@@ -174,8 +180,17 @@ fn expects(init: &Process, signal: i32) -> bool {
 }
 
 impl Guest for Container {
-    fn mac(&self) -> Option<Mac> {
-        self.in_network(network::card_mac).ok()
+    fn state(&self) -> State {
+        State { mac: self.in_network(network::card_mac).ok(), pause: None }
+    }
+
+    fn port<'a>(&self, links: &'a [Link]) -> Result<Option<&'a Link>, Problem> {
+        let init = self.init().ok_or_else(|| failed("the container has ended"))?;
+        ports::leading_to(links, &init.network().doing("find the container's network")?)
+    }
+
+    fn resume(&self) -> Result<(), Problem> {
+        Ok(())
     }
 
     fn announce(&self) -> Result<(), Problem> {
@@ -199,7 +214,7 @@ impl Guest for Container {
         let has_ended = wait_for(KILL_LIMIT, || {
             if let Some(init) = self.init() {
                 init.kill();
-                self.thaw();
+                self.recover();
             }
             self.monitor.has_ended()
         });
@@ -226,11 +241,20 @@ impl Guest for Container {
         probe.map(Some)
     }
 
+    /// From inside, so that the host's sensor sees nothing.
+    fn live_probe(&self, card: Option<&Card>) -> Option<SipProbe> {
+        self.in_network(|| SipProbe::new(card)).ok()
+    }
+
+    fn processor_time(&self) -> Option<Duration> {
+        self.cgroups()?.processor_time()
+    }
+
     fn load(&self) -> Load {
         self.cgroups().map(|cgroups| cgroups.load()).unwrap_or_default()
     }
 
-    fn thaw(&self) {
+    fn recover(&self) {
         if let Some(cgroups) = self.cgroups() {
             cgroups.thaw();
         }

@@ -112,14 +112,18 @@ impl Process {
         self.signal(Signal::KILL.as_raw());
     }
 
+    /// Its network namespace.
+    pub(crate) fn network(&self) -> io::Result<File> {
+        File::open(self.path("ns/net"))
+    }
+
     /// Does something in its network namespace. Sockets that are made there stay there.
     pub(crate) fn in_network<T: Send>(
         &self,
         work: impl FnOnce() -> Result<T, Problem> + Send,
     ) -> Result<T, Problem> {
         let enter = || -> io::Result<()> {
-            let namespace = File::open(self.path("ns/net"))?;
-            Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
+            Ok(move_into_link_name_space(self.network()?.as_fd(), Some(LinkNameSpaceType::Network))?)
         };
         let inside = || enter().doing("enter the server's network").and_then(|()| work());
         thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))

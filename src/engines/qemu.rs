@@ -6,6 +6,7 @@
 //! ```
 //! QEMU opens its files as root, and gives up root before the guest runs.
 
+mod boot;
 mod copy;
 mod image;
 mod qmp;
@@ -14,7 +15,6 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use data_encoding::HEXLOWER;
 use ipnet::IpNet;
 use log_format::event::{Lack, Mac, Problem, Virtualization};
 use log_format::ids::PointId;
@@ -23,10 +23,12 @@ use serde_json::{Value, json};
 
 use self::image::{INITRD, KERNEL};
 use self::qmp::Qmp;
-use crate::engine::{FIRST_ID, Filling, Guest, IDS, KILL_LIMIT, Load, Place, VpsEngine};
-use crate::network::{self, SipProbe};
+use crate::engine::{FIRST_ID, Filling, Guest, IDS, KILL_LIMIT, Load, Pause, Place, State, VpsEngine};
+use crate::network::netlink::{self, Link};
+use crate::network::sip::SipProbe;
+use crate::network::{self, ports};
 use crate::problem::{Doing, failed, invalid, lack_of, missing};
-use crate::process::{Process, wait_for};
+use crate::process::{Process, TICK_MILLIS, wait_for};
 use crate::stores::{DISK, VolumeStore, Work, program};
 use crate::virtualization;
 
@@ -51,6 +53,10 @@ impl VpsEngine for Qemu {
         lack_of(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
     }
 
+    fn admit(&self, definition: &Definition) -> Result<(), Problem> {
+        processor(definition).map(drop)
+    }
+
     fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
         image::fill(draft, filling, work)
     }
@@ -65,9 +71,7 @@ impl VpsEngine for Qemu {
         self.clean_up(place);
         if let Some(Card { bridge: Some(bridge), .. }) = &definition.card {
             // Plugged in before the start, so that a killed service leaves no machine without it.
-            std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
-            network::ip(&format!("tuntap add dev {} mode tap", tap(place)))?;
-            network::ip(&format!("link set dev {} master {bridge} up", tap(place)))?;
+            make_port(place, bridge).inspect_err(|_| self.clean_up(place))?;
         }
         program::run(&mut command, &Work::default()).inspect_err(|_| self.clean_up(place))?;
         self.find(place).ok_or_else(|| failed("QEMU ended at once"))
@@ -85,6 +89,8 @@ impl VpsEngine for Qemu {
         work: &Work,
     ) -> Result<(), Problem> {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
+        // The store looks at its room first.
+        Machine::find(place).inspect(|machine| machine.recover());
         let mut copy_disk = |target: &Path| copy::disk(place, &volume.join(DISK), target, work);
         store.snapshot(place.vps, point, Some(&mut copy_disk), work)
     }
@@ -100,10 +106,17 @@ impl VpsEngine for Qemu {
     }
 }
 
-/// The host's end of the card. An interface's name has 15 characters.
+/// The host's end of the card.
 fn tap(place: &Place) -> String {
-    let hash = ring::digest::digest(&ring::digest::SHA256, place.name.as_bytes());
-    format!("vps{:.12}", HEXLOWER.encode(hash.as_ref()))
+    ports::tap_name(&place.name)
+}
+
+fn make_port(place: &Place, bridge: &str) -> Result<(), Problem> {
+    std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
+    network::ip(&format!("tuntap add dev {} mode tap", tap(place)))?;
+    let links = netlink::links().doing("look for the machine's port")?;
+    let port = ports::named(&links, &tap(place)).ok_or_else(|| failed("the machine's port has gone"))?;
+    ports::plug(&links, port, bridge)
 }
 
 fn command(place: &Place, definition: &Definition, volume: &Path) -> Result<Command, Problem> {
@@ -191,18 +204,62 @@ impl Machine {
         Some(Self { place: place.clone(), process })
     }
 
-    fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
+    fn connect(&self) -> Result<Qmp, Problem> {
         // The socket may be that of a later run.
         if self.process.has_ended() {
             return Err(failed("the machine has ended"));
         }
-        Qmp::connect(&self.place.folder, QUICK_ANSWER)?.ask(command, arguments)
+        Qmp::connect(&self.place.folder, QUICK_ANSWER)
+    }
+
+    fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
+        self.connect()?.ask(command, arguments)
     }
 }
 
+/// QEMU's name for the state of a machine.
+fn status(qmp: &mut Qmp) -> Result<String, Problem> {
+    Ok(qmp
+        .ask("query-status", json!({}))?
+        .get("status")
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+        .to_owned())
+}
+
 impl Guest for Machine {
-    fn mac(&self) -> Option<Mac> {
-        self.ask("query-rx-filter", json!({})).ok()?.pointer("/0/main-mac")?.as_str()?.parse().ok()
+    fn state(&self) -> State {
+        let read = || {
+            let mut qmp = self.connect().ok()?;
+            let pause = match status(&mut qmp).ok()?.as_str() {
+                "running" | "prelaunch" | "shutdown" => None,
+                "io-error" => Some(Pause::Write),
+                _ => Some(Pause::Other),
+            };
+            let filters = qmp.ask("query-rx-filter", json!({})).unwrap_or_default();
+            let mac = filters.pointer("/0/main-mac").and_then(|mac| mac.as_str()?.parse().ok());
+            Some(State { mac, pause })
+        };
+        read().unwrap_or_default()
+    }
+
+    fn port<'a>(&self, links: &'a [Link]) -> Result<Option<&'a Link>, Problem> {
+        if self.has_ended() {
+            return Err(failed("the machine has ended"));
+        }
+        Ok(ports::named(links, &tap(&self.place)))
+    }
+
+    fn resume(&self) -> Result<(), Problem> {
+        let mut qmp = self.connect()?;
+        match status(&mut qmp)?.as_str() {
+            "running" => Ok(()),
+            "io-error" | "paused" => qmp.ask("cont", json!({})).map(drop),
+            "suspended" => qmp.ask("system_wakeup", json!({})).map(drop),
+            other => {
+                Err(failed(format!("QEMU has halted the machine ({other}); stop it and start it again")))
+            }
+        }
     }
 
     fn announce(&self) -> Result<(), Problem> {
@@ -217,6 +274,8 @@ impl Guest for Machine {
 
     fn shut_down(&self, grace: Duration) -> bool {
         let start = Instant::now();
+        // A paused guest does not see the power button.
+        let _killed_in_the_end = self.resume();
         while start.elapsed() < grace && !self.has_ended() {
             let _ended_or_busy = self.ask("system_powerdown", json!({}));
             wait_for(BETWEEN_PRESSES.min(grace.saturating_sub(start.elapsed())), || self.has_ended());
@@ -243,9 +302,19 @@ impl Guest for Machine {
         card.map(|card| self.process.in_network(|| probe(card))).transpose()
     }
 
+    fn live_probe(&self, card: Option<&Card>) -> Option<SipProbe> {
+        SipProbe::new(Some(card?)).ok()
+    }
+
+    fn processor_time(&self) -> Option<Duration> {
+        Some(Duration::from_millis(self.process.stat()?.cpu_ticks * TICK_MILLIS))
+    }
+
     fn load(&self) -> Load {
         Load { memory_bytes: self.process.resident_bytes(), processes: Vec::new() }
     }
 
-    fn thaw(&self) {}
+    fn recover(&self) {
+        let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.take_back_files());
+    }
 }

@@ -8,9 +8,12 @@
 mod checks;
 mod connection;
 mod fences;
+mod fitness;
 pub(crate) mod folder;
+mod health;
 mod leases;
 mod orders;
+mod trials;
 mod turns;
 mod usage;
 mod watchdog;
@@ -201,8 +204,9 @@ impl Places {
     fn recover(&self) {
         for place in self.all() {
             let Some(guest) = guest(&place) else { continue };
-            guest.thaw();
-            if orders::is_trial(&place)
+            guest.recover();
+            health::recover(&place);
+            if trials::is_trial(&place)
                 && let Err(problem) = guest.kill()
             {
                 tracing::warn!(vps = %place.vps, "cannot end a trial: {problem}");

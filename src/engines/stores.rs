@@ -36,6 +36,9 @@ pub use work::Work;
 /// are no folders.
 pub const DISK: &str = "disk.qcow2";
 
+/// A pool with less room than this counts as full.
+pub(crate) const SPARE_BYTES: u64 = 16 << 20;
+
 /// Makes a new qcow2 file at this path that holds the disk of a running machine at one instant.
 pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
 

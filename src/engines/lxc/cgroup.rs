@@ -109,6 +109,14 @@ impl<'a> Cgroups<'a> {
         }
     }
 
+    pub(super) fn processor_time(&self) -> Option<Duration> {
+        let read = |controller, file| fs::read_to_string(self.folder(controller)?.join(file)).ok();
+        let v2 =
+            || read("", "cpu.stat")?.lines().find_map(|line| line.strip_prefix("usage_usec ")?.parse().ok());
+        let v1 = || read("cpuacct", "cpuacct.usage")?.trim().parse().ok();
+        v2().map(Duration::from_micros).or_else(|| v1().map(Duration::from_nanos))
+    }
+
     pub(super) fn load(&self) -> Load {
         let v1 = self.folder("memory").map(|folder| (folder, "memory.usage_in_bytes"));
         let Some((folder, file)) = v1.or_else(|| Some((self.folder("")?, "memory.current"))) else {

@@ -97,7 +97,7 @@ fn end_job(connect: &impl Fn() -> Result<Qmp, Problem>) -> Result<(), Problem> {
     if nodes.as_array().into_iter().flatten().any(|node| node.get("node-name") == Some(&json!(COPY))) {
         ask("blockdev-del", json!({"node-name": COPY}))?;
     }
-    Ok(())
+    connect()?.take_back_files()
 }
 
 fn job(qmp: &mut Qmp) -> Result<Option<Value>, Problem> {

@@ -8,6 +8,7 @@ use std::path::Path;
 use log_format::event::Problem;
 use projections::plan::orders::Contents;
 
+use super::boot;
 use crate::engine::Filling;
 use crate::problem::{Doing, invalid, quoted};
 use crate::records;
@@ -39,7 +40,13 @@ pub(super) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(
         Contents::Image(path) => import(Path::new(path), draft, filling, work)?,
         Contents::Point { .. } => {}
     }
-    check(draft).map(drop)
+    let has_kernel = check(draft)?;
+    // A snapshot is restored whatever it holds.
+    if has_kernel || matches!(filling.contents, Contents::Point { .. }) {
+        Ok(())
+    } else {
+        boot::check(draft, work)
+    }
 }
 
 fn import(path: &Path, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {

@@ -2,30 +2,21 @@
 
 use std::fs;
 use std::sync::Arc;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use log_format::event::{EngineKind, Mac, Problem, Survey};
 use log_format::ids::PointId;
 use projections::plan::orders::{Answer, Card, Contents, Definition, Fence, Order, Running};
 
+use super::trials::{end_trial, is_trial};
 use super::turns::{Lane, Turn};
-use super::{ENGINES, Service, checks, clean_up, engine, folder, guest};
-use crate::engine::{Filling, Guest, Place};
+use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
+use crate::engine::{Filling, Guest};
 use crate::images::catalogue;
-use crate::problem::{Doing, failed, invalid, missing, quoted};
+use crate::network::bridges;
+use crate::problem::{Doing, invalid, missing, quoted};
 use crate::stores::{Pools, Work};
-use crate::{network, records, virtualization};
-
-/// This file marks a server that runs for [`Order::Try`].
-const TRIAL: &str = "trial";
-/// A server that answers SIP must still stay up for so long.
-const SHORTEST_TRIAL: Duration = Duration::from_secs(1);
-const BETWEEN_PROBES: Duration = Duration::from_millis(200);
-
-pub(super) fn is_trial(place: &Place) -> bool {
-    place.folder.join(TRIAL).exists()
-}
+use crate::{records, virtualization};
 
 impl Service {
     pub(super) fn carry_out(self: &Arc<Self>, order: Order, work: &Work) -> Result<Answer, Problem> {
@@ -36,9 +27,10 @@ impl Service {
             Order::Observe => Ok(Answer::Running(self.observe())),
             Order::Space => Ok(Answer::Space(self.pools.space())),
             Order::Inspect(vps) => self.inspect(vps).map(Answer::Usage),
-            Order::Points { .. } | Order::Measure { .. } | Order::Check(_) | Order::Probe(..) => {
-                Err(invalid("the engine service does not know this order"))
-            }
+            Order::Points { vps, pool } => self.points(vps, &pool).map(Answer::Points),
+            Order::Measure { vps, pool, point } => self.weigh(vps, &pool, point, work).map(Answer::Bytes),
+            Order::Check(needs) => self.check(&needs, work).map(done),
+            Order::Probe(vps, card) => Ok(Answer::Tried { answers_sip: self.probe(vps, card.as_ref()) }),
             Order::MakePool { name, kind, site } => {
                 self.pools.make(&name, kind, &site, work).map(|()| Answer::Survey(self.survey()))
             }
@@ -81,16 +73,8 @@ impl Service {
         }
     }
 
-    fn observe(&self) -> Vec<Running> {
-        let running = |place: &Place| {
-            let guest = guest(place).filter(|_| !is_trial(place))?;
-            Some(Running { vps: place.vps, mac: guest.mac(), is_impaired: false })
-        };
-        self.places.all().iter().filter_map(running).collect()
-    }
-
     /// Waits for an order's turn. A later epoch may have come meanwhile.
-    fn turn(&self, fence: Fence, lane: Lane, work: &Work) -> Result<Turn<'_>, Problem> {
+    pub(super) fn turn(&self, fence: Fence, lane: Lane, work: &Work) -> Result<Turn<'_>, Problem> {
         self.fences.admit(fence)?;
         let turn = self.turns.take(fence.vps, lane, work)?;
         self.fences.admit(fence).map(|_| turn)
@@ -105,12 +89,13 @@ impl Service {
     ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
         let _turn = self.turn(fence, Lane::Volume, work)?;
-        if self.pools.find_volume(vps)?.is_some() {
+        if let Some((_, folder)) = self.pools.find_volume(vps)? {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
                 return Ok(());
             }
             return Err(invalid(format!(
-                "{vps} has a volume here already, of an earlier epoch or in another pool"
+                "{vps} has a volume here already, of an earlier epoch or in another pool: {}",
+                folder.display()
             )));
         }
         self.fences.note_volume(fence, Some(pool))?;
@@ -118,13 +103,17 @@ impl Service {
             Contents::Point { of, point } => Some((*of, *point)),
             Contents::Template(_) | Contents::Image(_) => None,
         };
-        let made = store.draft(vps, from, work).and_then(|draft| {
+        let draft = store.draft(vps, from, work);
+        // A store refuses a draft beside a finished volume, which is then not this order's.
+        let is_own = draft.is_ok() || store.volume(vps) == Ok(None);
+        let made = draft.and_then(|draft| {
             engine(store.kind().engine()).fill(&draft, filling, work)?;
             work.check()?;
             self.fences.admit(fence)?;
             store.finish(vps)
         });
         if made.is_err()
+            && is_own
             && let Err(problem) = store.wipe(vps)
         {
             tracing::warn!(%vps, "cannot remove a draft: {problem}");
@@ -139,51 +128,41 @@ impl Service {
         if is_trial(&place) {
             end_trial(&place)?;
         }
-        let guest = guest(&place).map_or_else(|| self.boot(&place, definition), Ok)?;
+        let guest = match guest(&place) {
+            Some(guest) => self.mend(&place, guest.as_ref(), definition).map(|()| guest)?,
+            None => self.boot(fence, definition)?,
+        };
         if definition.card.is_some()
             && let Err(problem) = guest.announce()
         {
             tracing::warn!(vps = %fence.vps, "cannot announce a server: {problem}");
         }
-        Ok(Running { vps: fence.vps, mac: guest.mac(), is_impaired: false })
+        Ok(health::look(&place, guest.as_ref()))
     }
 
-    fn boot(&self, place: &Place, definition: &Definition) -> Result<Box<dyn Guest>, Problem> {
-        let (store, pool) = (self.pools.get(&definition.pool)?, quoted(&definition.pool));
-        if store.kind().engine() != definition.engine {
-            return Err(invalid(format!("the pool {pool} keeps volumes of the other engine")));
+    pub(super) fn boot(&self, fence: Fence, definition: &Definition) -> Result<Box<dyn Guest>, Problem> {
+        let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
+        let bridged = match &definition.card {
+            Some(card @ Card { bridge: Some(bridge), .. }) => Some((bridge, card)),
+            Some(_) | None => None,
+        };
+        // A host asks again and again while a bridge is missing, and a store may start programs.
+        bridged.map_or(Ok(()), |(bridge, card)| bridges::check(bridge, card))?;
+        let pool = quoted(&definition.pool);
+        let no_volume = || missing(format!("{} has no volume in the pool {pool}", place.vps));
+        let volume = store.volume(place.vps)?.ok_or_else(no_volume)?;
+        // Root may have deleted the fence. A wipe removes only the volume that it names.
+        if self.fences.admit(fence)?.volume.is_none() {
+            self.fences.note_volume(fence, Some(&definition.pool))?;
         }
-        if let Some(lack) = engine(definition.engine).lack() {
-            return Err(missing(lack));
-        }
-        let volume = store.volume(place.vps)?;
-        let volume =
-            volume.ok_or_else(|| missing(format!("{} has no volume in the pool {pool}", place.vps)))?;
-        if let Some(card @ Card { bridge: Some(bridge), .. }) = &definition.card {
-            network::provide_bridge(bridge, card)?;
-        }
+        bridged.map_or(Ok(()), |(bridge, card)| bridges::provide(bridge, card))?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
-        engine(definition.engine).start(place, definition, &volume)
-    }
-
-    fn try_out(&self, fence: Fence, mut definition: Definition, work: &Work) -> Result<Answer, Problem> {
-        let _volume = self.turn(fence, Lane::Volume, work)?;
-        let power = self.turn(fence, Lane::Power, work)?;
-        let place = self.places.of(fence.vps);
-        if guest(&place).is_some() {
-            return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
+        health::note_bridge(&place, None)?;
+        let guest = engine(definition.engine).start(&place, definition, &volume)?;
+        if let Err(problem) = health::note_bridge(&place, definition.card.as_ref()) {
+            tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
         }
-        definition.card.iter_mut().for_each(|card| card.bridge = None);
-        let marked = fs::create_dir_all(&place.folder).and_then(|()| fs::write(place.folder.join(TRIAL), ""));
-        let booted = marked.doing("mark a trial").and_then(|()| self.boot(&place, &definition));
-        drop(power);
-        let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, work));
-        let _power = self.turns.take(fence.vps, Lane::Power, &Work::default())?;
-        // Otherwise a start has replaced the trial.
-        if is_trial(&place) {
-            end_trial(&place)?;
-        }
-        Ok(Answer::Tried { answers_sip: answers_sip? })
+        Ok(guest)
     }
 
     /// It cannot be cancelled: a server that got its signal must also get its kill.
@@ -197,10 +176,10 @@ impl Service {
 
     fn set_mac(&self, fence: Fence, mac: Mac, work: &Work) -> Result<Running, Problem> {
         let _turn = self.turn(fence, Lane::Power, work)?;
-        let guest = guest(&self.places.of(fence.vps));
-        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
+        let place = self.places.of(fence.vps);
+        let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         guest.set_mac(mac)?;
-        Ok(Running { vps: fence.vps, mac: guest.mac(), is_impaired: false })
+        Ok(health::look(&place, guest.as_ref()))
     }
 
     fn wipe(&self, fence: Fence, work: &Work) -> Result<(), Problem> {
@@ -213,11 +192,16 @@ impl Service {
         kill()?;
         clean_up(&place);
         records::remove(&place.folder).doing("remove the server's definition")?;
+        // Only the volume that this service has made or started: a pool from another host may hold
+        // one of the same server.
         if let Some((pool, _)) = record.volume {
             // A pool that cannot be used now would keep the volume unnoticed.
-            self.pools.get(&pool)?;
+            self.free_bytes(&pool)?;
+            self.pools.get(&pool)?.wipe(vps)?;
         }
-        self.pools.usable().iter().try_for_each(|(_, store)| store.wipe(vps))?;
+        if let Ok(Some((_, folder))) = self.pools.find_volume(vps) {
+            tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");
+        }
         self.meters.forget(vps);
         self.fences.note_volume(fence, None).and(self.leases.forget_if_expired(vps))
     }
@@ -228,28 +212,4 @@ impl Service {
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
         engine(store.kind().engine()).snapshot(&self.places.of(fence.vps), store.as_ref(), point, work)
     }
-}
-
-/// Whether a server on trial answers SIP. One that ends is an error.
-fn watch(place: &Place, guest: &dyn Guest, definition: &Definition, work: &Work) -> Result<bool, Problem> {
-    let (start, probe) = (Instant::now(), guest.sip_probe(definition.card.as_ref()));
-    let mut is_answered = false;
-    loop {
-        work.check()?;
-        if guest.has_ended() {
-            let last_words = records::tail(&place.folder.join("console.log"));
-            return Err(failed(format!("the server did not stay up. {last_words}")));
-        }
-        let limit = if is_answered { SHORTEST_TRIAL } else { engine(definition.engine).boot_limit() };
-        if start.elapsed() >= limit {
-            return probe.map(|_| is_answered);
-        }
-        is_answered |= matches!(&probe, Ok(Some(probe)) if probe.is_answered());
-        thread::sleep(BETWEEN_PROBES);
-    }
-}
-
-fn end_trial(place: &Place) -> Result<(), Problem> {
-    guest(place).map_or(Ok(()), |guest| guest.kill())?;
-    records::remove(&place.folder.join(TRIAL)).doing("end a trial")
 }

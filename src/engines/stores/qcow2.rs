@@ -10,14 +10,17 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use log_format::event::{Problem, StoreKind};
+use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
+use projections::decide::bytes_in_words;
 
 use super::files::{self, failed};
 use super::inbox::Key;
 use super::program::{self, command};
 use super::tree::{Tree, bad_stream, no_volume};
-use super::{Cargo, CopyDisk, DISK, Guid, Inbox, Incoming, Room, Snapshot, VolumeSize, VolumeStore, Work};
+use super::{
+    Cargo, CopyDisk, DISK, Guid, Inbox, Incoming, Room, SPARE_BYTES, Snapshot, VolumeSize, VolumeStore, Work,
+};
 
 /// In a snapshot: the folder with the volume's files.
 const FILES: &str = "files";
@@ -55,6 +58,26 @@ impl Qcow2 {
         }
         found.sort_by_key(|(number, _)| *number);
         Ok(found)
+    }
+
+    /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
+    fn check_room(&self, disk: &Path, copies: u64, work: &Work) -> Result<(), Problem> {
+        // The file's size says little: a disk may be compressed, or have room set aside.
+        let mut measure = command("qemu-img");
+        measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
+        let said = program::run(&mut measure, work).unwrap_or_default();
+        let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
+        let need =
+            data.unwrap_or_else(|| files::allocated(disk)).saturating_mul(copies).saturating_add(SPARE_BYTES);
+        let free = self.room()?.free_bytes;
+        if need <= free {
+            return Ok(());
+        }
+        let (free, need) = (bytes_in_words(free), bytes_in_words(need));
+        let detail = format!(
+            "the pool has {free} free, and a snapshot of this disk needs about {need} while it is taken; make room in the pool"
+        );
+        Err(Problem::new(ProblemCode::NoSpace, detail))
     }
 
     fn commit(&self, folder: &Path, key: Key, guid: Guid) -> Result<(), Problem> {
@@ -118,6 +141,7 @@ impl VolumeStore for Qcow2 {
             files::make_folder(&target)?;
             copy_small_files(&volume, &target, work)?;
             if volume.join(DISK).exists() {
+                self.check_room(&volume.join(DISK), if running.is_some() { 2 } else { 1 }, work)?;
                 let disk = match running {
                     Some(copy_disk) => copy_disk(&copy).map(|()| copy.clone())?,
                     None => volume.join(DISK),

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Contents, Order, Running};
+use projections::plan::orders::{Answer, Contents, Definition, Order, Running};
 
 use crate::host::{Host, fence, mac, make, make_template, need_root, point, running, vps, wait_until};
 
@@ -136,13 +136,19 @@ fn a_trial_has_no_network_and_says_whether_sip_is_answered() {
     host.ok(make_template(fence(1), "registrar"));
     host.ok(make_template(fence(2), "busybox"));
     host.make_script(3, "sleep 0.5; echo no licence", "");
+    host.ok(make_template(fence(4), "registrar"));
+    let late = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
+    fs::write(host.volume(4).join("rootfs/etc/services.d/registrar"), late).unwrap();
+    let patient = Order::Try(fence(4), Definition { expects_sip: true, ..host.definition(4) });
     std::thread::scope(|scope| {
+        let expected = scope.spawn(|| host.ok(patient));
         let silent = scope.spawn(|| host.ok(trial(2)));
         assert_eq!(host.ok(trial(1)), Answer::Tried { answers_sip: true });
         host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
         assert_eq!(host.running(), []);
         assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
         assert_eq!(silent.join().unwrap(), Answer::Tried { answers_sip: false });
+        assert_eq!(expected.join().unwrap(), Answer::Tried { answers_sip: true });
     });
     assert_eq!(host.stop(2, 0), None);
     host.start(1);

@@ -2,6 +2,7 @@
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::Write;
+use std::os::fd::AsFd;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -12,6 +13,7 @@ use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
 use log_format::ids::{Epoch, PointId, VpsId};
 use projections::plan::orders::{Answer, Card, Contents, Definition, Fence, Order, Password, Running, Usage};
+use rustix::fs::Uid;
 
 use crate::layout::Layout;
 
@@ -103,7 +105,9 @@ impl Host {
             command.args(["sh", "-c", NEW_SYS, "sh"]);
         }
         command.args([PROGRAM, "engines", "--user", &USER.to_string()]).args(flags);
-        command.env("PATH", format!("{}/bin:/usr/sbin:/usr/bin:/sbin:/bin", self.scratch.0.display()));
+        // `scripts/with-qemu-10.sh` chooses QEMU through the test's own PATH.
+        let (scratch, inherited) = (self.scratch.0.display(), std::env::var("PATH").unwrap());
+        command.env("PATH", format!("{scratch}/bin:{inherited}:/usr/sbin:/sbin"));
         let service = command.arg("--directory").arg(self.client.directory()).spawn().unwrap();
         if let Some(mut earlier) = self.service.replace(service) {
             wait_until("the earlier service ends", || earlier.try_wait().unwrap().is_some());
@@ -132,6 +136,24 @@ impl Host {
     /// The output of a command line without quotes, which must succeed.
     pub(crate) fn run(&self, line: &str) -> String {
         output_of(self.command("env").args(line.split(' ')))
+    }
+
+    /// The output of a script that runs in the service's folder, among its mounts.
+    pub(crate) fn beside_service(&self, script: &str) -> String {
+        let mut command = Command::new("nsenter");
+        command.args(["--mount", "--target", &self.service.as_ref().unwrap().id().to_string()]);
+        output_of(command.args(["sh", "-c", &format!("cd \"$0\" && {script}")]).arg(self.client.directory()))
+    }
+
+    /// Does something in this host's network, without the rights of root.
+    pub(crate) fn as_user<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let network = fs::File::open(format!("/proc/{}/ns/net", self.keeper.id())).unwrap();
+        let inside = || {
+            rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
+            rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(USER), Uid::ROOT).unwrap();
+            work()
+        };
+        std::thread::scope(|scope| scope.spawn(inside).join().unwrap())
     }
 
     pub(crate) fn reaches(&self, address: &str) -> bool {

@@ -7,6 +7,7 @@ use std::process::Command;
 use log_format::event::{ProblemCode, StoreKind, Virtualization};
 use projections::plan::orders::{Answer, Contents, Definition, Order, Running};
 
+use crate::fitness::check;
 use crate::host::{
     Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running,
     vps, wait_until,
@@ -70,6 +71,11 @@ fn kvm_vps_had_the_wrong_mac_a_machine_boots_is_read_back_and_stops_gracefully()
         in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string()
     });
 
+    assert_eq!(host.ok(Order::Probe(vps(1), host.definition(1).card)), Answer::Tried { answers_sip: false });
+    host.run("ip link delete br9");
+    host.start(1);
+    wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
+
     host.ok(Order::Snapshot(fence(1), point(1)));
     host.refuses(Order::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
@@ -100,10 +106,13 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     host.ok(make(fence(1), image(&plain), None));
     let Answer::Survey(survey) = host.ok(Order::Survey) else { panic!("another answer") };
     let start = Order::Start(fence(1), Definition { may_emulate: false, ..host.definition(1) });
+    let check = check(&host, |needs| (needs.definition.may_emulate, needs.point) = (false, None));
     if survey.virtualization == Virtualization::Active {
+        host.ok(check);
         host.ok(start);
         host.stop(1, 0);
     } else {
+        host.refuses(check, ProblemCode::Missing, "allow emulation");
         host.refuses(start, ProblemCode::Missing, &survey.virtualization.to_string());
     }
     // As a snapshot from another host could have it.

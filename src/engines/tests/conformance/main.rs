@@ -4,7 +4,10 @@
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
 
+mod bridges;
 mod containers;
+mod disks;
+mod fitness;
 mod host;
 mod images;
 mod layout;

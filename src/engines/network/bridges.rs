@@ -1,0 +1,231 @@
+//! The host's bridges. Only a bridge that Palisade made is ever changed: on any other, the gateway's
+//! address belongs to a router.
+
+use std::io;
+use std::net::IpAddr;
+use std::sync::Mutex;
+
+use ipnet::IpNet;
+use log_format::event::{Mac, Problem};
+use projections::plan::orders::Card;
+
+use super::netlink::{self, Link, Prefix};
+use super::{be_gateway, ip, ports};
+use crate::problem::{Doing, failed, invalid, missing, quoted};
+use crate::records::held;
+
+/// The alias of a bridge that Palisade made.
+const MARK: &str = "made-by-palisade";
+/// A bridge has this name until it is complete.
+const DRAFT: &str = "palisade-draft";
+/// The name of a bridge that the administrator has not named begins so.
+const USUAL_NAME: &str = "pal-";
+/// The first byte of the MAC address of a bridge that Palisade made.
+const LOCAL: u8 = 0x02;
+/// A VPN writes its default route as two routes with a prefix of this length.
+const HALF_OF_ALL: u8 = 1;
+
+/// What a host has under the name of a bridge.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Interface {
+    /// Nothing.
+    Missing,
+    /// A bridge that Palisade made, and that has no ports but those of virtual servers.
+    OwnBridge,
+    /// The administrator's bridge.
+    OtherBridge,
+    /// Another kind of interface.
+    NotABridge,
+}
+
+/// What a host has of a network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BridgeView {
+    /// The interface with the bridge's name.
+    pub interface: Interface,
+    /// Whether the host has an address in the range, or a route that overlaps it. Default routes
+    /// and Palisade's own bridges do not count.
+    pub is_range_reached: bool,
+}
+
+/// Looks at this host's side of a network. It needs no rights, and starts no program.
+pub fn look_for_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<BridgeView> {
+    let site = Site::read(bridge, range, gateway)?;
+    Ok(BridgeView { interface: site.interface(), is_range_reached: site.way_to_range()?.is_some() })
+}
+
+/// Fails with the reason if [`provide`] would. It changes nothing.
+pub(crate) fn check(bridge: &str, card: &Card) -> Result<(), Problem> {
+    Site::of(bridge, card)?.need(card).map(drop)
+}
+
+/// Makes sure that a card's bridge is there and up, and that an own one has the gateway's address.
+pub(crate) fn provide(bridge: &str, card: &Card) -> Result<(), Problem> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = held(&ONE_AT_A_TIME);
+    let site = Site::of(bridge, card)?;
+    match site.need(card)? {
+        Need::Nothing => Ok(()),
+        Need::Bridge => site.remove_old_gateways().and_then(|()| site.make(card)),
+        Need::Upkeep(own) => {
+            if own.alias.is_empty() {
+                ip(&format!("link set dev {bridge} alias {MARK}"))?;
+            }
+            if !site.has_gateway(own) {
+                site.remove_old_gateways().and_then(|()| be_gateway(bridge, card))?;
+            }
+            if own.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
+        }
+    }
+}
+
+/// A network, and the host's interfaces and addresses at one moment.
+struct Site<'a> {
+    bridge: &'a str,
+    range: IpNet,
+    gateway: IpAddr,
+    links: Vec<Link>,
+    addresses: Vec<Prefix>,
+}
+
+/// What has to be done before a server is plugged in.
+enum Need<'a> {
+    Nothing,
+    Bridge,
+    /// This own bridge may lack its mark or the gateway's address, or be down.
+    Upkeep(&'a Link),
+}
+
+impl<'a> Site<'a> {
+    fn read(bridge: &'a str, range: IpNet, gateway: IpAddr) -> io::Result<Self> {
+        let (links, addresses) = (netlink::links()?, netlink::addresses()?);
+        Ok(Self { bridge, range: range.trunc(), gateway, links, addresses })
+    }
+
+    fn of(bridge: &'a str, card: &Card) -> Result<Self, Problem> {
+        Self::read(bridge, card.address, card.gateway).doing("look for the bridge")
+    }
+
+    fn named(&self, name: &str) -> Option<&Link> {
+        self.links.iter().find(|link| link.name == name)
+    }
+
+    fn link_of(&self, prefix: &Prefix) -> Option<&Link> {
+        self.links.iter().find(|link| Some(link.number) == prefix.link)
+    }
+
+    fn ports(&self, bridge: &Link) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(move |link| link.master == Some(bridge.number))
+    }
+
+    /// Without those that the kernel gives every interface.
+    fn addresses_of(&self, link: &Link) -> impl Iterator<Item = IpNet> {
+        let held = self.addresses.iter().filter(move |address| address.link == Some(link.number));
+        let is_automatic = |net: &IpNet| matches!(net, IpNet::V6(net) if net.addr().is_unicast_link_local());
+        held.map(|address| address.net).filter(move |net| !is_automatic(net))
+    }
+
+    fn has_gateway(&self, link: &Link) -> bool {
+        self.addresses_of(link).any(|net| net.addr() == self.gateway && net.trunc() == self.range)
+    }
+
+    /// A bridge that has got a card leads to a real network, and so is the administrator's.
+    fn is_own(&self, link: &Link) -> bool {
+        // Earlier versions left no mark.
+        let has_own_shape = || {
+            link.mac.is_some_and(|Mac([first, ..])| first == LOCAL)
+                && link.forward_delay == Some(0)
+                && self.addresses_of(link).map(|net| net.addr()).eq([self.gateway])
+        };
+        link.kind == "bridge"
+            && (link.alias == MARK || link.name.starts_with(USUAL_NAME) || has_own_shape())
+            && self.ports(link).all(ports::is_of_a_server)
+    }
+
+    fn interface(&self) -> Interface {
+        match self.named(self.bridge) {
+            None => Interface::Missing,
+            Some(link) if self.is_own(link) => Interface::OwnBridge,
+            Some(link) if link.kind == "bridge" => Interface::OtherBridge,
+            Some(_) => Interface::NotABridge,
+        }
+    }
+
+    fn overlaps(&self, net: IpNet) -> bool {
+        self.range.contains(&net.trunc()) || net.contains(&self.range)
+    }
+
+    /// An address or a route by which the host reaches the range without Palisade, in words.
+    fn way_to_range(&self) -> io::Result<Option<String>> {
+        let describe = |what: &str, prefix: &Prefix| match self.link_of(prefix) {
+            Some(link) if self.is_own(link) => None,
+            Some(link) => Some(format!("{what} {} on {}", prefix.net, link.name)),
+            None => Some(format!("{what} {}", prefix.net)),
+        };
+        let mut inside = self.addresses.iter().filter(|address| self.range.contains(&address.net.addr()));
+        if let Some(way) = inside.find_map(|address| describe("the address", address)) {
+            return Ok(Some(way));
+        }
+        let routes = netlink::routes(|net| HALF_OF_ALL < net.prefix_len() && self.overlaps(net))?;
+        Ok(routes.iter().find_map(|route| describe("the route to", route)))
+    }
+
+    fn need(&self, card: &Card) -> Result<Need<'_>, Problem> {
+        let (bridge, range) = (quoted(self.bridge), self.range);
+        let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
+        let way = || self.way_to_range().doing("read the host's routes");
+        match self.named(self.bridge) {
+            None if card.awaits_bridge => waits("which this host lacks; make it in the host's network setup"),
+            None => match way()? {
+                None => Ok(Need::Bridge),
+                Some(way) => waits(&format!(
+                    "which is not made because this host reaches {range} already, by {way}; \
+                     make the bridge in the host's network setup, or give the network another range"
+                )),
+            },
+            Some(link) if link.kind != "bridge" => {
+                Err(invalid(format!("the interface {bridge} is not a bridge; name one, such as br0")))
+            }
+            Some(link) if card.awaits_bridge || !self.is_own(link) => match link.is_up {
+                true => Ok(Need::Nothing),
+                false => waits(&format!("which is down; run `ip link set {} up`", self.bridge)),
+            },
+            Some(own) if self.has_gateway(own) => Ok(Need::Upkeep(own)),
+            Some(own) => match way()? {
+                None => Ok(Need::Upkeep(own)),
+                Some(way) => waits(&format!(
+                    "which gets no gateway because this host reaches {range} already, by {way}; \
+                     give the network another range"
+                )),
+            },
+        }
+    }
+
+    /// The networks of a cluster never overlap. So an own bridge has such an address from a network
+    /// that was removed, and its route would take the new network's traffic.
+    fn remove_old_gateways(&self) -> Result<(), Problem> {
+        // Secondary addresses come last, and go with their primary one.
+        for own in self.links.iter().filter(|link| self.is_own(link)) {
+            let old: Vec<_> = self.addresses_of(own).filter(|net| self.overlaps(*net)).collect();
+            for net in old.iter().rev() {
+                ip(&format!("address delete {net} dev {}", own.name))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn make(&self, card: &Card) -> Result<(), Problem> {
+        // Without an address of its own, a bridge changes it as servers come and go.
+        let mut address = [0; 6];
+        getrandom::fill(&mut address)
+            .map_err(|error| failed(format!("cannot draw a MAC address: {error}")))?;
+        address[0] = LOCAL;
+        // A killed service may have left one. It was never up, and never had a port.
+        if self.named(DRAFT).is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none()) {
+            ip(&format!("link delete dev {DRAFT} type bridge"))?;
+        }
+        ip(&format!("link add name {DRAFT} address {} type bridge forward_delay 0", Mac(address)))?;
+        be_gateway(DRAFT, card)?;
+        ip(&format!("link set dev {DRAFT} name {} alias {MARK} up", self.bridge)).map(drop)
+    }
+}

@@ -1,0 +1,212 @@
+//! Interfaces, addresses and routes, as the kernel lists them. It needs no rights and no program.
+
+use std::fs::File;
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::AsRawFd;
+
+use ipnet::IpNet;
+use log_format::event::Mac;
+use rustix::io::Errno;
+use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
+
+/// The kernel fills at most 32 KiB at a time.
+const DATAGRAM_BYTES: usize = 32 << 10;
+/// Datagrams of one list: enough for all routes of the internet.
+const MAX_DATAGRAMS: usize = 65_536;
+/// How often a list is asked for that changes while it is read.
+const MAX_LISTINGS: usize = 16;
+
+// From netlink(7) and rtnetlink(7).
+const NLMSG_ERROR: u16 = 2;
+const NLMSG_DONE: u16 = 3;
+const RTM_GETLINK: u16 = 18;
+const RTM_GETADDR: u16 = 22;
+const RTM_GETROUTE: u16 = 26;
+const RTM_GETNSID: u16 = 90;
+const NLM_F_REQUEST: u16 = 1;
+const NLM_F_DUMP_INTR: u16 = 0x10;
+const NLM_F_DUMP: u16 = 0x300;
+const IFF_UP: u32 = 1;
+const IFLA_ADDRESS: u16 = 1;
+const IFLA_IFNAME: u16 = 3;
+const IFLA_MTU: u16 = 4;
+const IFLA_MASTER: u16 = 10;
+const IFLA_LINKINFO: u16 = 18;
+const IFLA_IFALIAS: u16 = 20;
+const IFLA_EXT_MASK: u16 = 29;
+const IFLA_LINK_NETNSID: u16 = 37;
+const IFLA_INFO_KIND: u16 = 1;
+const IFLA_INFO_DATA: u16 = 2;
+const IFLA_BR_FORWARD_DELAY: u16 = 1;
+const RTEXT_FILTER_SKIP_STATS: u32 = 8;
+const IFA_ADDRESS: u16 = 1;
+const IFA_LOCAL: u16 = 2;
+const RTA_DST: u16 = 1;
+const RTA_OIF: u16 = 4;
+const RTN_UNICAST: u8 = 1;
+const RTM_F_CLONED: u32 = 0x200;
+const NETNSA_NSID: u16 = 1;
+const NETNSA_FD: u16 = 3;
+/// The rest of an attribute's number are flags.
+const NLA_TYPE_MASK: u16 = 0x3fff;
+// The sizes of `nlmsghdr`, `ifinfomsg`, `ifaddrmsg`, `rtmsg` and `rtgenmsg`.
+const HEADER_BYTES: usize = 16;
+const LINK_BYTES: usize = 16;
+const ADDRESS_BYTES: usize = 8;
+const ROUTE_BYTES: usize = 12;
+const FAMILY_BYTES: usize = 4;
+
+/// An interface.
+#[derive(Debug, Clone)]
+pub(crate) struct Link {
+    pub(super) number: u32,
+    pub(super) name: String,
+    /// Such as `bridge`, `veth` or `tun`; empty for a real card.
+    pub(super) kind: String,
+    pub(super) alias: String,
+    pub(super) mac: Option<Mac>,
+    pub(super) mtu: u32,
+    pub(super) is_up: bool,
+    /// The number of its bridge.
+    pub(super) master: Option<u32>,
+    /// Of a bridge.
+    pub(super) forward_delay: Option<u32>,
+    /// The namespace of a veth's other end, as [`namespace_number`] names it.
+    pub(super) peer_namespace: Option<u32>,
+}
+
+/// An address with its prefix, or the destination of a route.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Prefix {
+    pub(super) net: IpNet,
+    /// The number of its interface; `None`: the route has several.
+    pub(super) link: Option<u32>,
+}
+
+pub(crate) fn links() -> io::Result<Vec<Link>> {
+    let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    ask((RTM_GETLINK, NLM_F_DUMP), &request, |body| {
+        let attributes = body.get(LINK_BYTES..)?;
+        let (of_link, info) = (|wanted| attribute(attributes, wanted), attribute(attributes, IFLA_LINKINFO));
+        let of_kind = |wanted| attribute(info?, wanted);
+        let delay = of_kind(IFLA_INFO_DATA).and_then(|data| attribute(data, IFLA_BR_FORWARD_DELAY));
+        Some(Link {
+            number: number(body.get(4..))?,
+            name: text(of_link(IFLA_IFNAME)),
+            kind: text(of_kind(IFLA_INFO_KIND)),
+            alias: text(of_link(IFLA_IFALIAS)),
+            mac: of_link(IFLA_ADDRESS).and_then(|bytes| bytes.try_into().ok()).map(Mac),
+            mtu: number(of_link(IFLA_MTU))?,
+            is_up: number(body.get(8..))? & IFF_UP != 0,
+            master: number(of_link(IFLA_MASTER)),
+            forward_delay: number(delay),
+            peer_namespace: number(of_link(IFLA_LINK_NETNSID)),
+        })
+    })
+}
+
+pub(super) fn addresses() -> io::Result<Vec<Prefix>> {
+    ask((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], |body| {
+        let attributes = body.get(ADDRESS_BYTES..)?;
+        let own = attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?;
+        Some(Prefix { net: prefix(own, *body.get(1)?)?, link: number(body.get(4..)) })
+    })
+}
+
+/// The wanted ones of the routes that lead somewhere, from all tables. Default routes are left out.
+pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
+    ask((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
+        let attributes = body.get(ROUTE_BYTES..)?;
+        let net = prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)?;
+        let leads_somewhere = *body.get(7)? == RTN_UNICAST && number(body.get(8..))? & RTM_F_CLONED == 0;
+        (leads_somewhere && is_wanted(net))
+            .then(|| Prefix { net, link: number(attribute(attributes, RTA_OIF)) })
+    })
+}
+
+/// The number by which this network namespace knows another one; `None`: no interface leads there.
+pub(super) fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
+    let request = request(FAMILY_BYTES, NETNSA_FD, namespace.as_raw_fd().cast_unsigned());
+    let read = |body: &[u8]| number(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
+    Ok(ask((RTM_GETNSID, 0), &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
+}
+
+/// An empty structure of this size, and one attribute.
+fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
+    [vec![0; bytes], [8, name].map(u16::to_ne_bytes).concat(), value.to_ne_bytes().into()].concat()
+}
+
+/// Sends a request of a type with its flags, and reads each message of the answer.
+fn ask<T>((kind, flags): (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+    let mut request = Vec::from(((HEADER_BYTES + body.len()) as u32).to_ne_bytes());
+    request.extend([kind, flags | NLM_F_REQUEST].map(u16::to_ne_bytes).concat());
+    request.resize(HEADER_BYTES, 0);
+    request.extend(body);
+    for _ in 0..MAX_LISTINGS {
+        if let Some(found) = ask_once(&request, flags == NLM_F_DUMP, &read)? {
+            return Ok(found);
+        }
+    }
+    Err(io::Error::other("the host's interfaces change too fast to be listed"))
+}
+
+/// `None`: the list has changed meanwhile.
+fn ask_once<T>(
+    request: &[u8],
+    is_list: bool,
+    read: impl Fn(&[u8]) -> Option<T>,
+) -> io::Result<Option<Vec<T>>> {
+    let socket = net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    net::send(&socket, request, SendFlags::empty())?;
+    let (mut datagram, mut found) = (vec![0; DATAGRAM_BYTES], Vec::new());
+    for _ in 0..MAX_DATAGRAMS {
+        // The kernel has the next part ready when the previous call returns.
+        let (length, _) = net::recv(&socket, datagram.as_mut_slice(), RecvFlags::DONTWAIT)?;
+        let mut rest = datagram.get(..length).unwrap_or_default();
+        while let Some(&[a, b, c, d, e, f, g, h]) = rest.first_chunk() {
+            let length = u32::from_ne_bytes([a, b, c, d]) as usize;
+            let body = rest.get(HEADER_BYTES..length).ok_or(io::ErrorKind::InvalidData)?;
+            if u16::from_ne_bytes([g, h]) & NLM_F_DUMP_INTR != 0 {
+                return Ok(None);
+            }
+            if [NLMSG_DONE, NLMSG_ERROR].contains(&u16::from_ne_bytes([e, f])) {
+                return match number(Some(body)).map_or(0, u32::cast_signed) {
+                    code @ -4_095..0 => Err(Errno::from_raw_os_error(-code).into()),
+                    _ => Ok(Some(found)),
+                };
+            }
+            found.extend(read(body));
+            rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+        }
+        if !is_list {
+            return Ok(Some(found));
+        }
+    }
+    Err(io::Error::other("the kernel's list is too long"))
+}
+
+fn attribute(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
+    loop {
+        let [a, b, c, d] = *attributes.first_chunk()?;
+        let length = usize::from(u16::from_ne_bytes([a, b]));
+        let value = attributes.get(4..length)?;
+        if u16::from_ne_bytes([c, d]) & NLA_TYPE_MASK == wanted {
+            return Some(value);
+        }
+        attributes = attributes.get(length.next_multiple_of(4)..)?;
+    }
+}
+
+fn number(bytes: Option<&[u8]>) -> Option<u32> {
+    bytes?.first_chunk().copied().map(u32::from_ne_bytes)
+}
+
+fn text(bytes: Option<&[u8]>) -> String {
+    String::from_utf8_lossy(bytes.unwrap_or_default()).trim_end_matches('\0').to_owned()
+}
+
+fn prefix(bytes: &[u8], length: u8) -> Option<IpNet> {
+    let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    IpNet::new(v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()?, length).ok()
+}

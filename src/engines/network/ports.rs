@@ -1,0 +1,59 @@
+//! Ports: the host's ends of the servers' cards.
+
+use std::fs::File;
+
+use data_encoding::HEXLOWER;
+use log_format::event::{Mac, Problem};
+
+use super::ip;
+use super::netlink::{self, Link};
+use crate::problem::{Doing, missing, quoted};
+
+/// The name of a machine's port is this and so many digits of a hash: 15 characters in all.
+const TAP: (&str, usize) = ("vps", 12);
+/// LXC's name for a container's port is this and so many random characters.
+const VETH: (&str, usize) = ("veth", 6);
+/// The highest first byte of a MAC address that is not multicast. LXC gives it to its ports.
+const HIGHEST: u8 = 0xfe;
+
+/// The name of the port of the machine with this name.
+pub(crate) fn tap_name(machine: &str) -> String {
+    let hash = ring::digest::digest(&ring::digest::SHA256, machine.as_bytes());
+    format!("{}{:.*}", TAP.0, TAP.1, HEXLOWER.encode(hash.as_ref()))
+}
+
+pub(super) fn is_of_a_server(link: &Link) -> bool {
+    let is_named = |(start, more)| link.name.strip_prefix(start).is_some_and(|rest| rest.len() == more);
+    (link.kind == "tun" && is_named(TAP)) || (link.kind == "veth" && is_named(VETH))
+}
+
+pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
+    links.iter().find(|link| link.name == name)
+}
+
+/// The port of the container with this network namespace. Nothing in there is asked: its root could
+/// name any interface of the host as its card's other end.
+pub(crate) fn leading_to<'a>(links: &'a [Link], namespace: &File) -> Result<Option<&'a Link>, Problem> {
+    let number = netlink::namespace_number(namespace).doing("look for the server's port")?;
+    Ok(links.iter().find(|link| number.is_some() && link.peer_namespace == number && is_of_a_server(link)))
+}
+
+/// Whether a port is up and in a bridge that is up; `bridge` is that bridge's name, if it is known.
+pub(crate) fn is_plugged(links: &[Link], port: &Link, bridge: Option<&str>) -> bool {
+    let master = links.iter().find(|link| Some(link.number) == port.master);
+    port.is_up && master.is_some_and(|master| master.is_up && bridge.is_none_or(|name| master.name == name))
+}
+
+/// Puts a port into a bridge. A bridge takes the lowest MTU and the lowest MAC address of its ports,
+/// so the port first gets the bridge's MTU and an address above those of real cards.
+pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
+    let gone = || missing(format!("the server waits for the bridge {}, which has just gone", quoted(bridge)));
+    let mut settings = format!("mtu {}", named(links, bridge).ok_or_else(gone)?.mtu);
+    if let Some(Mac([first, _, _, d, e, f])) = port.mac
+        && (first != HIGHEST || port.master.is_none())
+    {
+        settings += &format!(" address {}", Mac([HIGHEST, 0xff, 0xff, d, e, f]));
+    }
+    // The kernel applies the bridge last.
+    ip(&format!("link set dev {} {settings} master {bridge} up", port.name)).map(drop)
+}

@@ -1,0 +1,62 @@
+//! Asks a server whether it speaks SIP.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::time::Duration;
+
+use log_format::event::Problem;
+use projections::plan::orders::Card;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+use crate::problem::Doing;
+
+const SIP_PORT: u16 = 5060;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reply {
+    /// With any status.
+    Answered,
+    /// Nothing listens on the port, or nothing leads there.
+    Closed,
+}
+
+pub(crate) struct SipProbe(UdpSocket);
+
+impl SipProbe {
+    /// For the server with this card, or on loopback.
+    pub(crate) fn new(card: Option<&Card>) -> Result<Self, Problem> {
+        let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
+        let any = if address.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
+        let socket = UdpSocket::bind((any, 0)).doing("open a socket for SIP")?;
+        socket.connect((address, SIP_PORT)).doing("reach the server")?;
+        socket.set_nonblocking(true).doing("open a socket for SIP")?;
+        Ok(Self(socket))
+    }
+
+    /// Sends an OPTIONS request, and waits for a reply to it or to an earlier one.
+    pub(crate) fn ask(&self, patience: Duration) -> Option<Reply> {
+        let request = options(self.0.local_addr().ok()?, self.0.peer_addr().ok()?);
+        let mut answer = [0; 8];
+        let received = self.0.send(request.as_bytes()).and_then(|_| {
+            poll(
+                &mut [PollFd::new(&self.0, PollFlags::IN)],
+                Some(&Timespec::try_from(patience).unwrap_or_default()),
+            )?;
+            self.0.recv(&mut answer)
+        });
+        match received {
+            Ok(_) => (&answer == b"SIP/2.0 ").then_some(Reply::Answered),
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => None,
+            Err(_) => Some(Reply::Closed),
+        }
+    }
+}
+
+fn options(from: SocketAddr, to: SocketAddr) -> String {
+    let port = from.port();
+    format!(
+        "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {from};branch=z9hG4bKtry{port};rport\r\n\
+         Max-Forwards: 70\r\nFrom: <sip:palisade@{from}>;tag={port}\r\nTo: <sip:{to}>\r\n\
+         Call-ID: try-{port}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n"
+    )
+}

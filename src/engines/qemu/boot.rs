@@ -1,0 +1,59 @@
+//! Recognises a disk that only UEFI can boot. Machines have a BIOS, and would run without booting.
+
+use std::fs;
+use std::path::Path;
+
+use log_format::event::Problem;
+
+use crate::problem::{Doing, invalid};
+use crate::records;
+use crate::stores::{DISK, Work, program};
+
+/// So much of a disk holds its partition table.
+const START_BYTES: usize = 64 << 10;
+/// In the first sector: the code that a BIOS runs, and the four partitions.
+const CODE: std::ops::Range<usize> = 0..440;
+const PARTITIONS: std::ops::Range<usize> = 446..510;
+const ACTIVE: u8 = 0x80;
+/// The type of an EFI system partition in an MBR, and in a GPT.
+const MBR_EFI: u8 = 0xef;
+const GPT_EFI: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b";
+/// Pieces of the code that parted and Windows write to any disk. It only starts an active partition.
+const CHAIN_LOADERS: [&[u8]; 2] = [b"\xfa\xb8\x00\x10\x8e\xd0\xbc\x00\xb0", b"Invalid partition table"];
+
+/// The disk of the draft is known to name no other file.
+pub(super) fn check(draft: &Path, work: &Work) -> Result<(), Problem> {
+    let (what, file) = ("read the disk's partitions", "start");
+    let mut read = program::command("qemu-img");
+    read.current_dir(draft).args(["dd", "-f", "qcow2", "-O", "raw", "count=1"]);
+    program::run(read.args([format!("bs={START_BYTES}"), format!("if={DISK}"), format!("of={file}")]), work)?;
+    let start = fs::read(draft.join(file)).doing(what)?;
+    records::remove(&draft.join(file)).doing(what)?;
+    if has_efi_partition(&start) && !may_boot_from_bios(&start) {
+        return Err(invalid(
+            "the disk boots only with UEFI, and virtual machines have a BIOS; use an image for BIOS, \
+             or give a folder with the disk's vmlinuz and initrd beside disk.qcow2",
+        ));
+    }
+    Ok(())
+}
+
+fn mbr_partitions(start: &[u8]) -> &[[u8; 16]] {
+    start.get(PARTITIONS).unwrap_or_default().as_chunks().0
+}
+
+fn has_efi_partition(start: &[u8]) -> bool {
+    // The header is in the second sector. Entries begin with their type, at multiples of 128 bytes.
+    let has_gpt = [512, 4_096].into_iter().any(|sector| start.get(sector..sector + 8) == Some(b"EFI PART"));
+    (has_gpt && start.chunks(128).any(|entry| entry.starts_with(GPT_EFI)))
+        || mbr_partitions(start).iter().any(|partition| partition[4] == MBR_EFI)
+}
+
+/// Code that is not known may boot.
+fn may_boot_from_bios(start: &[u8]) -> bool {
+    let code = start.get(CODE).unwrap_or_default();
+    if CHAIN_LOADERS.iter().any(|known| code.windows(known.len()).any(|piece| piece == *known)) {
+        return mbr_partitions(start).iter().any(|partition| partition[0] == ACTIVE);
+    }
+    code.iter().any(|byte| *byte != 0)
+}

@@ -1,0 +1,130 @@
+//! Orders that only look: what a pool holds, and whether this host could start a server.
+
+use std::fs;
+use std::sync::Arc;
+
+use log_format::event::{Problem, ProblemCode, StoreKind};
+use log_format::ids::{PointId, VpsId};
+use projections::decide::bytes_in_words;
+use projections::plan::orders::{Card, Definition, Needs};
+
+use super::{Service, engine, guest};
+use crate::network::bridges;
+use crate::problem::{Doing, invalid, missing, quoted};
+use crate::stores::{Cargo, SPARE_BYTES, Snapshot, VolumeStore, Work, no_snapshot};
+
+impl Service {
+    pub(super) fn points(&self, vps: VpsId, pool: &str) -> Result<Vec<PointId>, Problem> {
+        Ok(self.snapshots(vps, pool)?.iter().map(|snapshot| snapshot.point).collect())
+    }
+
+    /// The bytes of a full stream of a snapshot.
+    pub(super) fn weigh(&self, vps: VpsId, pool: &str, point: PointId, work: &Work) -> Result<u64, Problem> {
+        let snapshot = self.snapshots(vps, pool)?.into_iter().find(|snapshot| snapshot.point == point);
+        let cargo = Cargo { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        self.pools.get(pool)?.estimate(&cargo, work)
+    }
+
+    pub(super) fn check(&self, needs: &Needs, work: &Work) -> Result<(), Problem> {
+        let Needs { vps, definition, point, is_memory_checked } = needs;
+        self.store_for(definition)?;
+        let free = self.free_bytes(&definition.pool)?;
+        if let Some(card @ Card { bridge: Some(bridge), .. }) = &definition.card {
+            bridges::check(bridge, card)?;
+        }
+        // A server that runs here has its memory.
+        if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
+            check_memory(definition.memory_bytes)?;
+        }
+        point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, work))
+    }
+
+    /// The pool of a server, if its engine can run it here.
+    pub(super) fn store_for(&self, definition: &Definition) -> Result<Arc<dyn VolumeStore>, Problem> {
+        let store = self.pools.get(&definition.pool)?;
+        if store.kind().engine() != definition.engine {
+            let pool = quoted(&definition.pool);
+            return Err(invalid(format!("the pool {pool} keeps volumes of the other engine")));
+        }
+        if let Some(lack) = engine(definition.engine).lack() {
+            return Err(missing(lack));
+        }
+        engine(definition.engine).admit(definition).map(|()| store)
+    }
+
+    /// It fails for a pool that has gone since it was opened, which a store may show as empty.
+    pub(super) fn free_bytes(&self, pool: &str) -> Result<u64, Problem> {
+        let room = self.pools.get(pool)?.room();
+        room.map(|room| room.free_bytes).map_err(|problem| unreadable(pool, &problem))
+    }
+
+    fn snapshots(&self, vps: VpsId, pool: &str) -> Result<Vec<Snapshot>, Problem> {
+        self.free_bytes(pool)?;
+        let found = self.pools.get(pool)?.snapshots(vps).map_err(|problem| unreadable(pool, &problem))?;
+        self.free_bytes(pool).map(|_| found)
+    }
+
+    fn check_point(&self, key: (VpsId, PointId), pool: &str, free: u64, work: &Work) -> Result<(), Problem> {
+        let ((vps, point), name) = (key, quoted(pool));
+        if !self.points(vps, pool)?.contains(&point) {
+            return Err(missing(format!(
+                "the pool {name} has no recovery point {point}; choose another one"
+            )));
+        }
+        let copied = match self.pools.get(pool)?.kind() {
+            StoreKind::Qcow2 => self.weigh(vps, pool, point, work)?,
+            // The volume shares its data with the snapshot.
+            StoreKind::Btrfs | StoreKind::Zfs => 0,
+        };
+        let need = copied.saturating_add(SPARE_BYTES);
+        if free < need {
+            let (free, need) = (bytes_in_words(free), bytes_in_words(need));
+            let detail =
+                format!("the pool {name} has {free} free, and about {need} are needed; make room in it");
+            return Err(Problem::new(ProblemCode::NoSpace, detail));
+        }
+        Ok(())
+    }
+}
+
+fn unreadable(pool: &str, problem: &Problem) -> Problem {
+    missing(format!(
+        "the pool {} cannot be read; see that it is mounted or imported: {problem}",
+        quoted(pool)
+    ))
+}
+
+fn check_memory(need: u64) -> Result<(), Problem> {
+    let meminfo = fs::read_to_string("/proc/meminfo").doing("read the host's free memory")?;
+    let zfs = fs::read_to_string("/proc/spl/kstat/zfs/arcstats").unwrap_or_default();
+    match available_bytes(&meminfo, &zfs) {
+        Some(available) if available < need => Err(missing(format!(
+            "the server has {} of memory, and only {} are available; stop another server, or give this one less",
+            bytes_in_words(need),
+            bytes_in_words(available)
+        ))),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Linux counts the cache of OpenZFS as used, though it shrinks to `c_min` when memory is needed.
+fn available_bytes(meminfo: &str, arcstats: &str) -> Option<u64> {
+    let figure = |table: &str, name: &str, column: usize| {
+        let line = table.lines().find(|line| line.split_whitespace().next() == Some(name))?;
+        line.split_whitespace().nth(column)?.parse::<u64>().ok()
+    };
+    let [cache, least] = ["size", "c_min"].map(|name| figure(arcstats, name, 2).unwrap_or(0));
+    Some((figure(meminfo, "MemAvailable:", 1)? << 10) + cache.saturating_sub(least))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cache_of_zfs_counts_as_available() {
+        let meminfo = "MemFree: 1 kB\nMemAvailable:   2 kB\n";
+        assert_eq!(available_bytes(meminfo, ""), Some(2_048));
+        assert_eq!(available_bytes(meminfo, "c_min  4  100\nsize  4  1100\ndata_size  4  7\n"), Some(3_048));
+    }
+}

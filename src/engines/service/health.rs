@@ -1,0 +1,117 @@
+//! Servers that run without doing their work, as they have lost their bridge or are paused.
+
+use std::{fs, thread};
+
+use log_format::event::{Problem, ProblemCode};
+use projections::decide::bytes_in_words;
+use projections::plan::orders::{Card, Definition, Running};
+
+use super::trials::is_trial;
+use super::{Service, guest};
+use crate::engine::{Guest, Pause, Place};
+use crate::network::netlink::{self, Link};
+use crate::network::{bridges, ports};
+use crate::problem::{Doing, failed, quoted};
+use crate::records;
+use crate::stores::SPARE_BYTES;
+
+/// This file names the bridge of a running server. It is empty if there is none, and during a start.
+/// A server that an earlier version started has no such file.
+const BRIDGE: &str = "bridge";
+
+pub(super) fn note_bridge(place: &Place, card: Option<&Card>) -> Result<(), Problem> {
+    let bridge = card.and_then(|card| card.bridge.as_deref());
+    records::provide(&place.folder.join(BRIDGE), bridge.unwrap_or_default().as_bytes())
+}
+
+/// A killed service may have started a server without noting its bridge.
+pub(super) fn recover(place: &Place) {
+    if noted_bridge(place).is_some_and(|name| name.is_empty()) {
+        let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGE));
+    }
+}
+
+fn noted_bridge(place: &Place) -> Option<String> {
+    fs::read_to_string(place.folder.join(BRIDGE)).ok()
+}
+
+/// What the engine shows of a server now.
+pub(super) fn look(place: &Place, guest: &dyn Guest) -> Running {
+    look_among(place, guest, netlink::links().ok().as_deref())
+}
+
+fn look_among(place: &Place, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
+    // The list may be older than a start that has just ended, so a fresh one confirms it.
+    let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
+        && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
+    let state = guest.state();
+    Running { vps: place.vps, mac: state.mac, is_impaired: is_cut || state.pause.is_some() }
+}
+
+fn is_unplugged(place: &Place, guest: &dyn Guest, links: &[Link]) -> bool {
+    let bridge = noted_bridge(place);
+    match guest.port(links) {
+        _ if bridge.as_ref().is_some_and(String::is_empty) => false,
+        Ok(Some(port)) => !ports::is_plugged(links, port, bridge.as_deref()),
+        Ok(None) => bridge.is_some(),
+        // It is ending.
+        Err(_) => false,
+    }
+}
+
+impl Service {
+    /// Machines that hang are waited for side by side, so the list is late by one wait at most.
+    pub(super) fn observe(&self) -> Vec<Running> {
+        let found = |place: Place| Some((guest(&place).filter(|_| !is_trial(&place))?, place));
+        let guests: Vec<_> = self.places.all().into_iter().filter_map(found).collect();
+        let links = if guests.is_empty() { None } else { netlink::links().ok() };
+        let look =
+            |(guest, place): &(Box<dyn Guest>, Place)| look_among(place, guest.as_ref(), links.as_deref());
+        thread::scope(|scope| {
+            let begin = |server| thread::Builder::new().spawn_scoped(scope, move || look(server)).ok();
+            let threads: Vec<_> = guests.iter().map(begin).collect();
+            let results = threads.into_iter().map(|thread| thread?.join().ok());
+            results.zip(&guests).map(|(result, server)| result.unwrap_or_else(|| look(server))).collect()
+        })
+    }
+
+    /// Plugs a running server in and continues it, as far as it needs that.
+    pub(super) fn mend(
+        &self,
+        place: &Place,
+        guest: &dyn Guest,
+        definition: &Definition,
+    ) -> Result<(), Problem> {
+        let plugged = plug_in(place, guest, definition.card.as_ref());
+        self.resume(guest, &definition.pool).and(plugged)
+    }
+
+    fn resume(&self, guest: &dyn Guest, pool: &str) -> Result<(), Problem> {
+        let Some(pause) = guest.state().pause else { return Ok(()) };
+        if pause == Pause::Write {
+            let free = self.free_bytes(pool)?;
+            if free < SPARE_BYTES {
+                let (pool, need) = (quoted(pool), bytes_in_words(SPARE_BYTES));
+                let detail =
+                    format!("paused: the pool is full; the server goes on once {pool} has {need} free");
+                return Err(Problem::new(ProblemCode::NoSpace, detail));
+            }
+        }
+        guest.resume()
+    }
+}
+
+fn plug_in(place: &Place, guest: &dyn Guest, card: Option<&Card>) -> Result<(), Problem> {
+    let links = || netlink::links().doing("list the host's interfaces");
+    let before = links()?;
+    if !is_unplugged(place, guest, &before) {
+        return Ok(());
+    }
+    let no_card = || failed("the server has lost its network card; stop it and start it again");
+    let Some(card @ Card { bridge: Some(bridge), .. }) = card else { return Err(no_card()) };
+    let port = guest.port(&before)?.ok_or_else(no_card)?;
+    bridges::provide(bridge, card)?;
+    ports::plug(&links()?, port, bridge)?;
+    tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
+    note_bridge(place, Some(card))
+}

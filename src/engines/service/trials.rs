@@ -1,0 +1,143 @@
+//! Asks servers for SIP: one that is started for a trial, and one that runs.
+
+use std::fs;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+use projections::plan::orders::{Answer, Card, Definition, Fence};
+
+use super::turns::Lane;
+use super::{Service, engine, guest};
+use crate::engine::{Guest, Place};
+use crate::network::sip::Reply;
+use crate::problem::{Doing, failed, invalid};
+use crate::records;
+use crate::stores::Work;
+
+/// This file marks a server that runs for a trial.
+const TRIAL: &str = "trial";
+/// A server that answers SIP must still stay up for so long.
+const SHORTEST_TRIAL: Duration = Duration::from_secs(1);
+const BETWEEN_PROBES: Duration = Duration::from_millis(200);
+/// A running server gets so many requests, and so much time for each.
+const LIVE_PROBES: (usize, Duration) = (4, Duration::from_millis(450));
+/// For a server that is known to answer, the engine's boot limit is cut into so many steps.
+const STEPS_IN_BOOT_LIMIT: u32 = 2;
+/// The steps that such a server gets in any case, and at most: 25 s and 120 s for a container.
+const STEPS: (u32, u32) = (5, 24);
+/// A guest is still starting if it used a processor for more than one part in so many of a step.
+const BUSY_PART: u32 = 50;
+
+pub(super) fn is_trial(place: &Place) -> bool {
+    place.folder.join(TRIAL).exists()
+}
+
+pub(super) fn end_trial(place: &Place) -> Result<(), Problem> {
+    guest(place).map_or(Ok(()), |guest| guest.kill())?;
+    records::remove(&place.folder.join(TRIAL)).doing("end a trial")
+}
+
+impl Service {
+    pub(super) fn try_out(
+        &self,
+        fence: Fence,
+        mut definition: Definition,
+        work: &Work,
+    ) -> Result<Answer, Problem> {
+        let _volume = self.turn(fence, Lane::Volume, work)?;
+        let power = self.turn(fence, Lane::Power, work)?;
+        let place = self.places.of(fence.vps);
+        if guest(&place).is_some() {
+            return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
+        }
+        definition.card.iter_mut().for_each(|card| card.bridge = None);
+        let marked = fs::create_dir_all(&place.folder).and_then(|()| fs::write(place.folder.join(TRIAL), ""));
+        let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
+        drop(power);
+        let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, work));
+        let _power = self.turns.take(fence.vps, Lane::Power, &Work::default())?;
+        // Otherwise a start has replaced the trial.
+        if is_trial(&place) {
+            end_trial(&place)?;
+        }
+        Ok(Answer::Tried { answers_sip: answers_sip? })
+    }
+
+    /// Whether a running server answers SIP.
+    pub(super) fn probe(&self, vps: VpsId, card: Option<&Card>) -> bool {
+        let (place, (count, patience)) = (self.places.of(vps), LIVE_PROBES);
+        let probe = guest(&place).filter(|_| !is_trial(&place)).and_then(|guest| guest.live_probe(card));
+        let reply = probe.and_then(|probe| (0..count).find_map(|_| probe.ask(patience)));
+        reply == Some(Reply::Answered)
+    }
+}
+
+/// Whether a server on trial answers SIP. One that ends is an error.
+fn watch(place: &Place, guest: &dyn Guest, definition: &Definition, work: &Work) -> Result<bool, Problem> {
+    let (start, probe) = (Instant::now(), guest.sip_probe(definition.card.as_ref()));
+    let (boot_limit, mut is_answered) = (engine(definition.engine).boot_limit(), false);
+    let is_expected = definition.expects_sip && matches!(probe, Ok(Some(_)));
+    let mut patience = is_expected.then(|| Patience::new(boot_limit));
+    loop {
+        work.check()?;
+        if guest.has_ended() {
+            let last_words = records::tail(&place.folder.join("console.log"));
+            return Err(failed(format!("the server did not stay up. {last_words}")));
+        }
+        let is_over = match &mut patience {
+            _ if is_answered => start.elapsed() >= SHORTEST_TRIAL,
+            Some(patience) => patience.is_over(start.elapsed(), || guest.processor_time()),
+            None => start.elapsed() >= boot_limit,
+        };
+        if is_over {
+            return probe.map(|_| is_answered);
+        }
+        is_answered |=
+            matches!(&probe, Ok(Some(probe)) if probe.ask(Duration::ZERO) == Some(Reply::Answered));
+        thread::sleep(BETWEEN_PROBES);
+    }
+}
+
+/// How long a server that is known to answer SIP is waited for. On a busy host it starts slowly, and
+/// a good backup must not fail for that.
+struct Patience {
+    step: Duration,
+    steps: u32,
+    /// The guest's processor time at the end of the last step.
+    used: Duration,
+}
+
+impl Patience {
+    fn new(boot_limit: Duration) -> Self {
+        Self { step: boot_limit / STEPS_IN_BOOT_LIMIT, steps: 0, used: Duration::ZERO }
+    }
+
+    /// A guest that cannot be measured counts as busy.
+    fn is_over(&mut self, waited: Duration, used: impl FnOnce() -> Option<Duration>) -> bool {
+        if waited < self.step * (self.steps + 1) {
+            return false;
+        }
+        let used = used();
+        let is_idle = used.is_some_and(|used| used.saturating_sub(self.used) <= self.step / BUSY_PART);
+        (self.steps, self.used) = (self.steps + 1, used.unwrap_or(self.used));
+        self.steps >= if is_idle { STEPS.0 } else { STEPS.1 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expected_answer_is_waited_for_while_the_guest_is_busy_but_not_for_ever() {
+        let seconds_waited = |boot_limit, busy_until: u64| {
+            let mut patience = Patience::new(Duration::from_secs(boot_limit));
+            let used = |second: u64| Some(Duration::from_millis(second.min(busy_until) * 100 + second));
+            (0..10_000).find(|second| patience.is_over(Duration::from_secs(*second), || used(*second)))
+        };
+        assert_eq!([0, 3, 38, u64::MAX].map(|busy| seconds_waited(10, busy)), [25, 25, 45, 120].map(Some));
+        assert_eq!([0, u64::MAX].map(|busy| seconds_waited(90, busy)), [225, 1_080].map(Some));
+    }
+}

@@ -1,0 +1,211 @@
+//! Which bridges are made and changed, and servers that have lost theirs.
+
+use std::fs;
+
+use engines::{BridgeView, Interface};
+use log_format::event::{ProblemCode, StoreKind};
+use projections::plan::orders::{Answer, Card, Definition, Order, Running};
+
+use crate::host::{Host, fence, image, make, make_template, need_root, running, vps, wait_until};
+use crate::machines::empty_disk;
+
+/// A bridge as earlier versions made it.
+const UNMARKED: &str = "address 02:00:00:00:00:77 up type bridge forward_delay 0";
+
+fn ip(host: &Host, lines: &str) {
+    lines.split("; ").for_each(|line| drop(host.run(&format!("ip {line}"))));
+}
+
+fn with_card(host: &Host, number: u8, edit: impl FnOnce(&mut Card)) -> Definition {
+    let mut definition = host.definition(number);
+    edit(definition.card.as_mut().unwrap());
+    definition
+}
+
+/// A start in the network 10.NETWORK.0.0/24.
+fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> Order {
+    let definition = with_card(host, number, |card| {
+        card.address = format!("10.{network}.0.{number}/24").parse().unwrap();
+        (card.gateway, card.bridge) = ([10, network, 0, 254].into(), Some(bridge.to_owned()));
+    });
+    Order::Start(fence(number), definition)
+}
+
+fn awaiting(host: &Host, number: u8) -> Order {
+    Order::Start(fence(number), with_card(host, number, |card| card.awaits_bridge = true))
+}
+
+fn addresses(host: &Host, bridge: &str) -> Vec<String> {
+    let listed = host.run(&format!("ip -4 -brief address show dev {bridge}"));
+    listed.split_whitespace().skip(2).map(str::to_owned).collect()
+}
+
+fn port_of(host: &Host, bridge: &str) -> String {
+    let listed = host.run(&format!("ip -brief link show master {bridge}"));
+    listed.split([' ', '@', '\n']).find(|word| word.starts_with('v')).unwrap().to_owned()
+}
+
+/// A host with the volumes of so many servers.
+fn host_with(kind: StoreKind, servers: u8) -> Host {
+    let host = Host::new(kind);
+    for number in 1..=servers {
+        host.ok(match kind {
+            StoreKind::Qcow2 => make(fence(number), image(&empty_disk(&host.scratch.0, "disk", &[])), None),
+            StoreKind::Btrfs | StoreKind::Zfs => make_template(fence(number), "busybox"),
+        });
+    }
+    host
+}
+
+#[test]
+fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
+    need_root!();
+    let host = host_with(StoreKind::Btrfs, 1);
+    let start = || Order::Start(fence(1), host.definition(1));
+    host.refuses(awaiting(&host, 1), ProblemCode::Missing, "waits for the bridge 'br9'");
+    ip(&host, "link add lan up type veth peer name wire; link set wire up; address add 192.0.2.5/24 dev lan");
+    for (way, words) in [
+        ("address add 10.9.0.7/32 dev lan", "the address 10.9.0.7/32 on lan"),
+        ("address add 10.9.1.7/16 dev lan", "the route to 10.9.0.0/16 on lan"),
+        ("route add 10.9.0.128/25 via 192.0.2.1 table 7", "the route to 10.9.0.128/25 on lan"),
+    ] {
+        ip(&host, way);
+        host.refuses(start(), ProblemCode::Missing, words);
+        ip(&host, &way.replace(" add ", " delete "));
+    }
+    assert_eq!(host.run("ip -brief link show type bridge"), "");
+
+    // The administrator's bridge stays as it is.
+    ip(&host, "link add br9 type bridge");
+    host.refuses(start(), ProblemCode::Missing, "which is down");
+    ip(&host, "link set br9 up");
+    for order in [awaiting(&host, 1), start()] {
+        assert_eq!(host.ok(order), Answer::Started(running(1)));
+        assert!(addresses(&host, "br9").is_empty() && !host.run("ip link show br9").contains("alias"));
+        host.stop(1, 0);
+    }
+
+    ip(&host, "link delete br9; route add default via 192.0.2.1; route add 0.0.0.0/1 via 192.0.2.1");
+    ip(&host, "route add blackhole 10.0.0.0/8");
+    host.ok(start());
+    assert_eq!(addresses(&host, "br9"), ["10.9.0.254/24"]);
+}
+
+#[test]
+fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
+    need_root!();
+    let host = host_with(StoreKind::Btrfs, 2);
+    ip(&host, &format!("link add br9 {UNMARKED}; address add 10.9.0.254/24 dev br9"));
+    host.start(1);
+    host.ok(start_in(&host, 2, 8, "br9"));
+    wait_until("both networks work", || host.reaches("10.9.0.1") && host.reaches("10.8.0.2"));
+
+    // The same range on another bridge, which an earlier version made for a third range.
+    host.stop(2, 0);
+    ip(&host, &format!("link add pal-lan {UNMARKED}; address add 10.7.0.254/24 dev pal-lan"));
+    host.ok(start_in(&host, 2, 8, "pal-lan"));
+    assert_eq!(addresses(&host, "br9"), ["10.9.0.254/24"]);
+    wait_until("the range leads to its new bridge", || host.reaches("10.8.0.2"));
+
+    // With a card it leads to a real network, whose router has the gateway's address.
+    host.stop(2, 0);
+    ip(&host, "link add lan master pal-lan type veth peer name wire; address flush dev pal-lan");
+    host.ok(start_in(&host, 2, 8, "pal-lan"));
+    assert!(addresses(&host, "pal-lan").is_empty());
+}
+
+#[test]
+fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
+    need_root!();
+    let host = host_with(StoreKind::Btrfs, 1);
+    let look = |bridge, range: &str, gateway: &str| {
+        let look = || engines::look_for_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
+        let BridgeView { interface, is_range_reached } = host.as_user(look).unwrap();
+        (interface, is_range_reached)
+    };
+    assert_eq!(look("br9", "10.9.0.0/24", "10.9.0.254"), (Interface::Missing, false));
+    host.start(1);
+    assert_eq!(look("br9", "10.9.0.0/16", "10.9.0.1"), (Interface::OwnBridge, false));
+    assert_eq!(look("lo", "10.9.0.0/24", "10.9.0.254"), (Interface::NotABridge, false));
+
+    ip(&host, &format!("link add old {UNMARKED}; address add fd08::1/64 dev old nodad"));
+    assert_eq!(look("old", "fd08::/64", "fd08::1"), (Interface::OwnBridge, false));
+    assert_eq!(look("old", "fd08::/64", "fd08::2"), (Interface::OtherBridge, true));
+    ip(&host, "link add lan master old type veth peer name wire");
+    assert_eq!(look("old", "fd08::/64", "fd08::1"), (Interface::OtherBridge, true));
+    // As Docker makes it.
+    ip(
+        &host,
+        "link add docker0 address 02:42:00:00:00:01 up type bridge; address add 10.7.0.1/16 dev docker0",
+    );
+    assert_eq!(look("docker0", "10.7.0.0/16", "10.7.0.1"), (Interface::OtherBridge, true));
+}
+
+#[test]
+fn a_container_that_has_lost_its_bridge_is_plugged_in_again() {
+    need_root!();
+    lose_the_bridge(StoreKind::Btrfs);
+}
+
+#[test]
+fn a_machine_that_has_lost_its_bridge_is_plugged_in_again() {
+    need_root!();
+    lose_the_bridge(StoreKind::Qcow2);
+}
+
+fn lose_the_bridge(kind: StoreKind) {
+    let host = host_with(kind, 1);
+    host.start(1);
+    let (port, impaired) = (port_of(&host, "br9"), [Running { is_impaired: true, ..running(1) }]);
+    let mends = |fault: &str| {
+        ip(&host, &fault.replace("PORT", &port));
+        assert_eq!(host.running(), impaired, "{fault}");
+        assert_eq!((host.start(1), host.running()), (running(1), vec![running(1)]), "{fault}");
+        assert_eq!(port_of(&host, "br9"), port);
+        wait_until(fault, || kind == StoreKind::Qcow2 || host.reaches("10.9.0.1"));
+    };
+    ["link set PORT nomaster", "link set PORT down", "link set br9 down", "link delete br9"]
+        .into_iter()
+        .for_each(mends);
+    mends("link add other up type bridge; link set PORT master other");
+    // As an earlier version has started it.
+    fs::remove_file(host.client.directory().join(format!("servers/{}/bridge", vps(1)))).unwrap();
+    assert_eq!(host.running(), [running(1)]);
+    mends("link delete br9");
+
+    ip(&host, "link delete br9");
+    host.refuses(awaiting(&host, 1), ProblemCode::Missing, "waits for the bridge");
+    ip(&host, "link add br9 up type bridge");
+    assert_eq!(host.running(), impaired);
+    assert_eq!(host.ok(awaiting(&host, 1)), Answer::Started(running(1)));
+
+    ip(&host, &format!("link delete {port}"));
+    assert!(host.running()[0].is_impaired);
+    host.refuses(awaiting(&host, 1), ProblemCode::EngineFailed, "has lost its network card");
+}
+
+#[test]
+fn a_server_leaves_the_mtu_and_the_mac_address_of_its_bridge_alone() {
+    need_root!();
+    for kind in [StoreKind::Qcow2, StoreKind::Btrfs] {
+        let host = host_with(kind, 1);
+        let make_bridge = "link add br9 up type bridge; link set lan master br9 up";
+        ip(&host, "link add lan address fc:ff:00:00:00:01 mtu 9000 type veth peer name wire");
+        let is_as_its_card = || {
+            let shown = host.run("ip link show br9");
+            assert!(shown.contains("mtu 9000") && shown.contains("ether fc:ff:00:00:00:01"), "{shown}");
+        };
+        for _started_then_plugged_in_again in 0..2 {
+            ip(&host, make_bridge);
+            host.ok(awaiting(&host, 1));
+            is_as_its_card();
+            // As the port of a machine that an earlier version has started.
+            let port = port_of(&host, "br9");
+            ip(&host, &format!("link delete br9; link set {port} address 02:00:00:00:00:01 mtu 1500"));
+        }
+        ip(&host, make_bridge);
+        host.ok(awaiting(&host, 1));
+        host.stop(1, 0);
+        is_as_its_card();
+    }
+}

@@ -1,0 +1,129 @@
+//! The disks of virtual machines: those that cannot boot, and those in a pool that runs full.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::Command;
+
+use log_format::event::{PoolSite, ProblemCode, StoreKind};
+use projections::plan::orders::{Answer, Definition, Order, Running};
+
+use crate::fitness::check;
+use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};
+use crate::machines::disk_of;
+
+const SMALL: &str = "small";
+const DATA_BYTES: u64 = 12 << 20;
+/// Has the BIOS write one sector to cylinder 30, and halts.
+const WRITER: &[u8] = &[
+    0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c, // es:bx = this sector
+    0xb8, 0x01, 0x03, 0xb9, 0x01, 30, 0xba, 0x80, 0x00, 0xcd, 0x13, // int 13h
+    0xf4, 0xeb, 0xfd,
+];
+
+/// A disk of 16 MiB with these bytes at these places, and the signature of a boot sector.
+fn disk(host: &Host, pieces: &[(usize, &[u8])]) -> PathBuf {
+    let mut bytes = vec![0; 16 << 20];
+    for (at, piece) in pieces.iter().chain(&[(510, &b"\x55\xaa"[..])]) {
+        bytes[*at..][..piece.len()].copy_from_slice(piece);
+    }
+    let [raw, path] = ["raw", "disk"].map(|name| host.scratch.0.join(name));
+    fs::write(&raw, bytes).unwrap();
+    output_of(Command::new("qemu-img").args(["convert", "-f", "raw", "-O", "qcow2"]).arg(raw).arg(&path));
+    fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
+    path
+}
+
+/// A host whose server 1 has some data in a small pool, and the definition of that server.
+fn host_with_small_pool() -> (Host, Definition) {
+    let host = Host::new(StoreKind::Qcow2);
+    let (pool, site) = (SMALL.to_owned(), PoolSite::Loop(256 << 20));
+    host.ok(Order::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
+    let contents = image(&disk(&host, &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])]));
+    host.ok(Order::MakeVolume { fence: fence(1), pool: pool.clone(), contents, password: None });
+    let definition = Definition { pool, ..host.definition(1) };
+    (host, definition)
+}
+
+fn free_bytes(host: &Host) -> u64 {
+    let Answer::Space(pools) = host.ok(Order::Space) else { panic!("another answer") };
+    pools.iter().find(|space| space.pool == SMALL).unwrap().free_bytes
+}
+
+/// Fills the small pool up to so many free bytes.
+fn leave(host: &Host, bytes: u64) {
+    host.beside_service("rm -f pools/small/mount/others");
+    host.beside_service(&format!("fallocate -l {} pools/small/mount/others", free_bytes(host) - bytes));
+}
+
+#[test]
+fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
+    need_root!();
+    let (host, definition) = host_with_small_pool();
+    host.ok(Order::Start(fence(1), definition));
+    let before = free_bytes(&host);
+    for number in 1..=7 {
+        host.ok(Order::Snapshot(fence(1), point(number)));
+        host.ok(Order::DropSnapshot { vps: vps(1), pool: SMALL.to_owned(), point: point(number) });
+        let lost = before.saturating_sub(free_bytes(&host));
+        assert!(lost < DATA_BYTES / 2, "{lost} bytes are lost after {number} backups");
+    }
+}
+
+#[test]
+fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
+    need_root!();
+    let (host, definition) = host_with_small_pool();
+    host.ok(Order::Start(fence(1), definition.clone()));
+    host.ok(Order::Snapshot(fence(1), point(1)));
+    let restore = check(&host, |needs| needs.definition = definition);
+    leave(&host, 3 * DATA_BYTES);
+    host.refuses(Order::Snapshot(fence(1), point(2)), ProblemCode::NoSpace, "while it is taken");
+    host.ok(restore.clone());
+    leave(&host, 2 * DATA_BYTES);
+    host.refuses(restore, ProblemCode::NoSpace, "make room");
+}
+
+#[test]
+fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
+    need_root!();
+    let (host, definition) = host_with_small_pool();
+    let (start, size) =
+        (Order::Start(fence(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
+    let before = size();
+    leave(&host, 1 << 20);
+    host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
+    host.ok(start.clone());
+    wait_until("it is paused", || host.running() == [Running { is_impaired: true, ..running(1) }]);
+    host.refuses(start.clone(), ProblemCode::NoSpace, "paused: the pool is full");
+    host.beside_service("rm pools/small/mount/others");
+    assert_eq!(host.ok(start), Answer::Started(running(1)));
+    wait_until("it writes", || size() > before);
+}
+
+#[test]
+fn a_disk_for_uefi_alone_is_refused() {
+    need_root!();
+    let host = Host::new(StoreKind::Qcow2);
+    let efi_type = 0x28732ac1_1ff8_d211_ba4b_00a0c93ec93b_u128.to_be_bytes();
+    let gpt: [(usize, &[u8]); 3] = [(450, b"\xee"), (512, b"EFI PART"), (1_024 + 14 * 128, &efi_type)];
+    let (windows, active) = ((0x163, &b"Invalid partition table"[..]), (462, &b"\x80"[..]));
+    let with_gpt = |more: &[(usize, &'static [u8])]| [&gpt[..], more].concat();
+    for pieces in [with_gpt(&[]), with_gpt(&[windows]), vec![(450, &b"\xef"[..])]] {
+        host.refuses(
+            make(fence(1), image(&disk(&host, &pieces)), None),
+            ProblemCode::Invalid,
+            "only with UEFI",
+        );
+    }
+    let bootable = [with_gpt(&[(0, WRITER)]), with_gpt(&[windows, active]), gpt[..2].to_vec(), Vec::new()];
+    for (number, pieces) in (1..).zip(bootable) {
+        host.ok(make(fence(number), image(&disk(&host, &pieces)), None));
+    }
+    // A kernel needs no boot loader.
+    fs::rename(disk(&host, &gpt), host.scratch.0.join("disk.qcow2")).unwrap();
+    output_of(
+        Command::new("sh").args(["-c", "umask 022; touch vmlinuz initrd"]).current_dir(&host.scratch.0),
+    );
+    host.ok(make(fence(9), image(&host.scratch.0), None));
+}
