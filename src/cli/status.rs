@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::print::{counted, number, plain, text};
 use super::settings::countries_of;
-use super::table::{Table, items};
+use super::table::{Table, items, pages};
 use super::{Answer, Failure, Format, Host, ask, block_on, checked, cluster};
 
 /// Things that need attention on the screen; `jsonl` has all.
@@ -37,7 +37,6 @@ struct Facts {
     tasks: Value,
     license: Value,
     outbox: Value,
-    /// The first page of them.
     servers: Value,
     schedules: Value,
 }
@@ -58,9 +57,9 @@ impl Facts {
     fn ask(host: &Host) -> Result<Self, Failure> {
         let (cluster, client) = (ask(host, "GET", "/cluster", None)?, host.client()?);
         // The first answer has warned if the host is behind.
-        let get = |path| checked(Answer { behind: None, ..block_on(client.ask("GET", path, None))? });
+        let get = |path: &str| checked(Answer { behind: None, ..block_on(client.ask("GET", path, None))? });
         // A role may see attacks, and not these.
-        let if_allowed = |path| match get(path) {
+        let if_allowed = |path: &str| match get(path) {
             Err(Failure::Refused(_)) => Ok(Value::Null),
             answer => answer,
         };
@@ -72,7 +71,7 @@ impl Facts {
             tasks: if_allowed("/tasks")?,
             license: if_allowed("/license")?,
             outbox: if_allowed("/outbox?per=1")?,
-            servers: if_allowed("/vps?per=200")?,
+            servers: pages(|page| if_allowed(&format!("/vps?{page}")))?.into(),
             schedules: if_allowed("/schedules")?,
         })
     }

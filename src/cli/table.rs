@@ -18,9 +18,14 @@ pub(super) fn items(list: &Value) -> &[Value] {
 
 /// The items of all pages. `filter` is empty or begins with `&`.
 pub(super) fn all_pages(host: &Host, path: &str, filter: &str) -> Result<Vec<Value>, Failure> {
+    pages(|page| ask(host, "GET", &format!("{path}?{page}{filter}"), None))
+}
+
+/// The same for a list that `get` fetches with the query of each page.
+pub(super) fn pages(get: impl Fn(&str) -> Result<Value, Failure>) -> Result<Vec<Value>, Failure> {
     let mut all = Vec::new();
     for page in 1..=MAX_PAGES {
-        let list = ask(host, "GET", &format!("{path}?per={PER_PAGE}&page={page}{filter}"), None)?;
+        let list = get(&format!("per={PER_PAGE}&page={page}"))?;
         all.extend_from_slice(items(&list));
         if items(&list).len() < PER_PAGE {
             break;

@@ -24,8 +24,10 @@ use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
+use super::compute::bridges::BridgeTask;
 use super::compute::duties::DutyTask;
 use super::compute::host::EngineHost;
+use super::compute::points::{CompareTask, MeasureTask};
 use super::compute::tasks::{LeaseTask, ScheduleTask, SurveyTask};
 use super::driver::{self, Outlets};
 use super::firewall::commands::FirewallHandle;
@@ -336,6 +338,9 @@ impl Startup<'_> {
         self.start_task(SurveyTask { engines: engines(), misses: 0 });
         self.start_task(LeaseTask(engines()));
         self.start_task(DutyTask::new(engines()));
+        self.start_task(BridgeTask(engines()));
+        self.start_task(CompareTask(engines()));
+        self.start_task(MeasureTask::new(engines()));
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 

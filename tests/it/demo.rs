@@ -138,6 +138,7 @@ fn after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out(
     wait_for(3, "the first copy", || {
         demo.lines().iter().any(|line| line.contains("host2 has a recovery point"))
     });
+    demo.wait_for_line("replication transfer rate low: the link carries less than 25 Mbps");
     let command = hint.split('`').nth(1).unwrap();
     let said = output_of(Command::new("/bin/sh").args(["-c", command]));
     assert!(said.contains("pbx1 runs on host2 at 10.77.0.20"), "{said}");

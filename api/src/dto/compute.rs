@@ -1,10 +1,10 @@
 //! Virtual servers, their tasks and their copies.
 
+mod point;
 mod schedule;
 mod task;
 mod vps;
 
-pub(crate) use self::schedule::SHORTEST_WITH_START;
 pub(crate) use self::task::rate;
 
 use log_format::event::{Lack, Problem, Text};

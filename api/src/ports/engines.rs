@@ -23,6 +23,9 @@ pub trait Engines: Send + Sync + 'static {
     /// Has a host write down what its service can do now, for example after an installation.
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;
 
+    /// Has a host write down which bridges it has now. It returns soon, also if that host is silent.
+    fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()>;
+
     /// Measures the link from one host to another. Errors are for people.
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;
 }

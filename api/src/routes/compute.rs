@@ -128,6 +128,9 @@ impl Call {
     async fn start(self, wish: Wish) -> Result<Response, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
+        // A bridge that the log calls missing may have been set up a moment ago.
+        let lacking = Vec::from_iter(ports.reads.views().compute.hosts_without_a_bridge());
+        ask_for_bridges(&self.app, lacking).await;
         let index = write.submit(&ports, CommandBody::compute(wish)).await?;
         let views = ports.reads.views();
         let job = views.compute.jobs().find(|job| job.command == write.id);
@@ -135,6 +138,15 @@ impl Call {
             (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
         respond::json(StatusCode::ACCEPTED, &json!({ "log_index": index.get(), "task": task, "vps": vps }))
     }
+}
+
+/// Has those of these hosts that answer write down their bridges.
+async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
+    {
+        let views = app.ports.reads.views();
+        hosts.retain(|host| Shown::new(&views, views.last_accepted_at()).is_active(*host));
+    }
+    join_all(hosts.into_iter().map(|host| app.ports.engines.report_bridges(host))).await;
 }
 
 /// What the hosts say of the open jobs that a page shows.

@@ -11,6 +11,7 @@ use projections::plan::orders::{Process, Progress, Space, Usage};
 use serde_json::json;
 
 use super::host::Host;
+use crate::dto::compute::rate;
 use crate::ports::{Engines, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
@@ -36,6 +37,10 @@ impl Engines for Figures {
     }
 
     fn refresh(&self, _: HostId) -> BoxFuture<'_, ()> {
+        async {}.boxed()
+    }
+
+    fn report_bridges(&self, _: HostId) -> BoxFuture<'_, ()> {
         async {}.boxed()
     }
 
@@ -82,7 +87,7 @@ pub(super) async fn set_up(host: &Host) {
         ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),
         ("vps", json!({ "name": "bank1", "partition": "bank" })),
         ("datasets", json!({ "name": "vault", "pool": "second" })),
-        ("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 240, "at": "23:15" })),
+        ("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 240, "at": "03:15" })),
         ("schedules", json!({ "name": "other", "dataset": "vault", "every_minutes": 1_440, "at": "03:15" })),
         ("schedules/nightly/runs", json!({})),
     ] {
@@ -128,6 +133,43 @@ async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
     let overlapping: Vec<_> = slots.iter().filter(|slot| slot["overlaps"] == json!(["other"])).collect();
     assert!(slots.len() == 6 && overlapping.len() == 1, "{job}");
     assert!(overlapping[0]["at"].as_str().unwrap().contains("T03:15"));
+}
+
+#[test]
+fn a_small_run_that_ends_at_once_has_no_warning() {
+    let warning =
+        |bytes, millis, limiter| rate(&Rate { bytes, millis, busy_millis: 0, limiter })["warning"].clone();
+    assert!(
+        warning(164_270, 90, Limiter::TooLittleData).is_null()
+            && warning(164_270, 130, Limiter::Limit).is_null()
+    );
+    assert_eq!(warning(164_270, 421_000, Limiter::Target), "Replication transfer rate low.");
+}
+
+#[tokio::test]
+async fn the_start_time_is_that_of_the_first_run() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let late = json!({ "name": "late", "dataset": "vault", "every_minutes": 240, "at": "23:15" });
+    host.local().post("/api/v1/schedules", &late).await.ok();
+    host.local().patch("/api/v1/schedules/nightly", &json!({ "at": "22:00" })).await.ok();
+    for (name, first) in [("late", "T23:15"), ("nightly", "T22:00")] {
+        let job = host.local().get(&format!("/api/v1/schedules/{name}")).await.ok();
+        assert!(job["next_run_at"].as_str().unwrap().contains(first), "{job}");
+        assert_eq!(job["next_24_hours"][0]["at"], job["next_run_at"]);
+    }
+}
+
+#[tokio::test]
+async fn a_name_finds_the_backups_of_the_living_server_of_that_name() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let successor = host.local().get("/api/v1/vps/bank1").await.ok()["id"].clone();
+    for (old, new) in [("pbx1", "old"), ("bank1", "pbx1")] {
+        host.local().patch(&format!("/api/v1/vps/{old}"), &json!({ "name": new })).await.ok();
+    }
+    let found = host.local().get("/api/v1/backups?vps=pbx1").await.ok();
+    assert!(found["total"] == 1 && found["items"][0]["vps"]["id"] == successor, "{found}");
 }
 
 #[tokio::test]

@@ -165,6 +165,39 @@ named! {
         Try = "try",
         /// Remove the volume.
         Wipe = "wipe",
+        /// Ask the target whether it could start the virtual server.
+        CheckTarget = "check_target",
+        /// Take another snapshot while the server still runs.
+        SecondSnapshot = "second_snapshot",
+        /// Send its changes, which proves that the last transfer will be short.
+        SecondSend = "second_send",
+        /// Ask the target again, now that it has the data.
+        RecheckTarget = "recheck_target",
+        /// Start the server on the target, which owns it from this step on.
+        Start = "start",
+        /// After a failed start, make sure that the server does not run on the target.
+        StopAtTarget = "stop_at_target",
+    }
+}
+
+/// A job has these steps, in place of those that its work had at level 4.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobPlanned {
+    /// The job.
+    pub job: JobId,
+    /// All its steps, also those that are done.
+    pub steps: Vec<Step>,
+    /// The failure for which the job turns back. It then has a new epoch, which fences the order
+    /// that failed.
+    pub cause: Option<Problem>,
+}
+
+impl JobPlanned {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { job, steps, cause } = self;
+        out.word("job", job);
+        out.list("steps", steps.iter().map(|step| step.name()));
+        cause.iter().for_each(|cause| cause.list_fields(out));
     }
 }
 
@@ -179,7 +212,7 @@ pub enum Output {
     Stopped(Stop),
     /// The former host did not answer, and its lease has run out.
     Lapsed,
-    /// The server stayed up; whether it answered SIP.
+    /// Whether the server answered SIP: in isolation, or in service just before its snapshot.
     Tried(bool),
 }
 

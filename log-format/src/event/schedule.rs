@@ -198,6 +198,26 @@ impl ScheduleDefined {
     }
 }
 
+/// A schedule goes on from a time on the leader's clock, which the log's time may be ahead of.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlotsReset {
+    /// The schedule.
+    pub schedule: String,
+    /// The slots after this time are free.
+    pub after: Timestamp,
+    /// Its first run, if the slots before that one are left out.
+    pub first: Option<Timestamp>,
+}
+
+impl SlotsReset {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { schedule, after, first } = self;
+        out.string("schedule", schedule);
+        out.word("after", after);
+        out.list("first", first.iter());
+    }
+}
+
 /// A schedule was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleRemoved {

@@ -10,7 +10,7 @@ use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes a
 /// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(4);
+pub const LEVEL: Level = Level::new(5);
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -379,5 +379,19 @@ events! {
         0x0c16 RunClaimed(RunClaimed), schema 1, Audit, level 4;
         /// A link has become too slow, or is fast enough again.
         0x0c17 LinkJudged(LinkJudged), schema 1, Control, level 4;
+        /// A job has these steps.
+        0x0c18 JobPlanned(JobPlanned), schema 1, Control, level 5;
+        /// A host sees something else of a network's bridge.
+        0x0c19 BridgeObserved(BridgeObserved), schema 1, Control, level 5;
+        /// A network is the cluster's own, or the administrator's.
+        0x0c1a NetworkClassified(NetworkClassified), schema 1, Control, level 5;
+        /// A pool lacks a snapshot that the log named.
+        0x0c1b PointLost(PointLost), schema 1, Audit, level 5;
+        /// A host has counted the data of a snapshot.
+        0x0c1c PointMeasured(PointMeasured), schema 1, Control, level 5;
+        /// A snapshot has passed or failed its check.
+        0x0c1d PointChecked(PointChecked), schema 1, Control, level 5;
+        /// A schedule goes on from a time on the leader's clock.
+        0x0c1e SlotsReset(SlotsReset), schema 1, Control, level 5;
     }
 }

@@ -68,6 +68,13 @@ pub struct VpsNetwork {
     pub has_decoys: bool,
 }
 
+impl VpsNetwork {
+    /// The bridge of a network for which none is named. The name of a device has 15 bytes.
+    pub fn default_bridge(name: &str) -> String {
+        format!("pal-{name:.11}").to_ascii_lowercase()
+    }
+}
+
 /// A network was added or changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkDefined {

@@ -14,7 +14,7 @@ const STOP: Stop = Stop { is_graceful: true, grace_seconds: 60, took_millis: 4_2
 
 /// The events of one kind are numbered from the second on.
 pub(super) fn events() -> Vec<(String, Event)> {
-    let events = [surveys(), servers(), works(), steps(), schedules()].concat();
+    let events = [surveys(), servers(), works(), steps(), schedules(), findings()].concat();
     let case = |place: usize, event: &Event| match events
         .iter()
         .take(place)
@@ -189,4 +189,27 @@ fn schedules() -> Vec<Event> {
         LinkJudged { schedule: name(), target: "host2".to_owned(), is_slow: true, rate: rate(Limiter::Link) }
             .into(),
     ]
+}
+
+/// The kinds of level 5.
+fn findings() -> Vec<Event> {
+    let (network, host) = (|| "LAN".to_owned(), HostId::new(2));
+    let (keeper, problem) =
+        (|| Keeper::Backup("vault".to_owned()), Problem::new(ProblemCode::EngineFailed, "it failed"));
+    let bridges = BridgeState::ALL.map(|state| BridgeObserved { host, network: network(), state }.into());
+    let steps = {
+        use Step::{CheckTarget, RecheckTarget, SecondSend, SecondSnapshot, Start, StopAtTarget};
+        vec![CheckTarget, SecondSnapshot, SecondSend, RecheckTarget, Start, StopAtTarget]
+    };
+    let others = [
+        JobPlanned { job: JOB, steps, cause: Some(problem.clone()) }.into(),
+        NetworkClassified { network: network(), is_own: true }.into(),
+        PointLost { subject: subject(), point: POINT, place: place(2), keeper: keeper(), taken_at: AT }
+            .into(),
+        PointMeasured { point: POINT, bytes: 541 << 20 }.into(),
+        PointChecked { subject: subject(), point: POINT, host, keeper: keeper(), problem: Some(problem) }
+            .into(),
+        SlotsReset { schedule: "offsite".to_owned(), after: AT, first: Some(AT) }.into(),
+    ];
+    bridges.into_iter().chain(others).collect()
 }

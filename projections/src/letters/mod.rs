@@ -14,6 +14,7 @@ mod tests;
 
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Text, Topic};
+use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 pub use examples::EXAMPLES;
@@ -85,7 +86,9 @@ impl<'a> Writer<'a> {
             Topic::ReplicationRecovered { server, target } => {
                 Some(self.replication([server, target], None, at))
             }
-            Topic::Incident { ordinal } => cause(ordinal).and_then(|(_, event)| self.link(event, at)),
+            Topic::Incident { ordinal } => {
+                cause(ordinal).and_then(|(entry, event)| self.of_copies(entry, event, at))
+            }
             Topic::FirewallFailing { .. } => None,
         }
     }
@@ -100,7 +103,10 @@ impl<'a> Writer<'a> {
 
     /// The name of the host at which an entry's command came in.
     fn host_of(&self, entry: &Envelope) -> String {
-        let host = entry.origin.host;
+        self.host_name(entry.origin.host)
+    }
+
+    fn host_name(&self, host: HostId) -> String {
         self.views.hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
     }
 }

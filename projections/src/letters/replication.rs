@@ -1,6 +1,7 @@
 //! Mails about the copies of virtual servers.
 
-use log_format::event::{ComputeEvent, Event, LinkJudged, Text};
+use log_format::envelope::Envelope;
+use log_format::event::{ComputeEvent, Event, Keeper, Kind, LinkJudged, PointChecked, PointLost, Text};
 use log_format::time::Timestamp;
 
 use super::{Letter, Writer, visible};
@@ -24,12 +25,61 @@ impl Writer<'_> {
         letter.link("Open the console", self.url("/replication"))
     }
 
-    /// A link has become too slow, or is fast enough again.
-    pub(super) fn link(&self, event: &Event, at: Timestamp) -> Option<Letter> {
+    /// The letter about an event of this entry that concerns a link, a check or a lost point.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events have topics of their own, or no mail"
+    )]
+    pub(super) fn of_copies(&self, entry: &Envelope, event: &Event, at: Timestamp) -> Option<Letter> {
         let Event::Compute(event) = event else { return None };
-        let ComputeEvent::LinkJudged(LinkJudged { schedule, target, is_slow, rate }) = &**event else {
-            return None;
+        match &**event {
+            ComputeEvent::LinkJudged(judged) => Some(self.link(judged, at)),
+            ComputeEvent::PointChecked(checked) => Some(self.check(checked, at)),
+            ComputeEvent::PointLost(lost) => Some(self.loss(entry, lost, at)),
+            _ => None,
+        }
+    }
+
+    fn check(
+        &self,
+        PointChecked { subject, point, host, keeper, problem }: &PointChecked,
+        at: Timestamp,
+    ) -> Letter {
+        let (title, what, page) = kind_of(keeper);
+        let what = format!("A {what} of {} on {}", visible(&subject.name), self.host_name(*host));
+        let letter = match problem {
+            Some(problem) => self
+                .begin(
+                    &format!("{title} Check Failed"),
+                    at,
+                    format!("{what} has failed its check, so do not rely on it."),
+                )
+                .fact("Error", visible(&problem.detail)),
+            None => self.begin(
+                &format!("{title} Check Passed"),
+                at,
+                format!("{what} has passed its check again."),
+            ),
         };
+        letter.fact("Point", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
+    }
+
+    fn loss(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> Letter {
+        let (title, what, page) = kind_of(&lost.keeper);
+        let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
+        let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::PointLost).count();
+        let lead = format!(
+            "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and has struck it from the list."
+        );
+        self.begin(&format!("{title} Lost"), at, lead)
+            .fact("Taken", self.calendar.in_words(lost.taken_at))
+            .fact("Pool", visible(&lost.place.pool))
+            .fact("Snapshots of this server that are gone", count.to_string())
+            .link("Open the console", self.url(page))
+    }
+
+    /// A link has become too slow, or is fast enough again.
+    fn link(&self, LinkJudged { schedule, target, is_slow, rate }: &LinkJudged, at: Timestamp) -> Letter {
         let link = format!("The link to {}", visible(target));
         let letter = match is_slow {
             true => self.begin(
@@ -45,10 +95,16 @@ impl Writer<'_> {
         };
         let letter =
             letter.fact("Job", visible(schedule)).fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
-        Some(
-            letter
-                .fact("Data", bytes_in_words(rate.bytes))
-                .link("Open the console", self.url("/replication")),
-        )
+        letter.fact("Data", bytes_in_words(rate.bytes)).link("Open the console", self.url("/replication"))
+    }
+}
+
+/// A point's kind in a title and in a sentence, and its page in the console.
+const fn kind_of(keeper: &Keeper) -> (&'static str, &'static str, &'static str) {
+    match keeper {
+        Keeper::Backup(_) => ("Backup", "backup", "/backups"),
+        Keeper::Replica(_) | Keeper::Base(_) | Keeper::Diverged => {
+            ("Recovery Point", "recovery point", "/replication")
+        }
     }
 }

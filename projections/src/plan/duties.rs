@@ -9,7 +9,7 @@ use log_format::event::{
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
-use super::orders::{Answer, Card, Contents, Definition, Fence, Order, Running, Shipment};
+use super::orders::{Answer, Card, Contents, Definition, Fence, Needs, Order, Running, Shipment};
 use crate::decide::{Compute, Job, Plan, Report, Run, Vps};
 
 /// Beyond lease and grace period: for the kill, and for clocks of different speed.
@@ -40,6 +40,9 @@ pub enum Action {
     StartLeased(Order),
     /// By two orders, the second whatever the first answers.
     Both(Order, Order),
+    /// By [`Order::Probe`] and then [`Order::Snapshot`]. The step's result is that of the snapshot,
+    /// with what the probe found.
+    Probed(Order, Order),
     /// By a transfer, once the lease is renewed.
     Ship(Shipment),
     /// By telling this.
@@ -57,11 +60,13 @@ pub struct Duty {
     pub action: Action,
     /// Of [`Name::Power`]: the turn that it follows.
     pub turn: u64,
+    /// Of a start: whether the log says that the server runs, so that it has ended by itself.
+    pub is_restart: bool,
 }
 
 impl Duty {
     fn new(name: Name, action: Action) -> Self {
-        Self { name, after: Duration::ZERO, action, turn: 0 }
+        Self { name, after: Duration::ZERO, action, turn: 0, is_restart: false }
     }
 
     /// The report on the answer to its last order; `None`: the duty is tried again later.
@@ -115,9 +120,9 @@ pub fn duties(compute: &Compute, host: HostId, running: Option<&[Running]>) -> V
 
 /// The leases that a host renews once a majority has confirmed this state.
 pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> Order {
-    let is_taken = |vps: &Vps| {
-        compute.open_jobs().any(|job| job.vps() == Some(vps.id) && matches!(job.work, Work::Takeover { .. }))
-    };
+    // A takeover that fails at the check of its target must not have cost the server its lease.
+    let takes = |job: &Job| matches!(job.work, Work::Takeover { .. }) && !job.is_before(Step::Stop);
+    let is_taken = |vps: &Vps| compute.open_jobs().any(|job| job.vps() == Some(vps.id) && takes(job));
     let own = compute.servers().filter(|vps| vps.place.host == host && !is_taken(vps));
     let (leased, free): (Vec<_>, Vec<_>) = own.partition(|vps| compute.is_leased(vps));
     // An old lease would stay for ever, and refuse the first start if the server comes back.
@@ -159,7 +164,10 @@ pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
 pub fn shipment(compute: &Compute, job: &Job) -> Option<Shipment> {
     let (vps, to) = (job.vps()?, job.work.target().filter(|_| compute.awaited_by(job).is_none())?);
     let (point, expected_base) = if job.step()? == Step::LastSend {
-        (job.last_point(), Some(job.point()))
+        let is_third = job.output_of(Step::SecondSend).is_some();
+        (job.last_point(), Some(if is_third { job.second_point() } else { job.point() }))
+    } else if job.step()? == Step::SecondSend {
+        (job.second_point(), Some(job.point()))
     } else {
         let mut there = compute.points_of(vps).iter().filter(|point| point.place == *to);
         let common = there.rfind(|point| compute.point(vps, point.id, &job.at).is_some());
@@ -199,28 +207,62 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<Duty> {
 }
 
 fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let own = || fence(compute, job.vps()?);
+    let (own, vps) = (|| fence(compute, job.vps()?), || compute.vps(job.vps()?));
     let order = match (step, &job.work) {
         (Step::MakePool, Work::MakePool { kind, site }) => {
             Order::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
         }
+        (Step::Snapshot, Work::Copy { .. }) => {
+            let probe = Order::Probe(job.vps()?, definition(compute, &vps()?.profile, &job.at.pool).card);
+            return Some(Action::Probed(probe, Order::Snapshot(own()?, job.point())));
+        }
         (Step::Snapshot, _) => Order::Snapshot(fence(compute, job.reads()?)?, job.point()),
+        (Step::SecondSnapshot, _) => Order::Snapshot(own()?, job.second_point()),
         (Step::LastSnapshot, _) => Order::Snapshot(own()?, job.last_point()),
-        (Step::Send | Step::LastSend, _) => return shipment(compute, job).map(Action::Ship),
-        (Step::Stop, _) => Order::Stop(own()?, compute.vps(job.vps()?)?.profile.grace_seconds),
+        (Step::Send | Step::SecondSend | Step::LastSend, _) => {
+            return shipment(compute, job).map(Action::Ship);
+        }
+        (Step::CheckTarget | Step::RecheckTarget, _) => Order::Check(needs(compute, job, vps()?)?),
+        (Step::Stop | Step::StopAtTarget, _) => Order::Stop(own()?, vps()?.profile.grace_seconds),
+        (Step::Start, _) if vps()?.is_on => return Some(start(compute, vps()?)),
+        (Step::Start, _) => {
+            let result = Ok(Output::Done);
+            return Some(Action::Tell(Report::Step { job: job.id, step, failures: job.failures, result }));
+        }
         (Step::Wipe, _) => Order::Wipe(own()?),
         (Step::MakeVolume, _) => return make_volume(job),
-        (Step::Try, Work::Drill { point }) => {
+        (Step::Try, _) => {
             // The point goes when its server is deleted meanwhile.
-            let then = compute.point(job.vps()?, *point, &job.at).map(|point| &point.profile);
-            let profile = then.or(job.profile.as_ref())?;
+            let point = compute.tried_by(job);
+            let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
             let mut definition = definition(compute, profile, &job.at.pool);
             definition.card.iter_mut().for_each(|card| card.bridge = None);
+            definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
             Order::Try(stand_in(job), definition)
         }
-        (Step::MakePool | Step::Try, _) => return None,
+        (Step::MakePool, _) => return None,
     };
     Some(Action::Order(order, None))
+}
+
+/// What the target of a move or a takeover must have. A takeover goes on with too little memory,
+/// since the alternative may be no server at all.
+fn needs(compute: &Compute, job: &Job, vps: &Vps) -> Option<Needs> {
+    Some(Needs {
+        vps: vps.id,
+        definition: definition(compute, &vps.profile, &job.work.target()?.pool),
+        point: job.source_point().or(job.output_of(Step::SecondSend).map(|_| job.second_point())),
+        is_memory_checked: vps.is_on && matches!(job.work, Work::Move { .. }),
+    })
+}
+
+fn start_order(compute: &Compute, vps: &Vps) -> Order {
+    Order::Start(Fence { vps: vps.id, epoch: vps.epoch }, definition(compute, &vps.profile, &vps.place.pool))
+}
+
+fn start(compute: &Compute, vps: &Vps) -> Action {
+    let order = start_order(compute, vps);
+    if compute.is_leased(vps) { Action::StartLeased(order) } else { Action::Order(order, None) }
 }
 
 fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
@@ -255,8 +297,8 @@ fn definition(compute: &Compute, profile: &VpsProfile, pool: &str) -> Definition
     let card = |Nic { network, address, mac }: &Nic| {
         let network = compute.network(network)?;
         let address = IpNet::new(*address, network.range.prefix_len()).ok()?;
-        let bridge = Some(network.bridge.clone());
-        Some(Card { bridge, awaits_bridge: false, address, gateway: network.gateway, mac: *mac })
+        let (bridge, awaits_bridge) = (Some(network.bridge.clone()), compute.awaits_bridge(network));
+        Some(Card { bridge, awaits_bridge, address, gateway: network.gateway, mac: *mac })
     };
     Definition {
         name: profile.name.clone(),
@@ -277,19 +319,19 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Duty
     let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
     let tell = |condition| Action::Tell(Report::Condition { vps: vps.id, turn: vps.turn, condition });
     let action = match (vps.is_on, running, &vps.profile.nic) {
+        // It runs under the lease that it has, so mending it needs no majority.
+        (true, Some(running), _) if running.is_impaired => Action::Order(start_order(compute, vps), None),
         (true, Some(_), Some(nic)) if vps.is_mac_live => Action::Order(Order::SetMac(fence, nic.mac), None),
         (true, Some(running), _) if vps.is_settled && *known == Condition::Running(running.mac) => {
             return None;
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        (true, None, _) => {
-            let start = Order::Start(fence, definition(compute, &vps.profile, &vps.place.pool));
-            if compute.is_leased(vps) { Action::StartLeased(start) } else { Action::Order(start, None) }
-        }
+        (true, None, _) => start(compute, vps),
         (false, None, _) if vps.is_settled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) => Action::Order(Order::Stop(fence, vps.stop_grace), None),
     };
-    Some(Duty { turn: vps.turn, ..Duty::new(Name::Power(vps.id), action) })
+    let is_restart = vps.is_on && running.is_none() && matches!(known, Condition::Running(_));
+    Some(Duty { turn: vps.turn, is_restart, ..Duty::new(Name::Power(vps.id), action) })
 }
 
 fn clear(compute: &Compute, leftover: &Leftover) -> Option<Duty> {
@@ -304,7 +346,10 @@ fn clear(compute: &Compute, leftover: &Leftover) -> Option<Duty> {
             // A transfer may have it as its base, and a volume may be made from it.
             let uses = |job: &Job| {
                 job.reads() == Some(vps)
-                    && matches!(job.step(), Some(Step::Send | Step::LastSend | Step::MakeVolume))
+                    && matches!(
+                        job.step(),
+                        Some(Step::Send | Step::SecondSend | Step::LastSend | Step::MakeVolume)
+                    )
             };
             if compute.open_jobs().any(uses) {
                 return None;

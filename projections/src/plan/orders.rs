@@ -189,6 +189,20 @@ pub enum Order {
     },
 }
 
+impl Order {
+    /// The virtual server whose points this order reads or adds to.
+    pub const fn concerns_points_of(&self) -> Option<VpsId> {
+        if let Self::Check(Needs { vps, .. })
+        | Self::Snapshot(Fence { vps, .. }, _)
+        | Self::MakeVolume { contents: Contents::Point { of: vps, .. }, .. } = self
+        {
+            Some(*vps)
+        } else {
+            None
+        }
+    }
+}
+
 /// A virtual server that runs, as its engine shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Running {

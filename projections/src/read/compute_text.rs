@@ -1,13 +1,14 @@
 //! Describes an event about virtual servers in one plain sentence.
 
 use log_format::event::{
-    ComputeEvent, Condition, Ending, JobEnded, JobStarted, RunClaimed, Stop, Subject, VpsChanged, Work,
+    BridgeState, ComputeEvent, Condition, Ending, JobEnded, JobStarted, RunClaimed, Stop, Subject,
+    VpsChanged, Work,
 };
 use log_format::ids::{HostId, JobId};
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::link_mbps;
+use crate::decide::{bytes_in_words, link_mbps};
 
 /// `host` names a host.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
@@ -29,6 +30,19 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::NetworkRemoved(removed) => format!("The network {} was removed.", named(&removed.name)),
+        ComputeEvent::BridgeObserved(observed) => {
+            let has = match observed.state {
+                BridgeState::Own | BridgeState::Other => "has the bridge",
+                BridgeState::Missing => "has no bridge",
+                BridgeState::RangeReached => "has no bridge, but a route, for the range",
+                BridgeState::NotABridge => "has another interface in place of the bridge",
+            };
+            format!("{} {has} of the network {}.", host(observed.host), named(&observed.network))
+        }
+        ComputeEvent::NetworkClassified(found) => {
+            let hosts = if found.is_own { "make" } else { "wait for" };
+            format!("Hosts {hosts} the bridge of the network {}.", named(&found.network))
+        }
         ComputeEvent::VpsAdded(added) => {
             format!(
                 "The virtual server {} was added on {}.",
@@ -58,6 +72,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::VpsRemoved(removed) => format!("{} is gone.", server(&removed.subject)),
         ComputeEvent::JobStarted(started) => start(started, host),
+        ComputeEvent::JobPlanned(planned) => match &planned.cause {
+            Some(cause) => format!("{} turns back: {}.", task(planned.job), named(&cause.detail)),
+            None => format!("{} has {}.", task(planned.job), counted(planned.steps.len() as u64, "step")),
+        },
         ComputeEvent::JobStepDone(done) => {
             format!("{} has done the step {}.", task(done.job), done.step.name())
         }
@@ -89,6 +107,23 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let (name, keeper) = (named(&kept.point.profile.name), kept.point.keeper.name());
             format!("A snapshot of {name} is kept on {} as {keeper}.", host(kept.point.place.host))
         }
+        ComputeEvent::PointLost(lost) => {
+            let (name, keeper) = (named(&lost.subject.name), lost.keeper.name());
+            format!("A snapshot of {name} that was kept as {keeper} is gone from {}.", host(lost.place.host))
+        }
+        ComputeEvent::PointMeasured(measured) => {
+            format!(
+                "The snapshot {:.8} holds {}.",
+                measured.point.to_string(),
+                bytes_in_words(measured.bytes)
+            )
+        }
+        ComputeEvent::PointChecked(checked) => match (&checked.problem, named(&checked.subject.name)) {
+            (Some(problem), name) => {
+                format!("A copy of {name} failed its check: {}.", named(&problem.detail))
+            }
+            (None, name) => format!("A copy of {name} passed its check."),
+        },
         ComputeEvent::DatasetDefined(defined) => {
             format!(
                 "The dataset {} is on {}.",
@@ -109,6 +144,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::ScheduleRemoved(removed) => {
             format!("The job {} was removed.", named(&removed.schedule))
         }
+        ComputeEvent::SlotsReset(reset) => match (reset.first, named(&reset.schedule)) {
+            (Some(first), name) => format!("The job {name} runs first at {first}."),
+            (None, name) => format!("The job {name} runs at its slots after {}.", reset.after),
+        },
         ComputeEvent::RunClaimed(claimed) => run(claimed),
         ComputeEvent::LinkJudged(judged) => {
             let verdict = if judged.is_slow { "too slow" } else { "fast enough again" };

@@ -1,9 +1,13 @@
 //! The rules for virtual servers. The simulator runs the same rules against engines and faults.
 
+mod bridges;
 mod copies;
 mod jobs;
+mod moves;
+mod points;
 mod servers;
 
+use copies::expect;
 use log_format::event::*;
 use log_format::ids::*;
 use projections::decide::*;
@@ -27,13 +31,17 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Self {
+        Self::at_level(LEVEL)
+    }
+
+    fn at_level(level: Level) -> Self {
         let mut cluster = Self { world: World::new(), pbx: VpsId::default(), credential: None };
         for (number, host) in (1..).zip([ONE, TWO, THREE]) {
             let (name, addresses) =
                 (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
             cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
         }
-        cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
         for host in [ONE, TWO, THREE] {
             cluster.report(host, Report::Survey(Some(survey()), 20));
         }
@@ -103,7 +111,7 @@ impl Cluster {
     fn work_until(&mut self, last: Option<Step>) {
         let id = self.job().id;
         while let Some(step) = self.state().job(id).unwrap().step().filter(|step| Some(*step) != last) {
-            self.answer(Ok(if matches!(step, Step::Send | Step::LastSend) {
+            self.answer(Ok(if matches!(step, Step::Send | Step::SecondSend | Step::LastSend) {
                 sent(FAST)
             } else {
                 Output::Done
@@ -156,6 +164,22 @@ impl Cluster {
 
     fn actions(&self, host: HostId) -> Vec<Action> {
         self.duties(host, &[]).into_iter().map(|duty| duty.action).collect()
+    }
+
+    /// Why the newest job failed.
+    fn why_failed(&self) -> String {
+        let Some((_, Ending::Failed(problem))) = self.job().end else { panic!("{:?}", self.job()) };
+        problem.detail
+    }
+
+    fn exposure(&self, name: &str) -> Option<&str> {
+        self.state().exposure(self.vps(name)).map(Exposure::name)
+    }
+
+    /// Starts a takeover by the second host, which passes its check.
+    fn take_over(&mut self, is_forced: bool) {
+        self.grant(self.takeover(is_forced));
+        self.work_until(Some(Step::Stop));
     }
 
     fn takeover(&self, is_forced: bool) -> Wish {
@@ -225,7 +249,7 @@ const fn last(count: u16) -> Retention {
 }
 
 fn sent(rate: Rate) -> Output {
-    Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate })
+    Output::Sent(Transfer { base: Some(PointId::default()), fallback: None, resumed_from: 0, rate })
 }
 
 fn trouble(code: ProblemCode) -> Result<Output, Problem> {

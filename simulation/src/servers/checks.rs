@@ -6,7 +6,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{ComputeEvent, Ending, Event, Keeper, Output, Point, Work as Kind};
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
-use projections::decide::{Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
+use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
 
 use super::Work;
 use super::engine::{Engine, Key};
@@ -54,6 +54,17 @@ impl Checks {
                 let is_new =
                     claimed.slot.is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
                 holds(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
+            } else if let ComputeEvent::SlotsReset(reset) = event {
+                // Only slots that a clock far ahead has claimed are free again.
+                let is_free =
+                    |name: &String, slot: &Timestamp| *name == reset.schedule && reset.after < *slot;
+                let newest =
+                    self.slots.iter().filter(|(name, slot)| is_free(name, slot)).map(|(_, slot)| *slot).max();
+                let is_far = newest.is_none_or(|slot| CLOCK_TOLERANCE < slot.since(reset.after));
+                holds(is_far, || format!("a claimed slot is free again: {reset:?}"))?;
+                self.slots.retain(|(name, slot)| !is_free(name, slot));
+            } else if let ComputeEvent::VpsMoved(moved) = event {
+                self.look_at_switch(moved.subject.id, engines)?;
             } else if let ComputeEvent::JobStarted(started) = event {
                 let forced = started
                     .subject
@@ -62,7 +73,7 @@ impl Checks {
                 self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
             } else if let ComputeEvent::JobEnded(ended) = event {
                 holds(self.ended.insert(ended.job), || format!("a job ends twice: {ended:?}"))?;
-                self.look_at_end(ended.job, &ended.ending, engines)?;
+                self.look_at_end(ended.job, &ended.ending)?;
             }
         }
         if events.is_empty() {
@@ -78,8 +89,8 @@ impl Checks {
         look_at_data(state, engines)
     }
 
-    /// A job is done or undone, and a move has brought every write.
-    fn look_at_end(&mut self, id: JobId, ending: &Ending, engines: &Engines) -> Result<(), Violation> {
+    /// A job is done or undone.
+    fn look_at_end(&mut self, id: JobId, ending: &Ending) -> Result<(), Violation> {
         let (state, is_done) = (self.model.compute(), *ending == Ending::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
         let vps = job.vps().and_then(|id| state.vps(id));
@@ -96,13 +107,24 @@ impl Checks {
         self.work.takeovers += u64::from(is_done && matches!(job.work, Kind::Takeover { .. }));
         self.work.lapses +=
             u64::from(is_done && job.done.iter().any(|(_, output)| *output == Output::Lapsed));
-        let (Kind::Move { to }, Some(vps), true) = (&job.work, vps, is_done) else { return Ok(()) };
-        self.work.moves += 1;
-        let writes = |host| Some(engines.get(&host)?.volumes.get(&vps.id)?.writes);
-        let (made, brought) = (writes(job.at.host), writes(to.host));
-        let runs_on = engines.get(&job.at.host).is_some_and(|engine| engine.guests.contains_key(&vps.id));
+        self.work.moves += u64::from(is_done && matches!(job.work, Kind::Move { .. }));
+        Ok(())
+    }
+
+    /// When a move gives a server to its target, or back to its source, the new owner has every write
+    /// and the former one does not run it.
+    fn look_at_switch(&self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
+        let state = self.model.compute();
+        let job = state.jobs().find(|job| job.vps() == Some(id) && job.is_switching());
+        let (Some(Kind::Move { .. }), Some(vps)) = (job.map(|job| &job.work), state.vps(id)) else {
+            return Ok(());
+        };
+        let former = vps.former_place.as_ref().and_then(|place| engines.get(&place.host));
+        let writes = |engine: Option<&Engine>| Some(engine?.volumes.get(&id)?.writes);
+        let (made, brought) = (writes(former), writes(engines.get(&vps.place.host)));
+        let runs_on = former.is_some_and(|engine| engine.guests.contains_key(&id));
         holds(made == brought && !runs_on, || {
-            format!("a move brings {brought:?} of {made:?} writes; its source runs on: {runs_on}")
+            format!("a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}")
         })
     }
 
@@ -169,10 +191,12 @@ fn look_at_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -
         let is_cause = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::VpsRemoved(removed) if removed.subject.id == old.vps
                 && matches!(old.keeper, Keeper::Replica(_)))
-                || matches!(event, ComputeEvent::PointKept(new) if old.taken_at < new.point.taken_at
-                    && (new.point.vps, &new.point.keeper, &new.point.place) == (old.vps, &old.keeper, &old.place))
         };
-        holds(events.iter().any(is_cause), || format!("pruned without a newer one: {old:?}"))?;
+        let is_peer = |new: &&Point| (new.vps, &new.keeper, &new.place) == (old.vps, &old.keeper, &old.place);
+        let is_older =
+            |peer: &Point| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
+        let has_newer = state.points_of(old.vps).iter().filter(is_peer).any(|peer| !is_older(peer));
+        holds(has_newer || events.iter().any(is_cause), || format!("pruned without a newer one: {old:?}"))?;
     }
     Ok(())
 }

@@ -161,11 +161,14 @@ impl Engine {
             | Order::Space
             | Order::Inspect(_)
             | Order::Points { .. }
-            | Order::Measure { .. }
-            | Order::Check(_)
-            | Order::Probe(..) => {
+            | Order::Measure { .. } => {
                 return Err(problem(ProblemCode::Invalid));
             }
+            Order::Check(needs) => {
+                let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));
+                key.is_none_or(|key| self.snapshots.contains_key(&key)).then_some(()).ok_or_else(missing)?;
+            }
+            Order::Probe(vps, _) => return Ok(Answer::Tried { answers_sip: self.guests.contains_key(vps) }),
             Order::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
             Order::MakeVolume { fence, pool, contents, .. } => self.make_volume(*fence, pool, contents)?,
             Order::Start(Fence { vps, .. }, definition) => {

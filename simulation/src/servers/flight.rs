@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Transfer};
+use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
 use log_format::ids::HostId;
 use projections::decide::Report;
-use projections::plan::duties::{Action, Duty, shipment};
+use projections::plan::duties::{Action, Duty, Name, shipment};
 use projections::plan::orders::{Answer, Shipment};
 
 use super::engine::problem;
@@ -83,6 +83,13 @@ impl Site {
             _ if self.is_rough && self.prng.chance(10) => {
                 Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
             }
+            // Often enough for moves to turn back in every seed.
+            _ if self.is_rough
+                && matches!(duty.name, Name::Step(_, Step::Start, _))
+                && self.prng.chance(150) =>
+            {
+                Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
+            }
             Action::Ship(shipment) => match self.is_accepted(host, shipment, flight, around) {
                 None => return Flown::OnItsWay,
                 Some(false) => Some(duty.report(Err(problem(ProblemCode::TargetUnreachable)))),
@@ -90,7 +97,7 @@ impl Site {
                     self.ship(host, shipment, flight).transpose().map(|sent| duty.report_step(sent))
                 }
             },
-            Action::Order(..) | Action::StartLeased(_) | Action::Both(..) => {
+            Action::Order(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
                 self.order(host, flight, around.now).transpose().map(|answer| duty.report(answer))
             }
         };
@@ -102,7 +109,7 @@ impl Site {
     fn order(&mut self, host: HostId, flight: &Flight, now: Duration) -> Result<Option<Answer>, Problem> {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
         let order = match &flight.duty.action {
-            Action::Both(first, second) => {
+            Action::Both(first, second) | Action::Probed(first, second) => {
                 let _whatever = engine.finish(first, now);
                 second
             }

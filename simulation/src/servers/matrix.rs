@@ -69,7 +69,7 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
     for kind in KINDS {
         let mut plain = ready.clone();
         let id = begin(&mut plain, kind)?;
-        let steps = job(&plain, id)?.steps();
+        let steps = job(&plain, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
             let doer = reach(&mut plain, id, (step, moment))?;

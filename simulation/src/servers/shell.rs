@@ -142,7 +142,7 @@ impl Site {
         Some(match task {
             Task::Waits(duty, until) if until <= now => match duty.action {
                 Action::StartLeased(_) | Action::Ship(_) => Task::Confirms(duty, now),
-                Action::Order(..) | Action::Both(..) | Action::Tell(_) => {
+                Action::Order(..) | Action::Both(..) | Action::Probed(..) | Action::Tell(_) => {
                     Task::Flies(self.launch(host, duty, now))
                 }
             },

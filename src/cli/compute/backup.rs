@@ -71,7 +71,7 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Start a backup in isolation, to see that it boots
+    /// Start a backup in isolation, to see that it boots and answers SIP as its server did
     Check {
         #[command(flatten)]
         backup: Backup,
@@ -121,7 +121,7 @@ pub(in crate::cli) enum Dataset {
         /// Before those, the newest of so many months
         #[arg(long, value_name = "N")]
         keep_monthly: Option<u16>,
-        /// Start each new backup in isolation, to see that it boots
+        /// Start each new backup in isolation, to see that it boots and answers SIP
         #[arg(long)]
         check: bool,
     },
@@ -193,14 +193,29 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 impl Backup {
     fn start(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<Value>, Failure> {
         let Self { backup, host } = self;
-        let of_server = ask(host, "GET", &format!("/backups?per=1&vps={}", escaped(backup)), None)?;
-        let newest = items(&of_server).first();
+        let of_server = all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
+        let newest = of_server.first();
         if let Some(newest) = newest {
+            if of_server.iter().any(|other| other["original_vps_id"] != newest["original_vps_id"]) {
+                return Err(Failure::Refused(format!(
+                    "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --vps {backup}`"
+                )));
+            }
             println!(
                 "the newest backup of {backup} is {}, of {}",
                 short(&newest["id"]),
                 time(&newest["taken_at"])
             );
+            if verb == "restore" && newest["check"]["state"] == "failed" {
+                let passed = of_server.iter().find(|other| other["check"]["state"] == "passed");
+                let other =
+                    passed.map(|passed| format!("; the newest that passed is {}", short(&passed["id"])));
+                println!("it has failed its check{}", other.unwrap_or_default());
+            }
+        } else if !backup.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+            return Err(Failure::Refused(format!(
+                "there is no backup of a server called {backup}; `palisade backup list` shows all, each with its id"
+            )));
         }
         let path =
             format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| text(&newest["id"]))));

@@ -1,12 +1,12 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
 use clap::Subcommand;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{List, Named, path_of, send, word};
 use crate::cli::print::number;
-use crate::cli::table::{Table, all_pages};
-use crate::cli::{Failure, ask};
+use crate::cli::table::{Table, all_pages, items};
+use crate::cli::{Failure, Format, ask};
 
 const TABLE: Table<8> = Table {
     headings: ["NAME", "RANGE", "BRIDGE", "GATEWAY", "PARTITION", "SERVERS", "NEXT FREE", "DECOYS"],
@@ -27,8 +27,8 @@ pub(in crate::cli) enum Command {
         network: Named,
         /// Its addresses, such as 10.1.0.0/24
         range: String,
-        /// Its bridge on every host. One that is missing is made, and the host becomes the gateway
-        /// [default: pal-NAME]
+        /// Its bridge on every host. If no host has it or reaches the range, each host makes it and
+        /// becomes the gateway [default: pal-NAME]
         #[arg(long, value_name = "DEVICE")]
         bridge: Option<String>,
         /// The default route of its servers [default: the first address]
@@ -64,8 +64,22 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             });
             send(host, "POST", "/networks", form)?;
             println!("added the network {name}, {range}");
+            for added in all_pages(host, "/networks", "")?.iter().filter(|network| network["name"] == *name) {
+                if added["own"] == true {
+                    println!(
+                        "each host makes the bridge {} and is the gateway {}",
+                        word(&added["bridge"]),
+                        word(&added["gateway"])
+                    );
+                }
+                say_missing(added);
+            }
         }
-        Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/networks", "")?, *format),
+        Command::List(List { format, host }) => {
+            let networks = all_pages(host, "/networks", "")?;
+            TABLE.print(&networks, *format);
+            networks.iter().filter(|_| *format == Format::Text).for_each(say_missing);
+        }
         Command::Decoys { network: Named { name, host }, state } => {
             send(host, "PATCH", &path_of("networks", name), json!({ "decoys": state == "on" }))?;
             println!("the decoys of {name} are {state}");
@@ -76,4 +90,8 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+fn say_missing(network: &Value) {
+    items(&network["bridge_missing"]).iter().for_each(|missing| println!("{}", word(&missing["detail"])));
 }

@@ -58,7 +58,7 @@ const COPIES: Table<9> = Table {
 /// When a job runs, and what it copies.
 #[derive(Args)]
 pub(in crate::cli) struct Options {
-    /// The time of one of its runs, such as 23:15; for cycles of 2h and more [default: from now]
+    /// The time of its first run, such as 23:15; for cycles of 2h and more [default: from now]
     #[arg(long, value_name = "HH:MM")]
     at: Option<String>,
     /// The zone of that time [default: that of the notifications]
@@ -208,13 +208,18 @@ fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), F
     }
     let waiting = |answer: &Value| {
         let task = items(&answer["tasks"]).last().unwrap_or(&Value::Null);
-        let line = format!(
+        if answer["run"]["state"] != "running" {
+            return answer["run"]["checking"]
+                .as_u64()
+                .filter(|left| 0 < *left)
+                .map(|_| "checking the backups".to_owned());
+        }
+        Some(format!(
             "{}: {} {}",
             word(&task["vps"]["name"]),
             tasks::detail(task),
             word(&task["rate"]["warning"])
-        );
-        (answer["run"]["state"] == "running").then_some(line)
+        ))
     };
     let ended = poll(host, &format!("{path}/runs/{}", text(&started["run"])), waiting)?;
     print_run(&ended);
@@ -274,8 +279,14 @@ fn print_run(answer: &Value) {
     COPIES.print(items(&answer["tasks"]), Format::Text);
     for task in items(&answer["tasks"]) {
         let notes = [&task["problem"]["detail"], &task["waits_for"], &task["fallback_reason"]].map(word);
+        let check = match text(&task["check"]["state"]) {
+            "passed" => "its copy passed the check".to_owned(),
+            "failed" => format!("its copy failed the check: {}", word(&task["check"]["problem"]["detail"])),
+            _ => String::new(),
+        };
         notes
             .iter()
+            .chain([&check])
             .filter(|note| !note.is_empty())
             .for_each(|note| println!("{}: {note}", word(&task["vps"]["name"])));
     }
@@ -303,7 +314,10 @@ fn next(job: &Value) -> String {
 }
 
 fn warnings(job: &Value) -> String {
-    let all =
-        [("slow_link", "the link is under 25 Mbps"), ("cycle_too_short", "the cycle is shorter than a run")];
+    let all = [
+        ("without_servers", "it has no server to copy"),
+        ("slow_link", "the link is under 25 Mbps"),
+        ("cycle_too_short", "the cycle is shorter than a run"),
+    ];
     all.into_iter().filter(|(key, _)| job[key] == true).map(|(_, words)| words).collect::<Vec<_>>().join(", ")
 }

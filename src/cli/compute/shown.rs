@@ -1,6 +1,6 @@
 //! A virtual server as text.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::tasks::poll;
 use super::{bytes, path_of, print_facts, short, span, took, word};
@@ -27,17 +27,18 @@ pub(super) const SERVERS: Table<8> = Table {
     empty: "no virtual servers; `palisade vps create NAME` makes one",
 };
 
-pub(super) const POINTS: Table<7> = Table {
-    headings: ["POINT", "SERVER", "TAKEN", "AGE", "HOST", "POOL", "KEPT AS"],
+pub(super) const POINTS: Table<9> = Table {
+    headings: ["POINT", "SERVER", "TAKEN", "AGE", "HOST", "POOL", "KEPT AS", "SIZE", "CHECK"],
     row: |point| {
         let kept = match text(&point["kind"]) {
             "replica" => format!("recovery point of {}", word(&point["keeper"])),
             "backup" => format!("backup in {}", word(&point["keeper"])),
             "base" => "base of the next copy".to_owned(),
-            _ => "data that a takeover left behind".to_owned(),
+            _ => "data left behind on a former host".to_owned(),
         };
         let (age, name) =
             (point["age_seconds"].as_u64().map(span).unwrap_or_default(), word(&point["vps"]["name"]));
+        let age = if point["age_unknown"] == true { "unknown".to_owned() } else { age };
         let name = if point["vps_exists"] == true { name } else { format!("{name} (deleted)") };
         [
             short(&point["id"]),
@@ -47,6 +48,8 @@ pub(super) const POINTS: Table<7> = Table {
             word(&point["host"]["name"]),
             word(&point["pool"]),
             kept,
+            bytes(&point["size_bytes"]),
+            word(&point["check"]["state"]),
         ]
     },
     empty: "none yet",
@@ -110,6 +113,7 @@ pub(super) fn print(vps: &Value) {
         ("id", word(&vps["id"])),
         ("state", format!("{} since {}", word(&vps["state"]), time(&vps["since"]))),
         ("problem", word(&vps["problem"]["detail"])),
+        ("attention", word(&vps["exposure"]["detail"])),
         ("task", if vps["task"].is_null() { String::new() } else { short(&vps["task"]) }),
         ("host", word(&vps["host"]["name"])),
         ("partition", word(&vps["partition"])),
@@ -163,6 +167,18 @@ pub(super) fn settled(host: &Host, vps: &str) -> Result<Value, Failure> {
 pub(super) fn announce(host: &Host, task: &Value) -> Result<(), Failure> {
     let vps = settled(host, text(&task["vps"]["id"]))?;
     println!("{}", whereabouts(&vps));
+    if task["kind"] == "restore" && !vps["network"].is_null() {
+        let jobs = json!([items(&vps["replication_jobs"]), items(&vps["backup_jobs"])].concat());
+        match joined(&jobs, "") {
+            none if none.is_empty() => {
+                println!("no job copies it; it takes the place of its original in jobs once that is deleted")
+            }
+            jobs => println!("its jobs: {jobs}"),
+        }
+    }
+    if !vps["exposure"].is_null() {
+        println!("attention: {}", word(&vps["exposure"]["detail"]));
+    }
     Ok(())
 }
 

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::vps::Waited;
 use super::{List, path_of, shown, tasks, word};
 use crate::cli::client::named;
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, Format, ask};
+use crate::cli::table::{all_pages, items};
+use crate::cli::{Failure, Format, Host, ask};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
@@ -93,7 +93,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
     let Some(task) = target.start(verb, form)? else { return Ok(()) };
     shown::announce(&target.vps.host, &task)?;
-    let (name, former) = (word(&task["vps"]["name"]), word(&task["host"]["name"]));
+    let name = word(&task["vps"]["name"]);
     match word(&task["mac_held_by"]) {
         _ if verb != "takeover" => println!("copied: {}", tasks::detail(&task)),
         holder if !holder.is_empty() => {
@@ -104,11 +104,22 @@ fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
     }
     if verb == "takeover" {
         println!("to go back with all new data: palisade vps failback {name}");
-        println!(
-            "to protect it meanwhile: palisade replication add {name}-back --to {former} --every 4h --vps {name}"
-        );
+        if let Some(to) = spare_host(&target.vps.host, &task) {
+            println!(
+                "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --vps {name}"
+            );
+        }
     }
     Ok(())
+}
+
+/// A host that could keep copies of a server after its takeover: the former one if it answers.
+fn spare_host(host: &Host, task: &Value) -> Option<String> {
+    let all = ask(host, "GET", "/storage", None).ok()?;
+    let is_spare =
+        |row: &&Value| row["active"] == true && !items(&row["pools"]).is_empty() && row["host"] != task["to"];
+    let spare = items(&all).iter().filter(is_spare).min_by_key(|row| row["host"] != task["host"])?;
+    Some(word(&spare["host"]["name"]))
 }
 
 /// Says how a start in isolation went.

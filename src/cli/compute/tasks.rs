@@ -139,6 +139,11 @@ pub(super) fn detail(task: &Value) -> String {
         word(&task["sync"]),
         data,
         rate(&task["rate"]),
+        match task["answers_sip"].as_bool() {
+            Some(true) => "answered SIP".to_owned(),
+            Some(false) if task["problem"].is_null() => "answered no SIP".to_owned(),
+            Some(false) | None => String::new(),
+        },
         word(&task["waits_for"]),
         word(&task["problem"]["detail"]),
         task["attempt"]
@@ -194,6 +199,9 @@ fn follow(host: &Host, id: &str) -> Result<Value, Failure> {
     match (text(&task["state"]), text(&task["problem"]["code"])) {
         ("completed", _) => Ok(task),
         ("cancelled", _) => Err(anyhow!("task {id} was cancelled by {}", word(&task["cancelled_by"])).into()),
+        _ if task["kind"] == "drill" => {
+            Err(anyhow!("the check of {} failed: {problem}", word(&task["vps"]["name"])).into())
+        }
         (_, "invalid") => Err(Failure::Usage(problem)),
         (_, "missing") => Err(Failure::Refused(problem)),
         _ => Err(anyhow!("task {id} failed and is undone: {problem}").into()),

@@ -7,6 +7,7 @@ use std::process::Stdio;
 
 use anyhow::{Context, ensure};
 use engines::Client;
+use projections::decide::LOW_MBPS;
 use serde_json::Value;
 use traffic::namespaces::Place;
 
@@ -99,7 +100,11 @@ pub(super) fn progress(hosts: &Hosts<'_>, phones: u32) -> Option<String> {
         (_, Some(host)) => format!("; {host} has a recovery point"),
         (_, None) => String::new(),
     };
-    let slow = if at(&job, "/slow_link") == true { "; replication transfer rate low" } else { "" };
+    // Later runs are too small to show it, so the job's own mark counts, which only the link sets.
+    let slow = match at(&job, "/slow_link") == true {
+        true => format!("; replication transfer rate low: the link carries less than {LOW_MBPS} Mbps"),
+        false => String::new(),
+    };
     Some(format!(
         "{} is {} on {}, {phones} phones are registered{copy}{slow}",
         text(&name),

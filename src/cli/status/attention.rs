@@ -106,6 +106,7 @@ fn server(vps: &Value) -> Option<String> {
     let trouble = match text(&vps["state"]) {
         "failed" => text(&vps["problem"]["detail"]),
         "unknown" => "its host does not report on it",
+        _ if !vps["exposure"].is_null() => text(&vps["exposure"]["detail"]),
         _ if vps["recovery"]["late"] == true => "its newest recovery point is too old",
         _ => return None,
     };
@@ -115,6 +116,7 @@ fn server(vps: &Value) -> Option<String> {
 fn schedule(job: &Value) -> Option<String> {
     let trouble = match text(&job["last_run"]["state"]) {
         "failed" | "completed_with_errors" => "its last run has errors",
+        _ if job["without_servers"] == true => "it has no server to copy",
         _ if job["cycle_too_short"] == true => "its cycle is shorter than a run",
         _ if job["slow_link"] == true => "its link is under 25 Mbps",
         _ => return None,

@@ -8,7 +8,6 @@ use std::time::Duration;
 use api::ports::ROOT_PASSWORD;
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
-use log_format::ids::VpsId;
 use projections::decide::Report;
 use projections::plan::duties::{Action, Duty, Name, duties, may_start};
 use projections::plan::orders::{Answer, Order, Password};
@@ -23,6 +22,11 @@ const OBSERVE_EVERY: Duration = Duration::from_secs(2);
 /// How long the same start, stop or removal waits after an attempt: a server that ends at once must
 /// not fill the log.
 const REST: Duration = Duration::from_secs(15);
+/// The same after an attempt that reached no engine, or that found a bridge or a pool missing. A
+/// report that changed nothing is not repeated at once either.
+const SHORT_REST: Duration = Duration::from_secs(1);
+/// How an engine service of an earlier version answers an order that it does not know.
+const UNKNOWN_ORDER: &str = "the engine service cannot read the order";
 /// Duties of each kind at work at once. A host that boots starts its servers in turns.
 const MAX_AT_WORK: usize = 16;
 /// How long after its start a host without leases waits for a majority before it starts replicated
@@ -33,8 +37,8 @@ const CONDITION_TRIES: u32 = 5;
 
 pub(crate) struct DutyTask {
     engines: Arc<EngineHost>,
-    /// Each with its turn. It ends with whether an engine has tried it.
-    at_work: BTreeMap<Name, (u64, JoinHandle<bool>)>,
+    /// Each with its turn. It ends with the rest that it needs.
+    at_work: BTreeMap<Name, (u64, JoinHandle<Duration>)>,
     /// The turn of a duty's last attempt, and the end of its rest.
     resting: BTreeMap<Name, (u64, Duration)>,
     /// The state's revision and the monotonic time of the last plan.
@@ -87,8 +91,7 @@ impl DutyTask {
         let mut has_reaped = false;
         for (name, (turn, work)) in self.at_work.extract_if(.., |_, (_, work)| work.is_finished()) {
             has_reaped = true;
-            // A report that changed nothing is not repeated at once either.
-            let rest = if matches!(work.now_or_never(), Some(Ok(false))) { OBSERVE_EVERY / 2 } else { REST };
+            let rest = work.now_or_never().and_then(Result::ok).unwrap_or(REST);
             self.resting.insert(name, (turn, now + rest));
         }
         has_reaped
@@ -117,8 +120,8 @@ impl DutyTask {
     }
 }
 
-/// Does a duty and reports on it; returns whether it needs a rest before it is done again.
-async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
+/// Does a duty and reports on it; returns the rest that it needs before it is done again.
+async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> Duration {
     sleep(duty.after).await;
     let report = match &duty.action {
         Action::Tell(report) => Some(report.clone()),
@@ -130,17 +133,22 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
             drop(engines.client.order(first.clone()).await);
             duty.report(engines.client.order(second.clone()).await)
         }
+        Action::Probed(probe, snapshot) => {
+            let answers_sip = engines.look(probe.clone()).await == Ok(Answer::Tried { answers_sip: true });
+            let taken = give(&engines, &duty, snapshot.clone(), None).await;
+            duty.report(taken.map(|_| Answer::Tried { answers_sip }))
+        }
         Action::StartLeased(order) => {
             let is_alone = || !engines.has_leases() && ALONE_AFTER <= engines.host.clocks.now().monotonic;
             let is_allowed = engines.renew_leases().await.is_ok() || is_alone();
             if !is_allowed || !may_start(&engines.host.views().compute, order) {
-                return false;
+                return SHORT_REST;
             }
             duty.report(give(&engines, &duty, order.clone(), None).await)
         }
     };
     let is_power = matches!(duty.name, Name::Power(_));
-    let Some(report) = report else { return !is_power };
+    let Some(report) = report else { return if is_power { SHORT_REST } else { REST } };
     // The leader ignores a report that comes late, so a step's result is repeated until it is heard.
     for _ in 0..if is_power { CONDITION_TRIES } else { u32::MAX } {
         match engines.tell(report.clone()).await {
@@ -148,7 +156,9 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> bool {
             Err(_) => sleep(OBSERVE_EVERY / 2).await,
         }
     }
-    is_power && !matches!(duty.action, Action::Tell(_))
+    let is_waiting = matches!(report, Report::Condition { condition: Condition::Failed(problem), .. }
+        if problem.code == ProblemCode::Missing);
+    if is_power && !is_waiting && !matches!(duty.action, Action::Tell(_)) { REST } else { SHORT_REST }
 }
 
 async fn give(
@@ -162,33 +172,40 @@ async fn give(
         let opened = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         *password = Some(Password(String::from_utf8_lossy(&opened).into_owned()));
     }
-    if let Order::Start(fence, _) = &order {
-        note_own_end(engines, fence.vps, duty.turn).await;
+    if let Some(vps) = order.concerns_points_of() {
+        // A point that is gone is struck first, which also ends a job that needs it.
+        engines.compare_points(vps).await;
+    }
+    if let (Order::Start(fence, _), true) = (&order, duty.is_restart && engines.host.leader().is_some()) {
+        let (vps, turn) = (fence.vps, duty.turn);
+        drop(engines.tell(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
     }
     let report = |progress| {
         if let Name::Step(job, ..) = duty.name {
             engines.progress().insert(job, progress);
         }
     };
+    let is_check = matches!(order, Order::Check(_));
     let answer = engines.client.order_with_progress(order, report).await;
     match &answer {
         // The log has a pool before its job ends.
         Ok(Answer::Survey(_)) => drop(engines.survey().await),
         Ok(_) => {}
+        // A service that was not restarted after an upgrade must not keep a takeover from working.
+        Err(problem) if is_check && problem.detail.starts_with(UNKNOWN_ORDER) => return Ok(Answer::Done),
+        Err(problem) if is_known(engines, duty, problem) => {}
         Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
     }
     answer
 }
 
-/// Writes down that a server which is about to start had ended without an order.
-async fn note_own_end(engines: &EngineHost, vps: VpsId, turn: u64) {
-    let ran = engines
-        .host
-        .views()
+/// Whether the log has this problem of a server already: one that waits for its bridge is tried every
+/// few seconds.
+fn is_known(engines: &EngineHost, duty: &Duty, problem: &Problem) -> bool {
+    let Name::Power(vps) = duty.name else { return false };
+    let views = engines.host.views();
+    views
         .compute
         .vps(vps)
-        .is_some_and(|vps| matches!(vps.condition.0, Condition::Running(_)));
-    if ran && engines.host.leader().is_some() {
-        drop(engines.tell(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
-    }
+        .is_some_and(|vps| matches!(&vps.condition.0, Condition::Failed(known) if known == problem))
 }

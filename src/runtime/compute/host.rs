@@ -38,6 +38,7 @@ enum Question {
     Usage(VpsId),
     Survey,
     Measure(HostId),
+    Bridges,
 }
 
 /// This host's side of its engine service.
@@ -50,6 +51,7 @@ pub(crate) struct EngineHost {
     progress: Mutex<BTreeMap<JobId, Progress>>,
     /// Surveys and renewals go one at a time, so that no old one overtakes a new one.
     surveying: tokio::sync::Mutex<()>,
+    pub(super) reporting_bridges: tokio::sync::Mutex<()>,
     leasing: tokio::sync::Mutex<Released>,
 }
 
@@ -62,12 +64,18 @@ impl EngineHost {
             lease_seconds: config.lease_seconds,
             progress: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
+            reporting_bridges: tokio::sync::Mutex::default(),
             leasing: tokio::sync::Mutex::default(),
         }
     }
 
     pub(super) fn this(&self) -> HostId {
         self.host.identity.host
+    }
+
+    /// Whether a host may do nothing with virtual servers.
+    pub(super) fn only_senses(&self, host: HostId) -> bool {
+        self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
     }
 
     pub(super) fn progress(&self) -> MutexGuard<'_, BTreeMap<JobId, Progress>> {
@@ -162,24 +170,34 @@ impl EngineHost {
         let report = |progress| {
             self.progress().insert(shipment.job, progress);
         };
-        if shipment.to_host == self.this() {
-            return streams::copy(&self.client, shipment, report).await;
-        }
-        // From the first recovery point on, another host can take the server over.
-        self.renew_leases().await?;
-        streams::send(&self.client, self.stream_to(shipment.to_host).await?, shipment, report).await
+        let sent = if shipment.to_host == self.this() {
+            streams::copy(&self.client, shipment, report).await
+        } else {
+            // From the first recovery point on, another host can take the server over.
+            self.renew_leases().await?;
+            streams::send(&self.client, self.stream_to(shipment.to_host).await?, shipment, report).await
+        };
+        // The engine services know hosts only by their numbers.
+        sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
+            Some(rest) => {
+                Problem::new(problem.code, format!("target {}{rest}", self.name_of(shipment.to_host)))
+            }
+            None => problem,
+        })
     }
 
     /// Takes a transfer of another host, if the log wants exactly that one now.
     pub(crate) async fn receive(self: Arc<Self>, from: HostId, request: StreamRequest) {
         let Ok(stream) = request.accept().await else { return };
-        let host = &self.host;
+        let (engines, host) = (&self, &self.host);
         let admit = |offered: &Shipment| {
             let offered = offered.clone();
             async move {
                 let unconfirmed =
                     || Problem::new(ProblemCode::TargetUnreachable, "the target hears no majority");
                 host.confirm().await.ok_or_else(unconfirmed)?;
+                // Before the new point displaces an older one that may be the only whole one.
+                engines.compare_points(offered.fence.vps).await;
                 let views = host.views();
                 let job = views.compute.job(offered.job).filter(|job| job.host() == from);
                 let wanted = job.and_then(|job| duties::shipment(&views.compute, job));
@@ -196,9 +214,12 @@ impl EngineHost {
         }
     }
 
+    fn name_of(&self, host: HostId) -> String {
+        self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
+    }
+
     fn unreachable(&self, host: HostId, error: &anyhow::Error) -> Problem {
-        let name =
-            self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible());
+        let name = self.name_of(host);
         Problem::new(
             ProblemCode::TargetUnreachable,
             format!("target {name} unreachable: {}", error.root_cause()),
@@ -218,8 +239,7 @@ impl EngineHost {
     /// Answers another host; `None`: its request is of another kind.
     pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let question = serde_json::from_slice(request.strip_prefix(QUESTION)?);
-        let only_senses =
-            self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly);
+        let only_senses = self.only_senses(from);
         Some(match question {
             Ok(Question::Measure(_)) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
             Ok(question) => self.reply(question).await,
@@ -237,6 +257,11 @@ impl EngineHost {
                 serde_json::to_vec(&self.look(Order::Inspect(vps)).await.map_err(|problem| problem.detail)?)
             }
             Question::Survey => serde_json::to_vec(&self.survey().await?),
+            Question::Bridges => {
+                // The host that asks may have added a network a moment ago.
+                self.host.confirm().await;
+                serde_json::to_vec(&self.observe_bridges().await?)
+            }
             Question::Measure(to) => {
                 let measuring = async { streams::measure(self.stream_to(to).await?).await };
                 serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
@@ -280,6 +305,10 @@ impl Engines for EngineHost {
 
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {
         self.ask::<bool>(host, Question::Survey).map(drop).boxed()
+    }
+
+    fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()> {
+        self.figures::<()>(host, Question::Bridges).map(drop).boxed()
     }
 
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {

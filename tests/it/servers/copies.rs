@@ -47,7 +47,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         let run = lab.run("replication run offsite");
         assert!(run.contains(sync), "{run}");
     }
-    assert!(lab.run("replication show offsite").contains("too little to judge the link"));
+    assert!(!lab.run("replication show offsite").contains("too little"));
     assert_eq!(kinds(&lab), ["host1 base", "host1 base", "host2 replica", "host2 replica"]);
     assert!(lab.run("vps drill pbx1 --on host2").contains("in isolation and answered SIP"));
     guess_at(&lab, "10.77.0.66", ADDRESS);

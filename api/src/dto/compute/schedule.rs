@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use log_format::event::{Dataset, Destination, Keeper, Selection, Skip};
+use log_format::event::{Dataset, Destination, Keeper, Selection, Skip, Work};
 use log_format::time::Timestamp;
-use projections::decide::{Plan, Run, RunState, Slots};
+use projections::decide::{Job, Plan, Run, RunState, SHORTEST_WITH_START};
 use serde_json::{Value, json};
 
 use super::task::rate;
@@ -12,8 +12,6 @@ use super::{Shown, time};
 
 /// How far ahead slots are listed.
 const AHEAD: Duration = Duration::from_secs(86_400);
-/// The shortest cycle with a start time.
-pub(crate) const SHORTEST_WITH_START: u16 = 120;
 
 impl Shown<'_> {
     pub(crate) fn schedule(self, plan: &Plan) -> Value {
@@ -56,6 +54,7 @@ impl Shown<'_> {
             "usual_duration_ms": took.map(millis),
             "slow_link": plan.is_slow,
             "cycle_too_short": 2 <= skips.count(),
+            "without_servers": self.compute.is_without_servers(plan),
             "last_run": plan.open_run().or(plan.runs.back()).map(|run| self.run(run)),
         })
     }
@@ -64,7 +63,7 @@ impl Shown<'_> {
     /// Cycles of minutes overlap everything, so they have no list.
     fn slots(self, plan: &Plan, took: Option<Duration>) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
         let is_listed = |plan: &Plan| plan.schedule.is_enabled && 30 <= plan.schedule.cycle_minutes;
-        let own = is_listed(plan).then(|| Slots::of(&plan.schedule).after(self.now)).into_iter().flatten();
+        let own = is_listed(plan).then(|| plan.slots_after(self.now)).into_iter().flatten();
         let length = move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
         let others = self
             .compute
@@ -74,7 +73,7 @@ impl Shown<'_> {
             .map(|other| {
                 let last = other.runs.iter().rfind(|run| run.state() == RunState::Completed);
                 let took = length(last.map(|run| self.took(run)));
-                let slots = Slots::of(&other.schedule).after(self.now.before(took));
+                let slots = other.slots_after(self.now.before(took));
                 (
                     other.schedule.name.clone(),
                     took,
@@ -102,6 +101,7 @@ impl Shown<'_> {
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?))).next();
         let bytes =
             run.tally.rate.map_or(0, |rate| rate.bytes).saturating_add(live.map_or(0, |(bytes, _)| bytes));
+        let is_check_of_run = |job: &&Job| matches!(job.work, Work::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
         json!({
             "id": run.id.to_string(),
             "state": run.state().name(),
@@ -116,6 +116,8 @@ impl Shown<'_> {
             "completed": run.tally.completed,
             "failed": run.tally.failed,
             "waiting": run.waiting.len(),
+            "checking": self.compute.open_jobs().filter(is_check_of_run).count(),
+            "failed_checks": run.tally.failed_checks,
         })
     }
 

@@ -1,20 +1,24 @@
 //! A job of the log, which people know as a task.
 
-use log_format::event::{Actor, Ending, Output, Rate, Step, Work};
+use log_format::event::{Actor, Ending, Limiter, Output, Rate, Step, Work};
 use projections::decide::{Job, LOW_MBPS, blame, link_mbps, mbps};
 use projections::plan::duties::lapse;
 use serde_json::{Value, json};
 
 use super::{Shown, problem, time, visible, vps};
 
-/// The words of the release notes.
+/// The warning under a run whose rate is low.
 const LOW_RATE: &str = "Replication transfer rate low.";
+/// A transfer that is over sooner has made no one wait, whatever its average.
+const SHORTEST_JUDGED_MILLIS: u64 = 2_000;
 
-/// A rate. The warning follows the average alone; `cause` says what is to blame.
+/// A rate. The warning follows the average; `cause` says what is to blame.
 pub(crate) fn rate(rate: &Rate) -> Value {
     let average = mbps(rate.bytes, rate.millis);
     // A backup within one pool sends nothing.
-    let is_low = 0 < rate.bytes && average < LOW_MBPS;
+    let is_judged =
+        0 < rate.bytes && SHORTEST_JUDGED_MILLIS <= rate.millis && rate.limiter != Limiter::TooLittleData;
+    let is_low = is_judged && average < LOW_MBPS;
     json!({
         "bytes": rate.bytes,
         "duration_ms": rate.millis,
@@ -43,13 +47,14 @@ impl Shown<'_> {
             Some((_, Ending::Failed(problem))) => (Some(problem), None),
             Some((_, Ending::Cancelled(by))) => (None, Some(name(by))),
         };
+        let made = job.run().and_then(|_| self.compute.point(job.vps()?, job.point(), job.work.target()?));
         let is_cleaning = self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id));
         json!({
             "id": job.id.to_string(),
             "kind": job.work.name(),
             "state": job.end.as_ref().map_or("running", |(_, ending)| ending.name()),
             "cleaning_up": is_cleaning,
-            "can_cancel": job.end.is_none() && !matches!(job.work, Work::Delete | Work::MakePool { .. }),
+            "can_cancel": job.end.is_none() && !job.has_switched() && !matches!(job.work, Work::Delete | Work::MakePool { .. }),
             "vps": job.subject.as_ref().map(|subject| {
                 let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
                 json!({ "id": subject.id.to_string(), "name": name })
@@ -72,7 +77,8 @@ impl Shown<'_> {
             "fallback_reason": transfer.and_then(|transfer| transfer.fallback.as_deref().map(visible)),
             "resumed_from": transfer.map_or(0, |transfer| transfer.resumed_from),
             "stop": outputs().find_map(|output| if let Output::Stopped(stop) = output { Some(vps::stop(*stop)) } else { None }),
-            "answers_sip": outputs().find_map(|output| if let Output::Tried(answers) = output { Some(answers) } else { None }),
+            "answers_sip": job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
+            "check": made.map(|point| self.check(point)),
             "mac_held_by": job.mac_held_by,
             "problem": problem(failure),
             "by": name(&job.by),

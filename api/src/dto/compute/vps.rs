@@ -1,7 +1,7 @@
-//! A virtual server, and its snapshots.
+//! A virtual server.
 
-use log_format::event::{Condition, Keeper, Point, Stop};
-use projections::decide::{Plan, Vps, VpsState};
+use log_format::event::{Condition, Stop};
+use projections::decide::{Vps, VpsState};
 use projections::plan::orders::Usage;
 use serde_json::{Map, Value, json};
 
@@ -56,6 +56,7 @@ impl Shown<'_> {
             "replication_jobs": jobs(true),
             "backup_jobs": jobs(false),
             "recovery": self.recovery(vps),
+            "exposure": self.exposure(vps),
             "drilled_at": time(vps.drilled_at),
             "task": self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id)).map(|job| job.id.to_string()),
             "created_at": vps.created_at.to_string(),
@@ -65,7 +66,8 @@ impl Shown<'_> {
     /// The age of the newest recovery point beside its goal; null for a server without either.
     fn recovery(self, vps: &Vps) -> Value {
         let plans = self.compute.plans().filter(|plan| plan.is_replication() && plan.copies(vps));
-        let (goal, newest) = (plans.map(Plan::goal).min(), self.compute.replicas(vps).next_back());
+        let (goal, newest) =
+            (plans.map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
         let age = newest.map(|point| self.now.since(point.taken_at));
         if goal.is_none() && newest.is_none() {
             return Value::Null;
@@ -75,7 +77,7 @@ impl Shown<'_> {
             "host": newest.map(|point| self.host(point.place.host)),
             "age_seconds": age.map(|age| age.as_secs()),
             "goal_seconds": goal.map(|goal| goal.as_secs()),
-            "late": age.zip(goal).is_some_and(|(age, goal)| goal < age),
+            "late": age.zip(goal).is_some_and(|(age, goal)| goal < age || newest.is_some_and(|point| self.is_in_the_future(point))),
         })
     }
 
@@ -101,22 +103,6 @@ impl Shown<'_> {
             members.extend([("storage".to_owned(), storage), ("load".to_owned(), load.into())]);
         }
         shown
-    }
-
-    pub(crate) fn point(self, point: &Point) -> Value {
-        let vps = self.compute.vps(point.vps);
-        let profile = vps.map_or(&point.profile, |vps| &vps.profile);
-        json!({
-            "id": point.id.to_string(),
-            "vps": { "id": point.vps.to_string(), "name": profile.name },
-            "vps_exists": vps.is_some(),
-            "kind": point.keeper.name(),
-            "keeper": if let Keeper::Replica(name) | Keeper::Backup(name) = &point.keeper { Some(name) } else { None },
-            "host": self.host(point.place.host),
-            "pool": point.place.pool,
-            "taken_at": point.taken_at.to_string(),
-            "age_seconds": self.now.since(point.taken_at).as_secs(),
-        })
     }
 }
 

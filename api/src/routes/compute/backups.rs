@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use http::StatusCode;
-use log_format::event::{Dataset, Keeper, Place, Privilege, Retention};
-use log_format::ids::PointId;
+use log_format::event::{Dataset, Keeper, Place, Point, Privilege, Retention};
+use log_format::ids::{PointId, VpsId};
 use projections::decide::Wish;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -111,12 +111,16 @@ async fn backups(mut call: Call) -> Result<Response, ApiError> {
             let advice = format!("there is no dataset {}; `palisade backup dataset list` shows them", super::quoted(name));
             return Err(ApiError::new(Code::NotFound, advice));
         }
-        // Backups outlive their server, so its old name finds them too.
-        let id = vps.as_deref().and_then(|typed| super::find_vps(views, rights, typed).ok());
+        // A name means the living server of that name. Backups outlive their server, so without one it means the deleted ones.
+        let living = vps.as_deref().and_then(|typed| views.compute.vps(super::find_vps(views, rights, typed).ok()?));
+        let is_meant = |point: &Point, typed: &String| match living {
+            Some(living) => views.compute.belongs_to(point, living),
+            None => views.compute.was_called(point, typed) || VpsId::parse(typed) == Some(point.vps),
+        };
         let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
         all.retain(|point| matches!(&point.keeper, Keeper::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
-        all.retain(|point| vps.as_ref().is_none_or(|typed| id == Some(point.vps) || *typed == point.profile.name));
-        all.sort_by_key(|point| Reverse(point.taken_at));
+        all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
+        all.sort_by_key(|point| Reverse(views.compute.facts(point).map(|facts| facts.order)));
         let shown = Shown::new(views, now);
         Ok(listed(shown, all, page, |point| shown.point(point)))
     })?)

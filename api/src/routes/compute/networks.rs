@@ -8,7 +8,8 @@ use serde::Deserialize;
 use serde_json::json;
 use warp::reply::Response;
 
-use super::{listed, page_of, parsed};
+use super::storage::members;
+use super::{ask_for_bridges, listed, page_of, parsed};
 use crate::dto::compute::Shown;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -27,13 +28,20 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (rights, page, now) = (call.rights()?, page_of(&call)?, context.now());
     context.json(&context.view(|views| {
         let own = views.compute.networks().filter(|network| rights.reaches(&network.partition));
-        listed(Shown::new(views, now), own.collect(), page, |network| {
+        let shown = Shown::new(views, now);
+        listed(shown, own.collect(), page, |network| {
+            let lacking = members(views).filter_map(|host| {
+                let detail = format!("host {} {}", shown.host_name(host), views.compute.bridge_trouble(network, host)?);
+                Some(json!({ "host": shown.host(host), "detail": detail }))
+            });
             let hosts = views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
             json!({
                 "name": network.name,
                 "partition": network.partition,
                 "range": network.range.to_string(),
                 "bridge": network.bridge,
+                "own": views.compute.is_own(network),
+                "bridge_missing": Vec::from_iter(lacking),
                 "gateway": network.gateway.to_string(),
                 "decoys": network.has_decoys,
                 "servers": views.compute.addresses().filter(|address| network.range.contains(address)).count(),
@@ -62,15 +70,20 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         gateway.map(|typed| parsed("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
     let first = range.hosts().find(|address| *address != range.network());
     let network = VpsNetwork {
-        // The name of a device has 15 bytes.
-        bridge: bridge.unwrap_or_else(|| format!("pal-{name:.11}").to_ascii_lowercase()),
+        bridge: bridge.unwrap_or_else(|| VpsNetwork::default_bridge(&name)),
         gateway: gateway.or(first).unwrap_or(range.addr()),
         partition: partition.unwrap_or_else(|| SYSTEM.to_owned()),
         name,
         range,
         has_decoys: decoys,
     };
-    call.wish(StatusCode::CREATED, Wish::AddNetwork(network)).await
+    let app = call.app.clone();
+    let added = call.wish(StatusCode::CREATED, Wish::AddNetwork(network)).await?;
+    // What the hosts have at this moment decides whether they will make the bridge.
+    let hosts = Vec::from_iter(members(&app.ports.reads.views()));
+    ask_for_bridges(&app, hosts).await;
+    app.ports.reads.confirm().await;
+    Ok(added)
 }
 
 #[derive(Deserialize)]

@@ -6,14 +6,14 @@ use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, Privilege, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
-use projections::decide::{Calendar, CommandBody, Job, Plan, Refused, Wish, link_mbps};
+use projections::decide::{Calendar, CommandBody, Job, Plan, Refused, SHORTEST_WITH_START, Wish, link_mbps};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use warp::reply::Response;
 
 use super::{find_by_prefix, find_host, find_vps, listed, page_of, progress, quoted};
-use crate::dto::compute::{SHORTEST_WITH_START, Shown, rate};
+use crate::dto::compute::{Shown, rate};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -195,8 +195,11 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         time_zone: zone.name().to_owned(),
         limit_mbps: None,
     };
+    let is_timed = form.at.is_some() && knows_first_runs(&call);
     let schedule = form.apply(&call, schedule)?;
-    call.wish(StatusCode::CREATED, Wish::AddSchedule(schedule)).await
+    let wish =
+        if is_timed { Wish::StartScheduleAt { schedule, is_new: true } } else { Wish::AddSchedule(schedule) };
+    call.wish(StatusCode::CREATED, wish).await
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -207,8 +210,21 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
         return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
     }
+    // A form sends the start time with every change, and the same time again delays nothing.
+    let old_start = before.start_minute;
     let schedule = form.apply(&call, before)?;
-    call.wish(StatusCode::OK, Wish::ChangeSchedule(schedule)).await
+    let is_timed = schedule.start_minute != old_start && knows_first_runs(&call);
+    let wish = if is_timed {
+        Wish::StartScheduleAt { schedule, is_new: false }
+    } else {
+        Wish::ChangeSchedule(schedule)
+    };
+    call.wish(StatusCode::OK, wish).await
+}
+
+/// Whether every host could read a first run. Until then the start time only places the slots.
+fn knows_first_runs(call: &Call) -> bool {
+    call.app.ports.reads.views().compute.has_level_5()
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {

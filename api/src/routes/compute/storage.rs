@@ -25,7 +25,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 /// The hosts that could run virtual servers.
-fn members(views: &ReadModels) -> impl Iterator<Item = HostId> {
+pub(super) fn members(views: &ReadModels) -> impl Iterator<Item = HostId> {
     let rows =
         views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
     rows.map(|row| row.host)

@@ -1,18 +1,21 @@
 //! What follows from the end of a job. All of it is in one entry, so a job is done or undone at
 //! once; what hosts then have to remove is noted as leftovers.
 
+use std::collections::BTreeSet;
+
 use log_format::event::{
-    Actor, Destination, Ending, EndpointUnnamed, Event, JobEnded, Keeper, Leftover, Place, Point, PointKept,
-    Privilege, Remains, VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved, Work,
+    Actor, Dataset, Destination, Ending, EndpointUnnamed, Event, JobEnded, Keeper, Leftover, Place, Point,
+    PointKept, Privilege, Problem, ProblemCode, Remains, VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved, Work,
 };
 use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
 use super::job::Job;
+use super::moves::moved;
 use super::retention;
 use super::rules::{Decided, Rules};
 use super::servers::name_endpoint;
 use super::state::Vps;
-use crate::decide::{Calendar, Refused, SYSTEM};
+use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 
 /// Snapshots that a source keeps for each target. The second serves when the newest is lost.
 const BASES: usize = 2;
@@ -21,7 +24,7 @@ pub(super) fn snapshot(point: &Point) -> Leftover {
     left(&point.place, point.vps, Remains::Snapshot(point.id))
 }
 
-fn left(place: &Place, vps: VpsId, remains: Remains) -> Leftover {
+pub(super) fn left(place: &Place, vps: VpsId, remains: Remains) -> Leftover {
     Leftover { place: place.clone(), vps, remains }
 }
 
@@ -42,6 +45,9 @@ impl Rules<'_> {
             Work::MakePool { .. } | Work::Delete => return refuse("cannot be undone; wait for its end"),
         })?;
         match &job.end {
+            None if job.has_switched() => {
+                refuse("has given the server to its new host; move it back afterwards")
+            }
             None => Ok(self.end(job, Ending::Cancelled(self.by()))),
             Some((_, Ending::Cancelled(_))) => Ok(Vec::new()),
             Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
@@ -59,6 +65,7 @@ impl Rules<'_> {
                 Ending::Failed(_) | Ending::Cancelled(_) => self.undo(job, vps, &mut events, &mut leftovers),
             }
         }
+        self.conclude_check(job, &ending, &mut events, &mut leftovers);
         events.extend(self.note(Some(job.id), leftovers));
         self.tell_of_copy(job, &ending, &mut events);
         events
@@ -68,11 +75,14 @@ impl Rules<'_> {
         let points = self.compute.points_of(vps.id).iter();
         match &job.work {
             Work::MakePool { .. } | Work::Drill { .. } => {}
-            Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. } => {
-                events.extend(name_endpoint(&vps.profile))
+            Work::Create { .. } | Work::Clone { .. } => events.extend(name_endpoint(&vps.profile)),
+            Work::Restore { of, .. } => {
+                events.extend(name_endpoint(&vps.profile));
+                events.extend(self.rejoin_jobs(vps, *of));
             }
             Work::Delete => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
+                events.extend(self.hand_jobs_on(vps));
                 let address = vps.profile.nic.as_ref().map(|nic| nic.address);
                 let named = address.filter(|address| self.model.endpoints.of(*address).is_some());
                 events
@@ -89,19 +99,18 @@ impl Rules<'_> {
                 let copies = [(to, keeper.clone()), (&job.at, Keeper::Base(to.clone()))];
                 for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
                     let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
-                    let taken_at = job.done.first().map_or(job.started_at, |(at, _)| *at);
-                    let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
-                    leftovers.extend(self.displaced(job, &point));
-                    let is_checked = matches!(&point.keeper, Keeper::Backup(name)
-                        if self.compute.dataset(name).is_some_and(|dataset| dataset.is_checked));
-                    let check = is_checked.then(|| self.try_point(&point).ok()).flatten();
-                    events.push(PointKept { point }.into());
-                    events.extend(check.into_iter().flatten());
+                    let taken_at = self.by_clock(job.done.first().map_or(job.started_at, |(at, _)| *at));
+                    self.keep(
+                        job,
+                        Point { vps: vps.id, id, place, keeper, taken_at, profile },
+                        events,
+                        leftovers,
+                    );
                 }
             }
             Work::Move { to } => {
-                events.push(VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into());
-                leftovers.push(left(&job.at, vps.id, Remains::Volume(job.epoch)));
+                events.extend((!job.has_switched()).then(|| moved(vps, to)));
+                leftovers.push(left(&job.at, vps.id, self.remains_at_source(job)));
                 // Only a base in common with the new host is of use at the former one.
                 let is_spent = |point: &&Point| matches!(&point.keeper, Keeper::Base(of) if of != to);
                 leftovers.extend(points.filter(|point| point.place == job.at).filter(is_spent).map(snapshot));
@@ -149,6 +158,7 @@ impl Rules<'_> {
                 leftovers.extend(places.map(|place| left(place, vps.id, Remains::Snapshot(job.point()))));
             }
             Work::Move { to } | Work::Takeover { to, .. } => {
+                events.extend(job.has_switched().then(|| moved(vps, &job.at)));
                 // While an older volume is in the way, the job has made none.
                 if self.compute.awaited_by(job).is_none() {
                     leftovers.push(left(to, vps.id, Remains::Volume(job.epoch)));
@@ -157,26 +167,57 @@ impl Rules<'_> {
         }
     }
 
-    /// The snapshots for which a new one leaves no room. They go only now that it is whole.
-    fn displaced(&self, job: &Job, new: &Point) -> Vec<Leftover> {
-        let is_peer = |point: &&Point| point.keeper == new.keeper && point.place == new.place;
-        let all: Vec<&Point> =
-            [new].into_iter().chain(self.compute.points_of(new.vps).iter().rev().filter(is_peer)).collect();
+    /// Keeps a new point, and drops those for which it leaves no room now that it is whole. A backup
+    /// that is checked displaces others only when its check ends.
+    fn keep(&self, job: &Job, point: Point, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+        let dataset = self.compute.dataset_of(&point);
+        let check = dataset.filter(|dataset| dataset.is_checked).map(|_| self.try_point(&point));
+        let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
+        let all: Vec<&Point> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
         let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
-        let dataset = if let Keeper::Backup(name) = &new.keeper { self.compute.dataset(name) } else { None };
-        let kept = match (&new.keeper, destination, dataset) {
-            (Keeper::Base(_), ..) => (0..BASES).collect(),
+        leftovers.extend(match (&point.keeper, destination, dataset) {
+            (Keeper::Base(_), ..) => self.surplus(&all, &(0..BASES).collect()),
             (_, _, Some(dataset)) => {
-                let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
-                retention::kept(&times, dataset.retention, Calendar::of(&self.model.mail.notifications))
+                self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
             }
-            (_, Some(Destination::Host(_, keep)), None) => (0..usize::from(*keep)).collect(),
-            (_, Some(Destination::Dataset(_)) | None, None) => return Vec::new(),
+            (_, Some(Destination::Host(_, keep)), None) => {
+                self.surplus(&all, &(0..usize::from(*keep)).collect())
+            }
+            (_, Some(Destination::Dataset(_)) | None, None) => Vec::new(),
+        });
+        let checking = match check {
+            Some(Ok(started)) => started,
+            Some(Err(refused)) => {
+                let problem = Problem::new(
+                    ProblemCode::Missing,
+                    format!("the check could not start: {}", Rejection::from(refused)),
+                );
+                Vec::from_iter(self.checked(&point, Some(problem)))
+            }
+            None => Vec::new(),
         };
-        let surplus = all
-            .into_iter()
-            .enumerate()
-            .filter(|(place, point)| !kept.contains(place) && !self.is_held(point));
+        events.push(PointKept { point }.into());
+        events.extend(checking);
+    }
+
+    /// Those of a server's backups, the newest first, that their dataset does not keep. The newest
+    /// one that has passed its check stays in any case.
+    pub(super) fn surplus_backups(
+        &self,
+        dataset: &Dataset,
+        all: &[&Point],
+        has_passed: impl Fn(&Point) -> bool,
+    ) -> Vec<Leftover> {
+        let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
+        let mut kept =
+            retention::kept(&times, dataset.retention, Calendar::of(&self.model.mail.notifications));
+        kept.extend(all.iter().position(|point| has_passed(point)));
+        self.surplus(all, &kept)
+    }
+
+    fn surplus(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {
+        let surplus =
+            all.iter().enumerate().filter(|(place, point)| !kept.contains(place) && !self.is_held(point));
         surplus.map(|(_, point)| snapshot(point)).collect()
     }
 }
@@ -187,10 +228,10 @@ fn scaffolding(job: &Job) -> Vec<Leftover> {
     match &job.work {
         Work::Clone { .. } => vec![left(&job.at, vps, Remains::Snapshot(job.point()))],
         Work::Move { to } => {
-            let points = [job.point(), job.last_point()].map(Remains::Snapshot);
-            [&job.at, to]
-                .into_iter()
-                .flat_map(|place| points.map(|remains| left(place, vps, remains)))
+            let second = job.planned.as_ref().map(|_| job.second_point());
+            let points = [job.point(), job.last_point()].into_iter().chain(second);
+            points
+                .flat_map(|point| [&job.at, to].map(|place| left(place, vps, Remains::Snapshot(point))))
                 .collect()
         }
         Work::Drill { .. } => vec![left(&job.at, job.stand_in(), Remains::Volume(Epoch::new(1)))],

@@ -31,6 +31,10 @@ pub struct Job {
     pub by: Actor,
     /// Its start.
     pub started_at: Timestamp,
+    /// Its steps, if the log names them.
+    pub planned: Option<Vec<Step>>,
+    /// Why a move turns back to its source.
+    pub cause: Option<Problem>,
     /// The steps that are done, each with its end and what it found.
     pub done: Vec<(Timestamp, Output)>,
     /// The failed attempts at the next step.
@@ -44,9 +48,12 @@ pub struct Job {
 }
 
 impl Job {
-    /// All its steps. None of them starts the server for good, so an undone job has never run one.
-    pub fn steps(&self) -> &'static [Step] {
+    /// All its steps. Logs without a plan fold by the lists here, so these never change.
+    pub fn steps(&self) -> &[Step] {
         use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
+        if let Some(planned) = &self.planned {
+            return planned;
+        }
         match &self.work {
             Work::MakePool { .. } => &[MakePool],
             Work::Create { .. } | Work::Restore { .. } => &[MakeVolume],
@@ -66,10 +73,28 @@ impl Job {
         self.steps().get(self.done.len()).copied().filter(|_| self.end.is_none())
     }
 
+    /// Whether this is one of its steps, and not yet due.
+    pub fn is_before(&self, step: Step) -> bool {
+        self.steps().iter().skip(self.done.len() + 1).any(|later| *later == step)
+    }
+
+    /// What a step found, if it is done.
+    pub fn output_of(&self, step: Step) -> Option<&Output> {
+        self.steps().iter().zip(&self.done).find_map(|(own, (_, output))| (*own == step).then_some(output))
+    }
+
+    /// Whether it is a move whose target has become the server's owner.
+    pub fn has_switched(&self) -> bool {
+        matches!(self.work, Work::Move { .. })
+            && self.planned.is_some()
+            && self.output_of(Step::MakeVolume).is_some()
+    }
+
     /// The host that does the step that is due.
     pub fn host(&self) -> HostId {
+        use Step::{CheckTarget, MakeVolume, RecheckTarget, Start, StopAtTarget};
         match (self.work.target(), self.step()) {
-            (Some(to), Some(Step::MakeVolume)) => to.host,
+            (Some(to), Some(CheckTarget | RecheckTarget | MakeVolume | Start | StopAtTarget)) => to.host,
             _ => self.at.host,
         }
     }
@@ -88,9 +113,24 @@ impl Job {
         }
     }
 
+    /// The recovery point or backup from which it makes a volume.
+    pub const fn source_point(&self) -> Option<PointId> {
+        if let Work::Takeover { point, .. } | Work::Restore { point, .. } | Work::Drill { point } = self.work
+        {
+            Some(point)
+        } else {
+            None
+        }
+    }
+
     /// The name of its first snapshot.
     pub const fn point(&self) -> PointId {
         PointId::new(self.id.get())
+    }
+
+    /// The name of the snapshot with which a move proves its incremental transfer.
+    pub fn second_point(&self) -> PointId {
+        PointId::new(self.id.get().map(|byte| byte ^ 0x55))
     }
 
     /// The name of the snapshot of its stopped server.
@@ -120,7 +160,7 @@ impl Job {
 
     /// Whether only this job may start or stop its virtual server now.
     pub fn holds_power(&self) -> bool {
-        let is_before_stop = matches!(self.work, Work::Move { .. }) && self.done.len() < 2;
+        let is_before_stop = matches!(self.work, Work::Move { .. }) && self.is_before(Step::Stop);
         self.is_making() || self.work == Work::Delete || (self.is_switching() && !is_before_stop)
     }
 
@@ -173,6 +213,8 @@ pub struct Tally {
     pub failed: usize,
     /// Those that were cancelled.
     pub cancelled: usize,
+    /// Those whose point failed its first check.
+    pub failed_checks: usize,
     /// Their transfers together, with the limiter of the largest.
     pub rate: Option<Rate>,
     largest: u64,
@@ -209,7 +251,7 @@ pub enum RunState {
     Running,
     /// Every server has its point.
     Completed,
-    /// Some have.
+    /// Some have, or a point failed its check.
     CompletedWithErrors,
     /// None has.
     Failed,
@@ -239,7 +281,7 @@ impl Run {
         match self.tally {
             _ if self.skip.is_some() => RunState::Skipped,
             _ if self.ended_at.is_none() => RunState::Running,
-            Tally { failed: 0, cancelled: 0, .. } => RunState::Completed,
+            Tally { failed: 0, cancelled: 0, failed_checks: 0, .. } => RunState::Completed,
             Tally { completed: 1.., .. } => RunState::CompletedWithErrors,
             Tally { failed: 1.., .. } => RunState::Failed,
             Tally { .. } => RunState::Cancelled,

@@ -1,11 +1,16 @@
 //! Virtual servers, the jobs that make, copy and move them, and the schedules that start such jobs.
 //! See docs/internals/jobs.md.
 
+mod bridges;
 mod cards;
+mod checks;
 mod endings;
 mod job;
+mod moves;
 mod networks;
 mod placement;
+mod points;
+mod protection;
 mod rate;
 mod reports;
 mod retention;
@@ -20,9 +25,11 @@ mod values;
 mod wish;
 
 pub use job::{Job, Run, RunState, Tally};
+pub use points::{Check, PointFacts};
+pub use protection::Exposure;
 pub use rate::{LOW_MBPS, blame, bytes_in_words, link_mbps, mbps};
 pub(in crate::decide) use rules::decide;
-pub use slots::{CYCLES, Slots};
+pub use slots::{CYCLES, SHORTEST_WITH_START, Slots};
 pub use state::{Compute, EngineHost, Plan, Vps, VpsState};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};
 pub use wish::{CardWish, NewVps, Report, VpsChange, Wish};

@@ -26,16 +26,19 @@ pub(super) struct Needs<'a> {
     /// The store of its snapshots.
     pub(super) store: Option<StoreKind>,
     pub(super) source: Option<&'a Source>,
+    /// The network whose bridge it is plugged into.
+    pub(super) network: Option<&'a str>,
 }
 
-impl Needs<'_> {
-    pub(super) const fn of(profile: &VpsProfile) -> Self {
+impl<'a> Needs<'a> {
+    pub(super) fn of(profile: &'a VpsProfile) -> Self {
         Self {
             engine: profile.engine,
             may_emulate: profile.may_emulate,
             pool: None,
             store: None,
             source: None,
+            network: profile.nic.as_ref().map(|nic| nic.network.as_str()),
         }
     }
 }
@@ -68,8 +71,14 @@ impl Compute {
 
     /// What a host lacks to run a container.
     pub fn lack_of(&self, host: HostId) -> Option<Lack> {
-        let needs =
-            Needs { engine: EngineKind::Lxc, may_emulate: false, pool: None, store: None, source: None };
+        let needs = Needs {
+            engine: EngineKind::Lxc,
+            may_emulate: false,
+            pool: None,
+            store: None,
+            source: None,
+            network: None,
+        };
         self.pool_for(host, needs).err()
     }
 
@@ -153,6 +162,13 @@ impl Rules<'_> {
             ));
         }
         let pool = self.compute.pool_for(host, needs).map_err(|lack| self.not_ready(host, &lack))?;
+        let network = needs.network.and_then(|name| self.compute.network(name));
+        if let Some(trouble) = network.and_then(|network| self.compute.bridge_trouble(network, host)) {
+            return Err(Refused::Conflict(
+                "bridge_missing",
+                format!("host {} {trouble}", self.host_name(host)),
+            ));
+        }
         Ok(Place { host, pool: pool.name.clone() })
     }
 
@@ -185,6 +201,6 @@ impl Rules<'_> {
         if MAX_POOLS <= survey.pools.len() {
             return Err(Refused::Full("pools on this host", MAX_POOLS));
         }
-        Ok(vec![self.start(None, place, Work::MakePool { kind, site })?])
+        self.start(None, place, Work::MakePool { kind, site })
     }
 }

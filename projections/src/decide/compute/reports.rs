@@ -32,6 +32,9 @@ impl Rules<'_> {
                 job.and_then(|job| self.step(job, step, result))
             }
             Report::Cleared { leftover, is_kept } => self.clear(leftover, is_kept),
+            Report::Bridges(seen) => Some(self.observe_bridges(seen)),
+            Report::Lost { vps, pool, points } => Some(self.strike_points(vps, &pool, &points)),
+            Report::Measured(vps, point, bytes) => self.note_size(vps, point, bytes),
             Report::Due => {
                 self.compute.open_jobs().find_map(|job| self.rescue(job)).or_else(|| self.advance_runs())
             }
@@ -76,11 +79,12 @@ impl Rules<'_> {
             Ok(output) => {
                 let mut done = job.clone();
                 done.done.push((self.now.log, output.clone()));
-                let end = done.step().is_none().then(|| self.end(&done, Ending::Completed));
-                [JobStepDone { job: job.id, step, output }.into()]
-                    .into_iter()
-                    .chain(end.into_iter().flatten())
-                    .collect()
+                let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
+                match self.ending_after(&done, step) {
+                    Some(ending) => events.extend(self.end(&done, ending)),
+                    None => events.extend(self.go_on_moving(&done, step)),
+                }
+                events
             }
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
@@ -88,10 +92,17 @@ impl Rules<'_> {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // Its data is half gone, so only the way forward is left.
                     false if step == Step::Wipe => self.end(job, Ending::Completed),
-                    false => self.end(job, Ending::Failed(problem)),
+                    false if job.has_switched() => self.after_failed_start(job, problem),
+                    false => self.end(job, Ending::Failed(self.explained(job, problem))),
                 }
             }
         })
+    }
+
+    /// How a job ends now that this step is done; `None`: it goes on.
+    fn ending_after(&self, job: &Job, step: Step) -> Option<Ending> {
+        let problem = self.lost_sip(job).or_else(|| self.move_fails(job, step));
+        problem.map(Ending::Failed).or(job.step().is_none().then_some(Ending::Completed))
     }
 
     fn clear(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
@@ -107,7 +118,8 @@ impl Rules<'_> {
                 Some(vps) => {
                     let (place, keeper, profile) =
                         (leftover.place.clone(), Keeper::Diverged, vps.profile.clone());
-                    let point = Point { vps: vps.id, id, place, keeper, taken_at: self.now.log, profile };
+                    let taken_at = self.by_clock(self.now.log);
+                    let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
                     events.push(PointKept { point }.into());
                 }
                 None => rest.push(Remains::Snapshot(id)),
@@ -162,9 +174,9 @@ impl Rules<'_> {
                     .concat(),
             );
         }
-        Some(
-            self.end(job, if job.work == Work::Delete { Ending::Completed } else { Ending::Failed(problem) }),
-        )
+        // A silent target may run the server that it owns already.
+        let has_no_way_back = job.work == Work::Delete || job.has_switched();
+        Some(self.end(job, if has_no_way_back { Ending::Completed } else { Ending::Failed(problem) }))
     }
 
     pub(super) fn inactive(&self, host: HostId) -> Problem {
@@ -181,7 +193,7 @@ impl Compute {
     }
 }
 
-const fn may_pass(code: ProblemCode) -> bool {
+pub(super) const fn may_pass(code: ProblemCode) -> bool {
     use ProblemCode::{CopyTimeout, CorruptStream, EnginesUnreachable, TargetUnreachable};
     matches!(code, EnginesUnreachable | TargetUnreachable | CopyTimeout | CorruptStream)
 }

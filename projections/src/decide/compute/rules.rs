@@ -1,12 +1,14 @@
 //! Hands each command about virtual servers to its rule, and holds what all rules share.
 
 use log_format::event::{
-    Actor, Event, JobStarted, Leftover, LeftoversNoted, Place, Privilege, Subject, Work,
+    Actor, Addressees, Event, JobStarted, Leftover, LeftoversNoted, MessagesQueued, Place, Privilege,
+    Subject, Topic, Work,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
+use super::schedules::Definition;
 use super::state::{Compute, Vps};
 use super::wish::Wish;
 use crate::decide::access::reach::allow;
@@ -37,7 +39,7 @@ pub(in crate::decide) fn decide(
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let rules = Rules { model, compute: &model.compute, rights, command, now };
-    Ok(match wish {
+    let mut events = match wish {
         Wish::Report(report) => {
             allow(credential.is_none(), "only a host reports that").map(|()| rules.report(report))
         }
@@ -62,13 +64,18 @@ pub(in crate::decide) fn decide(
         Wish::Check(point) => rules.check(point),
         Wish::RemovePoint(point) => rules.remove_point(point),
         Wish::Cancel(job) => rules.cancel(job),
-        Wish::AddSchedule(schedule) => rules.define_schedule(schedule, true),
-        Wish::ChangeSchedule(schedule) => rules.define_schedule(schedule, false),
+        Wish::AddSchedule(schedule) => rules.define_schedule(schedule, Definition::New),
+        Wish::ChangeSchedule(schedule) => rules.define_schedule(schedule, Definition::Changed),
+        Wish::StartScheduleAt { schedule, is_new } => {
+            rules.start_schedule_at(schedule, if is_new { Definition::New } else { Definition::Changed })
+        }
         Wish::RemoveSchedule(name) => rules.remove_schedule(&name),
         Wish::Run(name) => rules.run_now(&name),
         Wish::AddDataset(dataset) => rules.add_dataset(dataset),
         Wish::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
-    }?)
+    }?;
+    events.extend(rules.mail_findings(&events));
+    Ok(events)
 }
 
 impl<'a> Rules<'a> {
@@ -107,6 +114,12 @@ impl<'a> Rules<'a> {
         }
     }
 
+    /// A recent time of the log on the leader's clock. After a clock that was ahead, the log's time
+    /// stays in the future for weeks, and would make every point look new.
+    pub(super) fn by_clock(&self, log: Timestamp) -> Timestamp {
+        if self.now.is_log_ahead() { self.now.clock.before(self.now.log.since(log)) } else { log }
+    }
+
     /// An expired licence refuses what is new. What exists runs on, and is replicated and taken over.
     pub(super) fn need_license(&self) -> Result<(), Refused> {
         let license = self.model.license.current();
@@ -123,12 +136,21 @@ impl<'a> Rules<'a> {
         JobStarted { job: JobId::new(self.fresh(b"job")), subject, at, work, by: self.by() }
     }
 
-    /// The same for a person.
-    pub(super) fn start(&self, subject: Option<Subject>, at: Place, work: Work) -> Result<Event, Refused> {
+    /// The same for a person, with the job's plan if it has one.
+    pub(super) fn start(&self, subject: Option<Subject>, at: Place, work: Work) -> Decided {
         if MAX_OPEN_JOBS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
         }
-        Ok(self.started(subject, at, work).into())
+        let started = self.started(subject, at, work);
+        let planned = self.plan_of(&started);
+        Ok([started.into()].into_iter().chain(planned).collect())
+    }
+
+    /// Queues mails to the recipients of notifications, if there are any.
+    pub(super) fn mail(&self, topics: Vec<Topic>) -> Option<Event> {
+        let recipients = &self.model.mail.notifications.recipients;
+        (!topics.is_empty() && self.model.mail.is_notifying() && !recipients.is_empty())
+            .then(|| MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into())
     }
 
     /// Notes leftovers. Those of a removed host are out of reach.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Addressees, BackupExclusion, Destination, Ending, Event, Keeper, Limiter, LinkJudged, MessagesQueued,
-    Place, Problem, ProblemCode, RunClaimed, Skip, Text, Topic, VpsChanged, VpsProfile, Work,
+    BackupExclusion, Destination, Ending, Event, Keeper, Limiter, LinkJudged, Place, Problem, ProblemCode,
+    RunClaimed, Skip, Text, Topic, VpsChanged, VpsProfile, Work,
 };
 use log_format::ids::RunId;
 use log_format::time::Timestamp;
@@ -14,20 +14,25 @@ use super::rate::{LOW_MBPS, MENDED_MBPS, link_mbps, mbps};
 use super::rules::{Decided, Rules};
 use super::slots::Slots;
 use super::state::{Compute, Plan, Vps};
-use crate::decide::Refused;
+use crate::decide::{CLOCK_TOLERANCE, Refused};
 
 /// Missed slots are counted this far back.
 const COUNTED: Duration = Duration::from_secs(31 * 86_400);
 /// The shortest time between two mails about one slow link.
 const QUIET: Duration = Duration::from_secs(86_400);
+/// No first run is further away than a day with the hour that autumn adds.
+const LONGEST_WAIT: Duration = Duration::from_secs(26 * 3_600);
 /// Exclusions that one entry ends; an entry holds 1,024 events.
 const MAX_ENDED_EXCLUSIONS: usize = 512;
 
 impl Compute {
     /// Whether the leader should ask for what is due.
     pub fn may_be_due(&self, now: Timestamp) -> bool {
-        let is_due =
-            |plan: &Plan| plan.open_run().is_some() || plan.next_slot().is_some_and(|slot| slot <= now);
+        let is_due = |plan: &Plan| {
+            plan.open_run().is_some()
+                || plan.next_slot().is_some_and(|slot| slot <= now)
+                || (self.has_level_5() && plan.is_ahead_of(now))
+        };
         !self.open.is_empty() || self.plans().any(is_due)
     }
 }
@@ -35,7 +40,20 @@ impl Compute {
 impl Plan {
     /// The first slot that is not claimed; `None` while it is paused.
     pub fn next_slot(&self) -> Option<Timestamp> {
-        self.schedule.is_enabled.then(|| Slots::of(&self.schedule).after(self.claimed_until).next()).flatten()
+        self.schedule.is_enabled.then(|| self.slots_after(self.claimed_until).next()).flatten()
+    }
+
+    /// Its slots after a time, without those before its first run.
+    pub fn slots_after(&self, time: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
+        let left_out = self.first_slot.map(|first| first.before(Duration::from_secs(1)));
+        Slots::of(&self.schedule).after(left_out.map_or(time, |until| until.max(time)))
+    }
+
+    /// Whether a clock that was ahead, or the log's time after such a clock, has used up slots that
+    /// are still to come.
+    pub(super) fn is_ahead_of(&self, clock: Timestamp) -> bool {
+        CLOCK_TOLERANCE < self.claimed_until.since(clock)
+            || self.first_slot.is_some_and(|first| LONGEST_WAIT < first.since(clock))
     }
 }
 
@@ -50,16 +68,22 @@ impl Rules<'_> {
 
     /// Does the first thing that is due.
     pub(super) fn advance_runs(&self) -> Option<Vec<Event>> {
-        self.compute
-            .plans()
-            .find_map(|plan| self.claim_slot(plan).or_else(|| self.next_copy(plan, plan.open_run()?)))
+        let is_ahead = |plan: &&Plan| plan.is_ahead_of(self.now.clock);
+        let reset =
+            self.compute.plans().find(is_ahead).and_then(|plan| self.reset_slots(&plan.schedule.name, None));
+        reset.map(|reset| vec![reset]).or_else(|| {
+            self.compute
+                .plans()
+                .find_map(|plan| self.claim_slot(plan).or_else(|| self.next_copy(plan, plan.open_run()?)))
+        })
     }
 
     /// Of several slots that have passed only the last one runs, and not if the next one is near.
     fn claim_slot(&self, plan: &Plan) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
         plan.next_slot().filter(|slot| *slot <= now)?;
-        let passed = slots.after(plan.claimed_until.max(now.before(COUNTED))).take_while(|slot| *slot <= now);
+        let passed =
+            plan.slots_after(plan.claimed_until.max(now.before(COUNTED))).take_while(|slot| *slot <= now);
         let (missed, slot) = (0..).zip(passed).last()?;
         let is_late = slots.cycle() * 3 / 4 <= now.since(slot);
         let skip = plan.open_run().map(|_| Skip::StillRunning).or(is_late.then_some(Skip::TooLate));
@@ -169,10 +193,7 @@ impl Rules<'_> {
                     .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());
             }
         }
-        let recipients = &self.model.mail.notifications.recipients;
-        if !topics.is_empty() && self.model.mail.is_notifying() && !recipients.is_empty() {
-            events.push(MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into());
-        }
+        events.extend(self.mail(topics));
     }
 }
 

@@ -1,13 +1,14 @@
 //! The rules for replication jobs, backup jobs and datasets.
 
 use log_format::event::{
-    Dataset, DatasetDefined, DatasetRemoved, Destination, Ending, Keeper, Point, Privilege, Retention,
-    Schedule, ScheduleDefined, ScheduleRemoved, Selection,
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Ending, Event, Keeper, Point, Privilege, Retention,
+    Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset,
 };
+use log_format::time::Timestamp;
 
 use super::endings::snapshot;
 use super::rules::{Decided, Rules};
-use super::slots::CYCLES;
+use super::slots::{CYCLES, SHORTEST_WITH_START, Slots};
 use super::state::Plan;
 use super::values::{check_name, within};
 use crate::decide::{Calendar, Refused};
@@ -16,6 +17,13 @@ use crate::decide::{Calendar, Refused};
 const MAX_SCHEDULES: usize = 256;
 /// Recovery points of one job and server; also each count of a dataset.
 const MAX_KEPT: u32 = 64;
+
+/// Whether a command adds its schedule or changes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Definition {
+    New,
+    Changed,
+}
 
 impl<'a> Rules<'a> {
     /// A schedule copies servers of any partition.
@@ -28,7 +36,40 @@ impl<'a> Rules<'a> {
         self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))
     }
 
-    pub(super) fn define_schedule(&self, mut schedule: Schedule, is_new: bool) -> Decided {
+    pub(super) fn define_schedule(&self, schedule: Schedule, definition: Definition) -> Decided {
+        let schedule = self.checked_schedule(schedule, definition)?;
+        let is_same = self.compute.plan(&schedule.name).is_some_and(|plan| plan.schedule == schedule);
+        Ok(if is_same { Vec::new() } else { self.redefine(schedule, None) })
+    }
+
+    /// The same for a schedule whose next run is the one at its start time.
+    pub(super) fn start_schedule_at(&self, schedule: Schedule, definition: Definition) -> Decided {
+        let schedule = self.checked_schedule(schedule, definition)?;
+        let first = Slots::of(&schedule).first_after(self.now.clock);
+        Ok(self.redefine(schedule, first))
+    }
+
+    /// The events that give a schedule these settings.
+    pub(super) fn redefine(&self, schedule: Schedule, first: Option<Timestamp>) -> Vec<Event> {
+        // A cycle without a start time does not wait for one.
+        let first = first.or((schedule.cycle_minutes < SHORTEST_WITH_START).then_some(self.now.clock));
+        let reset = self.reset_slots(&schedule.name, first);
+        [ScheduleDefined { schedule }.into()].into_iter().chain(reset).collect()
+    }
+
+    /// Lets a schedule go on from now by the leader's clock. Without `first`, a first run that is
+    /// still to come stays. A slot that a leader with a slightly faster clock has claimed stays
+    /// claimed.
+    pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Option<Event> {
+        let clock = self.now.clock;
+        let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of(clock));
+        let after = sound.map_or(clock, |plan| plan.claimed_until.max(clock));
+        let first = first.or(sound.and_then(|plan| plan.first_slot)).filter(|first| after < *first);
+        self.compute.has_level_5().then(|| SlotsReset { schedule: name.to_owned(), after, first }.into())
+    }
+
+    fn checked_schedule(&self, mut schedule: Schedule, definition: Definition) -> Result<Schedule, Refused> {
+        let is_new = definition == Definition::New;
         self.need_replication()?;
         check_name("name", &schedule.name)?;
         let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
@@ -66,7 +107,7 @@ impl<'a> Rules<'a> {
                 servers.iter().try_for_each(|id| self.vps(*id, Privilege::VpsRead).map(drop))?;
             }
         }
-        Ok((before != Some(&schedule)).then(|| ScheduleDefined { schedule }.into()).into_iter().collect())
+        Ok(schedule)
     }
 
     fn check_destination(

@@ -2,8 +2,7 @@
 
 use log_format::event::{
     Actor, BackupExclusion, Ending, EndpointNamed, EngineKind, Event, Keeper, Nic, OwnRules, Place, Point,
-    Privilege, ScheduleDefined, Selection, Source, Subject, Text, VpsAdded, VpsChanged, VpsPowerSet,
-    VpsProfile, Work,
+    Privilege, Selection, Source, Subject, Text, VpsAdded, VpsChanged, VpsPowerSet, VpsProfile, Work,
 };
 use log_format::ids::{PointId, VpsId};
 
@@ -83,13 +82,13 @@ impl<'a> Rules<'a> {
         let original = self.vps(original, Privilege::VpsEdit)?;
         self.check_new_name(&name)?;
         self.need_free(original, |job| job.holds_power() || job.is_switching())?;
-        self.place_on(
-            original.place.host,
-            Needs { pool: Some(&original.place.pool), ..Needs::of(&original.profile) },
-        )?;
         let usual = original.profile.nic.as_ref().map(|nic| nic.network.as_str());
         let nic = self.card(card, &original.profile.partition, usual)?;
         let profile = VpsProfile { name, nic, exclusion, ..original.profile.clone() };
+        self.place_on(
+            original.place.host,
+            Needs { pool: Some(&original.place.pool), ..Needs::of(&profile) },
+        )?;
         let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
         let mut events =
             self.add(profile, original.place.clone(), true, Work::Clone { original: original.id })?;
@@ -100,14 +99,14 @@ impl<'a> Rules<'a> {
     }
 
     /// Adds a server to a replication job, unless that has it anyway.
-    fn include(&self, name: &str, vps: &Vps) -> Result<Option<Event>, Refused> {
+    fn include(&self, name: &str, vps: &Vps) -> Decided {
         self.rights.need(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
         let advice = "is no replication job; `palisade replication list` shows them";
         let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
         let mut schedule = plan.schedule.clone();
         match &mut schedule.selection {
-            _ if plan.selects(vps) => return Ok(None),
+            _ if plan.selects(vps) => return Ok(Vec::new()),
             Selection::Listed(servers) => servers.push(vps.id),
             Selection::All | Selection::Partition(_) => {
                 return Err(Refused::invalid(
@@ -117,7 +116,7 @@ impl<'a> Rules<'a> {
                 ));
             }
         }
-        Ok(Some(ScheduleDefined { schedule }.into()))
+        Ok(self.redefine(schedule, None))
     }
 
     pub(super) fn restore(&self, point: PointId, name: Option<String>, card: Option<CardWish>) -> Decided {
@@ -125,12 +124,9 @@ impl<'a> Rules<'a> {
         self.rights.need(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
-        self.place_on(
-            point.place.host,
-            Needs { pool: Some(&point.place.pool), ..Needs::of(&point.profile) },
-        )?;
         let nic = card.map(|card| self.restored_card(&point.profile, card)).transpose()?.flatten();
         let profile = VpsProfile { name, nic, ..point.profile.clone() };
+        self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..Needs::of(&profile) })?;
         self.add(profile, point.place.clone(), true, Work::Restore { of: point.vps, point: point.id })
     }
 
@@ -177,7 +173,7 @@ impl<'a> Rules<'a> {
         let subject =
             Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
         let added = VpsAdded { vps: subject.id, profile, place: place.clone(), is_on };
-        Ok(vec![added.into(), self.start(Some(subject), place, work)?])
+        Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
     }
 
     pub(super) fn change(&self, id: VpsId, change: VpsChange) -> Decided {
@@ -231,7 +227,7 @@ impl<'a> Rules<'a> {
     pub(super) fn delete(&self, id: VpsId) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
         let mut events = self.make_way(vps, |job| job.run().is_some())?;
-        events.push(self.start(Some(vps.subject()), vps.place.clone(), Work::Delete)?);
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), Work::Delete)?);
         Ok(events)
     }
 
@@ -258,12 +254,14 @@ impl<'a> Rules<'a> {
         self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(busy(vps, job)))
     }
 
-    /// Cancels the jobs on a server that give way, and refuses if there are others.
+    /// Ends the jobs on a server that give way, and refuses if there are others.
     pub(super) fn make_way(&self, vps: &Vps, gives_way: impl Fn(&Job) -> bool) -> Decided {
         if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
             return Err(busy(vps, job));
         }
-        Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, Ending::Cancelled(self.by()))).collect())
+        let ending =
+            |job: &Job| if job.has_switched() { Ending::Completed } else { Ending::Cancelled(self.by()) };
+        Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, ending(job))).collect())
     }
 }
 

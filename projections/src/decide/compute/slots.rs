@@ -10,6 +10,8 @@ use crate::decide::{Calendar, Day};
 
 /// The cycles in minutes. Each divides a day.
 pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440];
+/// The shortest cycle with a start time.
+pub const SHORTEST_WITH_START: u16 = 120;
 const MINUTES_A_DAY: u16 = 1_440;
 
 /// The slots of a schedule.
@@ -46,6 +48,11 @@ impl Slots {
                 true
             }
         })
+    }
+
+    /// The first slot after a time that is at the start time itself.
+    pub(super) fn first_after(self, time: Timestamp) -> Option<Timestamp> {
+        Self { cycle: MINUTES_A_DAY, ..self }.after(time).next()
     }
 
     /// The cycle.

@@ -11,11 +11,15 @@ use log_format::event::{
     BackupExclusion, Condition, Dataset, Destination, Keeper, Leftover, Mac, Place, Point, Pool, Remains,
     Schedule, Selection, Stop, Subject, Survey, VpsNetwork, VpsProfile, Work,
 };
-use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, SecretId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::bridges::Bridges;
 use super::job::{Job, Run};
+use super::points::PointFacts;
+use super::protection::{Deleted, History};
+use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// A host that has, or had, an engine service.
@@ -62,6 +66,8 @@ pub struct Vps {
     pub last_stop: Option<Stop>,
     /// When a drill last passed.
     pub drilled_at: Option<Timestamp>,
+    /// Where it comes from, and the protection that it has had.
+    pub(super) history: History,
 }
 
 impl Vps {
@@ -124,6 +130,8 @@ pub struct Plan {
     pub schedule: Schedule,
     /// No slot up to this time can be claimed any more.
     pub claimed_until: Timestamp,
+    /// The slots before this time are left out: it is the start time that was asked for.
+    pub first_slot: Option<Timestamp>,
     /// Its last runs, the oldest first.
     pub runs: VecDeque<Run>,
     /// The servers whose last copy failed.
@@ -160,8 +168,14 @@ impl Plan {
     }
 
     /// The age up to which a recovery point is good: two cycles, and the hour that autumn adds.
-    pub fn goal(&self) -> Duration {
-        Duration::from_secs(u64::from(self.schedule.cycle_minutes) * 120 + 3_600)
+    /// A cycle of minutes gets that hour only just after the clocks have changed, and otherwise
+    /// five minutes for the copy itself.
+    pub fn goal(&self, now: Timestamp) -> Duration {
+        let (minutes, hour) = (self.schedule.cycle_minutes, Duration::from_secs(3_600));
+        let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
+        let is_steady = (calendar.minute_at(now.before(2 * hour)) + 120) % 1_440 == calendar.minute_at(now);
+        Duration::from_secs(u64::from(minutes) * 120)
+            + if minutes < 60 && is_steady { hour / 12 } else { hour }
     }
 }
 
@@ -170,7 +184,11 @@ impl Plan {
 pub struct Compute {
     pub(super) hosts: BTreeMap<HostId, EngineHost>,
     pub(super) networks: BTreeMap<String, VpsNetwork>,
+    /// Under the same keys as the networks.
+    pub(super) bridges: BTreeMap<String, Bridges>,
     pub(super) servers: BTreeMap<VpsId, Vps>,
+    /// The deleted servers that still have points.
+    pub(super) deleted: BTreeMap<VpsId, Deleted>,
     pub(super) jobs: BTreeMap<JobId, Job>,
     /// The jobs that have not ended, in the order of their start.
     pub(super) open: Vec<JobId>,
@@ -180,10 +198,14 @@ pub struct Compute {
     pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
     /// For each server, also a deleted one, the oldest first.
     pub(super) points: BTreeMap<VpsId, Vec<Point>>,
+    /// For each of these points; its copies in several pools share one entry.
+    pub(super) facts: BTreeMap<PointId, PointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
     pub(super) plans: BTreeMap<String, Plan>,
     /// Addresses of deleted servers. Their phones still call, so they are no decoys.
     pub(super) retired: VecDeque<IpAddr>,
+    /// The cluster's level.
+    level: Level,
     /// Counts the events folded.
     revision: u64,
 }
@@ -192,6 +214,12 @@ impl Compute {
     /// Changes with every change of this state.
     pub const fn revision(&self) -> u64 {
         self.revision
+    }
+
+    /// Whether all hosts read the events of level 5: plans of jobs, bridges, and findings about
+    /// points. Until then the rules write none of them.
+    pub fn has_level_5(&self) -> bool {
+        Level::new(5) <= self.level
     }
 
     /// The engine service of a host.

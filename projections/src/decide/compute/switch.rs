@@ -1,6 +1,6 @@
 //! The rules that give a virtual server another host, or try whether one could run it.
 
-use log_format::event::{Keeper, Point, Privilege, Subject, Work};
+use log_format::event::{Keeper, Point, Privilege, Work};
 use log_format::ids::{HostId, PointId, VpsId};
 
 use super::endings::snapshot;
@@ -27,7 +27,7 @@ impl<'a> Rules<'a> {
         let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let to = self.place_on(to, Needs { store, pool, ..Needs::of(&vps.profile) })?;
         let mut events = self.make_way(vps, |job| job.run().is_some())?;
-        events.push(self.start(Some(vps.subject()), vps.place.clone(), Work::Move { to })?);
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), Work::Move { to })?);
         Ok(events)
     }
 
@@ -73,7 +73,7 @@ impl<'a> Rules<'a> {
         };
         let mut events = self.make_way(vps, gives_way)?;
         let work = Work::Takeover { to, point: point.id, is_forced, reason };
-        events.push(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
         Ok(events)
     }
 
@@ -106,12 +106,9 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn try_point(&self, point: &Point) -> Decided {
-        let needs = Needs { pool: Some(&point.place.pool), ..Needs::of(&point.profile) };
+        let needs = Needs { pool: Some(&point.place.pool), network: None, ..Needs::of(&point.profile) };
         let place = self.place_on(point.place.host, needs)?;
-        let profile = self.compute.vps(point.vps).map_or(&point.profile, |vps| &vps.profile);
-        let subject =
-            Subject { id: point.vps, name: profile.name.clone(), partition: profile.partition.clone() };
-        Ok(vec![self.start(Some(subject), place, Work::Drill { point: point.id })?])
+        self.start(Some(self.compute.subject_of(point)), place, Work::Drill { point: point.id })
     }
 
     pub(super) fn remove_point(&self, id: PointId) -> Decided {
@@ -126,17 +123,7 @@ impl<'a> Rules<'a> {
 
     /// Whether an open job makes a volume from this snapshot.
     pub(super) fn is_held(&self, held: &Point) -> bool {
-        let uses = |job: &Job| match job.work {
-            Work::Takeover { point, .. } | Work::Restore { point, .. } | Work::Drill { point } => {
-                point == held.id
-            }
-            Work::MakePool { .. }
-            | Work::Create { .. }
-            | Work::Clone { .. }
-            | Work::Delete
-            | Work::Copy { .. }
-            | Work::Move { .. } => false,
-        };
+        let uses = |job: &Job| job.source_point() == Some(held.id);
         !matches!(held.keeper, Keeper::Base(_)) && self.compute.open_jobs().any(uses)
     }
 }

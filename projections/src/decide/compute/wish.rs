@@ -4,8 +4,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    BackupExclusion, Condition, Dataset, EngineKind, Leftover, Mac, Output, OwnRules, PoolSite, Problem,
-    Schedule, Sealed, Source, Step, StoreKind, Survey, VpsNetwork,
+    BackupExclusion, BridgeState, Condition, Dataset, EngineKind, Leftover, Mac, Output, OwnRules, PoolSite,
+    Problem, Schedule, Sealed, Source, Step, StoreKind, Survey, VpsNetwork,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -124,6 +124,19 @@ pub enum Report {
     /// The leader asks for what is due: a slot, the next task of a run, or the end of a job whose
     /// host is inactive.
     Due,
+    /// What it has of the bridges of these networks.
+    Bridges(Vec<(VpsNetwork, BridgeState)>),
+    /// One of its pools lacks snapshots that the log names.
+    Lost {
+        /// Their virtual server.
+        vps: VpsId,
+        /// The pool.
+        pool: String,
+        /// The snapshots.
+        points: Vec<PointId>,
+    },
+    /// The bytes of a snapshot that it holds.
+    Measured(VpsId, PointId, u64),
 }
 
 /// A command about virtual servers.
@@ -215,4 +228,11 @@ pub enum Wish {
     AddDataset(Dataset),
     /// Remove a dataset; whether with its backups.
     RemoveDataset(String, bool),
+    /// Add or change a schedule, whose next run is the one at its start time.
+    StartScheduleAt {
+        /// The schedule.
+        schedule: Schedule,
+        /// Whether it is added.
+        is_new: bool,
+    },
 }

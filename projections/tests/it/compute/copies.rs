@@ -7,16 +7,16 @@ use super::*;
 const HOUR: u64 = 3_600;
 
 impl Cluster {
-    fn last_run(&self, name: &str) -> &Run {
+    pub(super) fn last_run(&self, name: &str) -> &Run {
         self.state().plan(name).unwrap().runs.back().unwrap()
     }
 
-    fn points(&self, host: HostId) -> Vec<PointId> {
+    pub(super) fn points(&self, host: HostId) -> Vec<PointId> {
         self.state().points().filter(|point| point.place.host == host).map(|point| point.id).collect()
     }
 
     /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
-    fn mailing() -> Self {
+    pub(super) fn mailing() -> Self {
         let mut cluster = Self::new();
         let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
         let encryption = Encryption::Tls;
@@ -39,6 +39,11 @@ impl Cluster {
         self.due();
         self.work_until(Some(Step::Send));
         self.answer(result);
+        self.new_letters()
+    }
+
+    /// The letters that the last entry has queued.
+    pub(super) fn new_letters(&self) -> Vec<String> {
         let ((index, entry), views) = (self.world.log.last().unwrap(), &self.world.views);
         assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);
         let enclosures = Enclosures { entry: Some(entry.clone()), ..Enclosures::default() };
@@ -52,7 +57,7 @@ impl Cluster {
 }
 
 #[track_caller]
-fn expect(letters: &[String], words: &[&str]) {
+pub(super) fn expect(letters: &[String], words: &[&str]) {
     let has_all = letters.iter().zip(words).all(|(letter, words)| letter.contains(words));
     assert!(has_all && letters.len() == words.len(), "{letters:?}");
 }

@@ -25,8 +25,8 @@ impl Cluster {
 fn saga_unpredictable_outcomes_a_late_repeated_or_foreign_report_changes_nothing() {
     let mut cluster = Cluster::new();
     cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
-    let (job, steps) = (cluster.job().id, cluster.job().steps());
-    for due in steps {
+    let (job, steps) = (cluster.job().id, cluster.job().steps().to_vec());
+    for due in &steps {
         let host = cluster.job().host();
         for (step, result) in
             steps.iter().flat_map(|step| [(*step, Ok(Output::Done)), (*step, trouble(ProblemCode::NoSpace))])
@@ -37,7 +37,7 @@ fn saga_unpredictable_outcomes_a_late_repeated_or_foreign_report_changes_nothing
         }
         let lapsed = Report::Step { job, step: *due, failures: 0, result: Ok(Output::Lapsed) };
         assert_eq!(cluster.report(TWO, lapsed), []);
-        assert_eq!(cluster.vps("pbx").place.host, ONE);
+        assert_eq!(cluster.vps("pbx").place.host, if *due == Step::Start { TWO } else { ONE });
         cluster.answer(Ok(Output::Done));
     }
     assert_eq!(cluster.vps("pbx").place.host, TWO);
@@ -70,7 +70,7 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     };
     assert_eq!(sent.fence, *start, "the transfer does not keep the server from starting");
     cluster.work_until(Some(Step::Stop));
-    let [Action::Order(Order::Stop(stop, 60), _)] = cluster.actions(ONE)[..] else { panic!() };
+    let [Action::Order(Order::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
     assert!(start.epoch < stop.epoch);
     cluster.grant(Wish::Cancel(cluster.job().id));
     assert!(stop.epoch < cluster.vps("pbx").epoch);
@@ -85,7 +85,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else { panic!() };
     assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
     cluster.grant(Wish::Change(cluster.pbx, VpsChange { grace_seconds: Some(5), ..VpsChange::default() }));
-    cluster.grant(cluster.takeover(true));
+    cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
     let waits = |cluster: &Cluster| cluster.duties(TWO, &[])[0].after.as_secs();
     assert_eq!(waits(&cluster), 20 + 60 + 10, "a host that answers is not forced");
@@ -95,6 +95,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.duties(TWO, &[]).remove(0);
     cluster.report(TWO, wipe.report(Ok(Answer::Done)).unwrap());
+    cluster.work_until(Some(Step::Stop));
     assert_eq!(waits(&cluster), 0);
 }
 
@@ -106,7 +107,7 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     cluster.lose(ONE);
     cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
     cluster.order(CommandBody::MarkHostActive { host: ONE });
-    cluster.grant(cluster.takeover(false));
+    cluster.take_over(false);
     let (job, step, result) = (cluster.job().id, Step::Stop, Ok(Output::Lapsed));
     assert_eq!(cluster.actions(TWO), []);
     assert_eq!(cluster.report(TWO, Report::Step { job, step, failures: 0, result }), []);
@@ -114,6 +115,7 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.duties(TWO, &[]).remove(0);
     cluster.report(TWO, wipe.report(Ok(Answer::Done)).unwrap());
+    cluster.work_until(Some(Step::Stop));
     assert!(matches!(cluster.actions(TWO)[..], [Action::Tell(_)]));
 }
 
@@ -124,7 +126,7 @@ fn a_takeover_starts_a_stopped_server_without_waiting() {
     cluster.grant(Wish::Stop(cluster.pbx, None));
     let (vps, turn) = (cluster.pbx, cluster.vps("pbx").turn);
     cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Stopped(None) });
-    cluster.grant(cluster.takeover(false));
+    cluster.take_over(false);
     assert!(cluster.duties(TWO, &[])[0].after.is_zero());
     cluster.work_until(None);
     assert!(cluster.vps("pbx").is_on && cluster.vps("pbx").place.host == TWO);
@@ -134,7 +136,7 @@ fn a_takeover_starts_a_stopped_server_without_waiting() {
 fn a_takeover_fails_if_its_source_has_trouble_with_the_stop_and_then_falls_silent() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(cluster.takeover(false));
+    cluster.take_over(false);
     cluster.answer(trouble(ProblemCode::EnginesUnreachable));
     assert_eq!(cluster.actions(TWO), []);
     cluster.lose(ONE);

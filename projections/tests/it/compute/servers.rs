@@ -370,7 +370,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         (set_mac(pbx, mac(1)), "vps.change", None),
         (Wish::Drill(pbx, TWO), "vps.drill", Some("task.end")),
         (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
-        (Wish::Move(pbx, Some(THREE)), "vps.move", Some("vps.switch-host")),
+        (Wish::Move(pbx, Some(THREE)), "vps.move", Some("task.end")),
         (Wish::Delete(pbx), "vps.delete", Some("vps.remove")),
         (Wish::Create(new("pbx")), "vps.add", Some("task.end")),
     ] {
@@ -378,6 +378,10 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         let record = cluster.record().unwrap();
         assert_eq!((record.action, record.partitions), (asked, vec![SYSTEM.to_owned()]));
         assert!(record.actor.email.is_some() && record.targets.iter().any(|target| target.name == "pbx"));
+        if asked == "vps.move" {
+            cluster.work_until(Some(Step::Start));
+            assert_eq!(cluster.record().map(|record| record.action), Some("vps.switch-host"));
+        }
         if ended.is_some() {
             cluster.work_until(None);
             assert_eq!(cluster.record().map(|record| record.action), ended);

@@ -23,6 +23,7 @@ export const KINDS = {
     'HostSurveyed', 'NetworkDefined', 'NetworkRemoved', 'VpsAdded', 'VpsChanged', 'VpsPowerSet', 'VpsObserved', 'VpsMoved', 'VpsRemoved',
     'JobStarted', 'JobStepDone', 'JobStepFailed', 'JobHandedOver', 'JobEnded', 'LeftoversNoted', 'LeftoverRemoved', 'PointKept',
     'DatasetDefined', 'DatasetRemoved', 'ScheduleDefined', 'ScheduleRemoved', 'RunClaimed', 'LinkJudged',
+    'JobPlanned', 'BridgeObserved', 'NetworkClassified', 'PointLost', 'PointMeasured', 'PointChecked', 'SlotsReset',
   ],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [

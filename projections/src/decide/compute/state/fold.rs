@@ -3,15 +3,16 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use log_format::event::{
-    ComputeEvent, Condition, Destination, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobStarted,
-    LeftoversNoted, Place, Remains, RunClaimed, Schedule, Selection, VpsAdded, VpsChanged, VpsMoved,
-    VpsObserved, Work,
+    ComputeEvent, Condition, Destination, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobPlanned,
+    JobStarted, LeftoversNoted, MembershipEvent, Place, Remains, RunClaimed, Schedule, Selection, VpsAdded,
+    VpsChanged, VpsMoved, VpsObserved, Work,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::{Compute, EngineHost, Plan, Vps};
 use crate::decide::compute::job::{Job, Run, Tally};
+use crate::decide::compute::protection::History;
 
 /// Ended jobs that are remembered. The log has all of them.
 const MAX_ENDED_JOBS: usize = 5_000;
@@ -29,9 +30,13 @@ impl Compute {
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
             self.revision += 1;
             self.forget_host(removed.host);
+        } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
+            self.revision += 1;
+            self.level = self.level.max(raised.level);
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn evolve_own(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
             ComputeEvent::HostSurveyed(surveyed) => self.survey(surveyed),
@@ -39,7 +44,14 @@ impl Compute {
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
             }
             ComputeEvent::NetworkRemoved(removed) => {
-                drop(self.networks.remove(&removed.name.to_ascii_lowercase()))
+                self.networks.remove(&removed.name.to_ascii_lowercase());
+                self.bridges.remove(&removed.name.to_ascii_lowercase());
+            }
+            ComputeEvent::BridgeObserved(observed) => {
+                self.bridges_mut(&observed.network).states.insert(observed.host, observed.state);
+            }
+            ComputeEvent::NetworkClassified(found) => {
+                self.bridges_mut(&found.network).is_own = Some(found.is_own)
             }
             ComputeEvent::VpsAdded(added) => self.add(added, at),
             ComputeEvent::VpsChanged(changed) => self.change(changed),
@@ -51,6 +63,7 @@ impl Compute {
             ComputeEvent::VpsMoved(moved) => self.switch(moved, at),
             ComputeEvent::VpsRemoved(removed) => self.remove(removed.subject.id, at),
             ComputeEvent::JobStarted(started) => self.start(started, command, at),
+            ComputeEvent::JobPlanned(planned) => self.follow_plan(planned),
             ComputeEvent::JobStepDone(done) => {
                 let Some(job) = self.jobs.get_mut(&done.job) else { return };
                 job.done.push((at, done.output.clone()));
@@ -73,15 +86,30 @@ impl Compute {
             ComputeEvent::JobEnded(ended) => self.end(ended, at),
             ComputeEvent::LeftoversNoted(noted) => self.note(noted),
             ComputeEvent::LeftoverRemoved(removed) => drop(self.leftovers.remove(&removed.leftover)),
-            ComputeEvent::PointKept(kept) => {
-                self.points.entry(kept.point.vps).or_default().push(kept.point.clone())
+            ComputeEvent::PointKept(kept) => self.keep_point(&kept.point),
+            ComputeEvent::PointLost(lost) => {
+                self.forget_points(lost.subject.id, |point| {
+                    point.id == lost.point && point.place == lost.place
+                });
             }
+            ComputeEvent::PointMeasured(measured) => {
+                self.facts.entry(measured.point).and_modify(|facts| facts.bytes = Some(measured.bytes));
+            }
+            ComputeEvent::PointChecked(checked) => self.mark_point(checked, at),
             ComputeEvent::DatasetDefined(defined) => {
                 self.datasets.insert(defined.dataset.name.clone(), defined.dataset.clone());
             }
             ComputeEvent::DatasetRemoved(removed) => drop(self.datasets.remove(&removed.name)),
             ComputeEvent::ScheduleDefined(defined) => self.define(&defined.schedule, at),
-            ComputeEvent::ScheduleRemoved(removed) => drop(self.plans.remove(&removed.schedule)),
+            ComputeEvent::ScheduleRemoved(removed) => {
+                self.plans.remove(&removed.schedule);
+                self.deleted.values_mut().for_each(|gone| gone.jobs.retain(|job| *job != removed.schedule));
+            }
+            ComputeEvent::SlotsReset(reset) => {
+                if let Some(plan) = self.plans.get_mut(&reset.schedule) {
+                    (plan.claimed_until, plan.first_slot) = (reset.after, reset.first);
+                }
+            }
             ComputeEvent::RunClaimed(claimed) => self.claim(claimed, command, at),
             ComputeEvent::LinkJudged(judged) => {
                 if let Some(plan) = self.plans.get_mut(&judged.schedule) {
@@ -97,10 +125,10 @@ impl Compute {
             known.is_answering = false;
         }
         self.leftovers.retain(|leftover, _| leftover.place.host != host);
-        self.points.retain(|_, points| {
-            points.retain(|point| point.place.host != host);
-            !points.is_empty()
-        });
+        self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
+        for vps in Vec::from_iter(self.points.keys().copied()) {
+            self.forget_points(vps, |point| point.place.host == host);
+        }
     }
 
     fn survey(&mut self, HostSurveyed { host, survey, lease_seconds }: &HostSurveyed) {
@@ -113,7 +141,7 @@ impl Compute {
     }
 
     fn add(&mut self, VpsAdded { vps: id, profile, place, is_on }: &VpsAdded, at: Timestamp) {
-        let vps = Vps {
+        let mut vps = Vps {
             id: *id,
             profile: profile.clone(),
             place: place.clone(),
@@ -129,7 +157,9 @@ impl Compute {
             condition: (Condition::Stopped(None), at),
             last_stop: None,
             drilled_at: None,
+            history: History::new(*id),
         };
+        vps.history.had_job = self.plans().any(|plan| plan.copies(&vps));
         self.retired.retain(|address| profile.nic.as_ref().is_none_or(|nic| nic.address != *address));
         self.servers.insert(*id, vps);
     }
@@ -147,8 +177,10 @@ impl Compute {
 
     fn switch(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
         self.rehome(subject.id, to, at);
-        // This event follows the end of its job.
-        if let Some(job) = self.ended.back().and_then(|job| self.jobs.get_mut(job)) {
+        // Only a takeover names a holder, and there this event follows the end of the job.
+        if let Some(job) =
+            self.ended.back().and_then(|job| self.jobs.get_mut(job)).filter(|_| mac_held_by.is_some())
+        {
             job.mac_held_by.clone_from(mac_held_by);
         }
     }
@@ -182,6 +214,7 @@ impl Compute {
     }
 
     fn remove(&mut self, id: VpsId, at: Timestamp) {
+        self.remember_deleted(id);
         self.retired.extend(self.servers.remove(&id).and_then(|vps| vps.profile.nic).map(|nic| nic.address));
         self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED));
         for plan in self.plans.values_mut() {
@@ -201,6 +234,15 @@ impl Compute {
         self.open.push(job.id);
         self.jobs.insert(job.id, job);
         self.enter_epoch(started.job);
+    }
+
+    fn follow_plan(&mut self, JobPlanned { job: id, steps, cause }: &JobPlanned) {
+        let Some(job) = self.jobs.get_mut(id) else { return };
+        (job.planned, job.cause) = (Some(steps.clone()), cause.clone());
+        if cause.is_some() {
+            (job.epoch, job.failures, job.problem) = (job.epoch.next(), 0, None);
+            self.enter_epoch(*id);
+        }
     }
 
     /// The epoch of a move or a takeover begins with its stop, which so fences every earlier start.
@@ -237,6 +279,8 @@ impl Compute {
             work,
             by,
             started_at: at,
+            planned: None,
+            cause: None,
             done: Vec::new(),
             failures: 0,
             problem: None,
@@ -260,6 +304,9 @@ impl Compute {
             // The job's own epoch ends with its leftovers, on the host without the server.
             self.order(vps, |vps| vps.epoch = job.epoch.next());
         }
+        if let (Work::Restore { of, .. }, Ending::Completed) = (&job.work, ending) {
+            self.inherit(vps, *of);
+        }
         if let (Work::Drill { .. }, Ending::Completed, Some(vps)) =
             (&job.work, ending, self.servers.get_mut(&vps))
         {
@@ -277,20 +324,18 @@ impl Compute {
     }
 
     /// A run, with the failing servers of its schedule.
-    fn run_mut(&mut self, id: RunId) -> Option<(&mut BTreeSet<VpsId>, &mut Run)> {
+    pub(in crate::decide::compute) fn run_mut(
+        &mut self,
+        id: RunId,
+    ) -> Option<(&mut BTreeSet<VpsId>, &mut Run)> {
         let mut plans = self.plans.values_mut();
         plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
     }
 
     fn note(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted) {
         for leftover in leftovers {
-            if let (Remains::Snapshot(id), Some(points)) =
-                (leftover.remains, self.points.get_mut(&leftover.vps))
-            {
-                points.retain(|point| point.id != id || point.place != leftover.place);
-                if points.is_empty() {
-                    self.points.remove(&leftover.vps);
-                }
+            if let Remains::Snapshot(id) = leftover.remains {
+                self.forget_points(leftover.vps, |point| point.id == id && point.place == leftover.place);
             }
             self.leftovers.insert(leftover.clone(), *job);
         }
@@ -300,12 +345,14 @@ impl Compute {
         let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| Plan {
             schedule: schedule.clone(),
             claimed_until: at,
+            first_slot: None,
             runs: VecDeque::new(),
             failing: BTreeSet::new(),
             is_slow: false,
             slow_at: Timestamp::ZERO,
         });
         (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
+        self.servers.values_mut().filter(|vps| plan.copies(vps)).for_each(|vps| vps.history.had_job = true);
     }
 
     fn claim(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {

@@ -1,0 +1,60 @@
+//! What hosts see of the bridge of a network, and whether the cluster may make it.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use super::named::named;
+use crate::ids::HostId;
+
+named! {
+    /// What a host has under the name of a network's bridge.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum BridgeState {
+        /// No interface.
+        Missing = "missing",
+        /// No interface, and the host reaches the network's range in another way.
+        RangeReached = "range_reached",
+        /// A bridge that Palisade made.
+        Own = "own",
+        /// A bridge that the administrator made.
+        Other = "other",
+        /// An interface that is no bridge.
+        NotABridge = "not_a_bridge",
+    }
+}
+
+/// A host sees something else of a network's bridge than before.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BridgeObserved {
+    /// The host.
+    pub host: HostId,
+    /// The network's name.
+    pub network: String,
+    /// What the host has.
+    pub state: BridgeState,
+}
+
+impl BridgeObserved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { host, network, state } = self;
+        out.word("host", host);
+        out.string("name", network);
+        out.word("bridge_state", state.name());
+    }
+}
+
+/// The hosts' first reports show whose a network is. That holds until the network is removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkClassified {
+    /// The network's name.
+    pub network: String,
+    /// Whether it is the cluster's own, so that hosts make its bridge and are its gateway.
+    pub is_own: bool,
+}
+
+impl NetworkClassified {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.network);
+        out.word("own", self.is_own);
+    }
+}

@@ -1,0 +1,111 @@
+//! What the start of a point in isolation proves, and the mails about checks and lost points.
+
+use log_format::event::{
+    ComputeEvent, Ending, Event, Keeper, Leftover, Output, Point, PointChecked, Problem, ProblemCode, Step,
+    Topic, Work,
+};
+
+use super::job::Job;
+use super::rules::Rules;
+use super::state::Compute;
+
+impl Compute {
+    /// Whether a copy of this point has to answer SIP: its server did when this point was taken, or
+    /// at an earlier one that is still kept. The second case is a telephone system that had died
+    /// before it was copied.
+    pub fn expects_sip(&self, point: &Point) -> bool {
+        let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
+        own_and_older.any(|peer| self.answered_sip(peer))
+    }
+
+    fn answered_sip(&self, point: &Point) -> bool {
+        self.facts(point).is_some_and(|facts| facts.answered_sip)
+    }
+
+    /// The point that a drill starts, unless it is gone.
+    pub fn tried_by(&self, job: &Job) -> Option<&Point> {
+        let Work::Drill { point } = job.work else { return None };
+        self.point(job.vps()?, point, &job.at)
+    }
+}
+
+impl Rules<'_> {
+    /// The problem of a copy that stayed up, but whose telephone system did not answer.
+    pub(super) fn lost_sip(&self, job: &Job) -> Option<Problem> {
+        let is_silent = job.output_of(Step::Try) == Some(&Output::Tried(false));
+        let point =
+            self.compute.tried_by(job).filter(|point| is_silent && self.compute.expects_sip(point))?;
+        let when = if self.compute.answered_sip(point) {
+            "when it was copied"
+        } else {
+            "at an earlier copy that is still kept"
+        };
+        let name = self.compute.subject_of(point).name;
+        let detail = format!("the copy started, but answered no SIP on port 5060, which {name} did {when}");
+        Some(Problem::new(ProblemCode::EngineFailed, detail))
+    }
+
+    /// Marks the point of a drill that ends. A new backup now displaces older ones.
+    pub(super) fn conclude_check(
+        &self,
+        job: &Job,
+        ending: &Ending,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let Some(point) = self.compute.tried_by(job) else { return };
+        let verdict = match ending {
+            Ending::Completed => Some(None),
+            // A point that has passed stays good when a later check cannot even start it.
+            Ending::Failed(problem) if self.compute.has_passed(point) && !is_about_the_copy(job, problem) => {
+                None
+            }
+            Ending::Failed(problem) => Some(Some(problem.clone())),
+            Ending::Cancelled(_) => None,
+        };
+        let all: Vec<&Point> = self.compute.peers_of(point).collect();
+        if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
+            let has_passed = |peer: &Point| match &verdict {
+                Some(problem) if peer.id == point.id => problem.is_none(),
+                Some(_) | None => self.compute.has_passed(peer),
+            };
+            leftovers.extend(self.surplus_backups(dataset, &all, has_passed));
+        }
+        events.extend(verdict.and_then(|problem| self.checked(point, problem)));
+    }
+
+    pub(super) fn checked(&self, point: &Point, problem: Option<Problem>) -> Option<Event> {
+        let (subject, host, keeper) =
+            (self.compute.subject_of(point), point.place.host, point.keeper.clone());
+        self.compute
+            .has_level_5()
+            .then(|| PointChecked { subject, point: point.id, host, keeper, problem }.into())
+    }
+
+    /// One mail for the events of an entry: when points are lost, when a server's checks begin to
+    /// fail, and when they pass again.
+    pub(super) fn mail_findings(&self, events: &[Event]) -> Option<Event> {
+        let is_news = |event: &Event| {
+            let Event::Compute(event) = event else { return false };
+            if let ComputeEvent::PointChecked(checked) = &**event {
+                return checked.problem.is_some() != self.has_failed_last(checked);
+            }
+            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, Keeper::Base(_)))
+        };
+        let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
+        self.mail(vec![Topic::Incident { ordinal }])
+    }
+
+    /// Whether the check before this one failed, among the same server's points in the same place.
+    fn has_failed_last(&self, checked: &PointChecked) -> bool {
+        let is_peer = |point: &&Point| point.keeper == checked.keeper && point.place.host == checked.host;
+        let peers = self.compute.points_of(checked.subject.id).iter().filter(is_peer);
+        let last = peers.filter_map(|point| self.compute.check_of(point)).max_by_key(|check| check.at);
+        last.is_some_and(|check| check.problem.is_some())
+    }
+}
+
+fn is_about_the_copy(job: &Job, problem: &Problem) -> bool {
+    job.output_of(Step::MakeVolume).is_some()
+        && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid)
+}

@@ -1,0 +1,118 @@
+//! The steps of moves and takeovers, and what a move does between them.
+//!
+//! ```text
+//! check ─ snapshot, send ─ snapshot, send ─ check ─ stop ─ snapshot, send ─ volume ─ start
+//! └────────── the server runs at its source ──────┘                               │    │ fails
+//!                                                          the target owns it ────┘    v
+//!                                    the source owns it again <──────────── stop at the target
+//! ```
+
+use log_format::event::{
+    Ending, Event, JobPlanned, JobStarted, Output, Place, Problem, ProblemCode, Remains, Step, VpsMoved, Work,
+};
+use log_format::ids::PointId;
+
+use super::endings::left;
+use super::job::Job;
+use super::reports::may_pass;
+use super::rules::Rules;
+use super::state::Vps;
+
+const MOVE: [Step; 11] = [
+    Step::CheckTarget,
+    Step::Snapshot,
+    Step::Send,
+    Step::SecondSnapshot,
+    Step::SecondSend,
+    Step::RecheckTarget,
+    Step::Stop,
+    Step::LastSnapshot,
+    Step::LastSend,
+    Step::MakeVolume,
+    Step::Start,
+];
+const TAKEOVER: [Step; 3] = [Step::CheckTarget, Step::Stop, Step::MakeVolume];
+
+pub(super) fn moved(vps: &Vps, to: &Place) -> Event {
+    VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
+}
+
+impl Rules<'_> {
+    /// The plan of a job that has other steps than at level 4.
+    pub(super) fn plan_of(&self, started: &JobStarted) -> Option<Event> {
+        let is_move = matches!(started.work, Work::Move { .. });
+        let steps = if is_move { MOVE.to_vec() } else { TAKEOVER.to_vec() };
+        let is_planned =
+            self.compute.has_level_5() && (is_move || matches!(started.work, Work::Takeover { .. }));
+        is_planned.then(|| JobPlanned { job: started.job, steps, cause: None }.into())
+    }
+
+    /// What follows from a step of a move that goes on.
+    pub(super) fn go_on_moving(&self, job: &Job, done: Step) -> Vec<Event> {
+        let (Work::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
+        else {
+            return Vec::new();
+        };
+        if done == Step::SecondSend {
+            // Each snapshot of a machine takes the room of its disk.
+            let first = [&job.at, to].map(|place| left(place, vps.id, Remains::Snapshot(job.point())));
+            return self.note(Some(job.id), first.into());
+        }
+        // The target has to own the server before it starts it, or that server would have no lease.
+        Vec::from_iter((done == Step::MakeVolume).then(|| moved(vps, to)))
+    }
+
+    /// Why a move is undone although this step of it is done.
+    pub(super) fn move_fails(&self, job: &Job, done: Step) -> Option<Problem> {
+        let (vps, to) = (self.compute.vps(job.vps()?)?, self.host_name(job.work.target()?.host));
+        let (name, source) = (&vps.profile.name, self.host_name(job.at.host));
+        match (done, job.output_of(done)?, &job.cause) {
+            (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && vps.is_on => {
+                let why = sent.fallback.as_deref().unwrap_or("the two pools have no snapshot in common");
+                let detail = format!(
+                    "{to} took no incremental copy, so {name} would stand still for a full one. It runs on \
+                     at {source}; to move it anyway, stop it first. The cause: {why}"
+                );
+                Some(Problem::new(ProblemCode::EngineFailed, detail))
+            }
+            // A server that did run on the target may have written there, and stays there.
+            (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(job.at.host).is_none() => {
+                let detail = format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
+                Some(Problem::new(cause.code, detail))
+            }
+            _ => None,
+        }
+    }
+
+    /// A step on the target has failed for good, after the target became the owner. The move turns
+    /// back only from a start that the engine itself refused: after any other failure the server
+    /// may run there, and a start at the source would make two.
+    pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
+        if job.step() != Some(Step::Start) || may_pass(problem.code) {
+            return self.end(job, Ending::Completed);
+        }
+        let steps = job.steps().iter().copied().take(job.done.len()).chain([Step::StopAtTarget]).collect();
+        vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
+    }
+
+    /// What a completed move leaves at its source. Until the target has confirmed the start, the
+    /// source's volume may be the only one that works, so it stays as a snapshot.
+    pub(super) fn remains_at_source(&self, job: &Job) -> Remains {
+        if job.has_switched() && job.output_of(Step::Start).is_none() {
+            Remains::Diverged(job.epoch, PointId::new(self.fresh(b"left behind")))
+        } else {
+            Remains::Volume(job.epoch)
+        }
+    }
+
+    /// Names host and server in the problem that a check of the target has found.
+    pub(super) fn explained(&self, job: &Job, problem: Problem) -> Problem {
+        let is_check = matches!(job.step(), Some(Step::CheckTarget | Step::RecheckTarget));
+        let Some(subject) = job.subject.as_ref().filter(|_| is_check) else { return problem };
+        let (host, name) = (self.host_name(job.host()), &subject.name);
+        Problem::new(
+            problem.code,
+            format!("host {host} cannot run {name}, so nothing was stopped: {problem}"),
+        )
+    }
+}

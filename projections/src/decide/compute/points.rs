@@ -1,0 +1,186 @@
+//! The list of recovery points and backups: what is known of each, and the rules that keep the list
+//! true to the pools.
+
+use log_format::event::{
+    Dataset, Ending, Event, Keeper, Output, Place, Point, PointChecked, PointLost, PointMeasured, Problem,
+    ProblemCode, Step, Subject, Work,
+};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::job::Job;
+use super::rules::Rules;
+use super::state::Compute;
+use crate::decide::Calendar;
+
+/// Lost points in one entry; the host reports the others with its next comparison.
+const MAX_STRUCK: usize = 256;
+/// Recovery points of a shorter cycle are not measured: counting would cost more than copying.
+const SHORTEST_MEASURED_CYCLE: u16 = 60;
+
+/// The result of a point's last start in isolation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    /// When it ended.
+    pub at: Timestamp,
+    /// Why it failed; `None`: it passed.
+    pub problem: Option<Problem>,
+}
+
+/// What is known of a point beside its origin.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct PointFacts {
+    /// A newer point has a higher number, also if a clock was wrong.
+    pub order: u64,
+    /// Whether its server answered SIP when it was copied.
+    pub answered_sip: bool,
+    /// Its data, once that is counted.
+    pub bytes: Option<u64>,
+    /// Its last check.
+    pub check: Option<Check>,
+}
+
+impl Compute {
+    /// What is known of a point.
+    pub fn facts(&self, point: &Point) -> Option<&PointFacts> {
+        self.facts.get(&point.id)
+    }
+
+    /// A point's last check. A base is never started, so it shows none.
+    pub fn check_of(&self, point: &Point) -> Option<&Check> {
+        self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, Keeper::Base(_)))
+    }
+
+    pub(super) fn has_passed(&self, point: &Point) -> bool {
+        self.check_of(point).is_some_and(|check| check.problem.is_none())
+    }
+
+    /// Whether a point is being started in isolation.
+    pub fn is_being_checked(&self, point: PointId) -> bool {
+        self.open_jobs().any(|job| job.work == Work::Drill { point })
+    }
+
+    /// The points of the same server that are kept for the same reason in the same pool, the newest
+    /// first.
+    pub(super) fn peers_of<'a>(&'a self, point: &'a Point) -> impl Iterator<Item = &'a Point> {
+        self.points_of(point.vps)
+            .iter()
+            .rev()
+            .filter(|peer| peer.keeper == point.keeper && peer.place == point.place)
+    }
+
+    pub(super) fn dataset_of(&self, point: &Point) -> Option<&Dataset> {
+        if let Keeper::Backup(name) = &point.keeper { self.dataset(name) } else { None }
+    }
+
+    /// The server of a point, under the last name that it had.
+    pub fn subject_of(&self, point: &Point) -> Subject {
+        let deleted = || {
+            let name = self.deleted.get(&point.vps).map_or(&point.profile.name, |gone| &gone.name).clone();
+            Subject { id: point.vps, name, partition: point.profile.partition.clone() }
+        };
+        self.vps(point.vps).map_or_else(deleted, |vps| vps.subject())
+    }
+
+    /// The points whose data a host has yet to count.
+    pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &Point> {
+        let is_wanted = |point: &&Point| match &point.keeper {
+            Keeper::Base(_) => false,
+            Keeper::Replica(job) => {
+                self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
+            }
+            Keeper::Backup(_) | Keeper::Diverged => true,
+        };
+        let own = self.points().filter(move |point| point.place.host == host).filter(is_wanted);
+        own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
+    }
+
+    /// The job that made a point has the point's id.
+    fn maker_of(&self, point: PointId) -> Option<&Job> {
+        self.job(JobId::new(point.get()))
+    }
+
+    pub(super) fn keep_point(&mut self, point: &Point) {
+        let asked = self.maker_of(point.id).and_then(|job| job.output_of(Step::Snapshot));
+        let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
+        self.facts.entry(point.id).or_insert(PointFacts { order, answered_sip, ..PointFacts::default() });
+        self.points.entry(point.vps).or_default().push(point.clone());
+        if let Some(vps) = self.servers.get_mut(&point.vps) {
+            vps.history.had_replica |= matches!(point.keeper, Keeper::Replica(_));
+            vps.history.had_backup |= matches!(point.keeper, Keeper::Backup(_));
+        }
+    }
+
+    pub(super) fn mark_point(&mut self, checked: &PointChecked, at: Timestamp) {
+        let Some(facts) = self.facts.get_mut(&checked.point) else { return };
+        let is_first = facts.check.replace(Check { at, problem: checked.problem.clone() }).is_none();
+        let run =
+            self.maker_of(checked.point).and_then(Job::run).filter(|_| is_first && checked.problem.is_some());
+        if let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
+            run.tally.failed_checks += 1;
+        }
+    }
+
+    /// Takes points out of the list, and with the last one all that was kept for its sake.
+    pub(super) fn forget_points(&mut self, vps: VpsId, is_gone: impl Fn(&Point) -> bool) {
+        let Some(points) = self.points.get_mut(&vps) else { return };
+        let gone: Vec<Point> = points.extract_if(.., |point| is_gone(point)).collect();
+        for last in gone.iter().filter(|gone| points.iter().all(|copy| copy.id != gone.id)) {
+            self.facts.remove(&last.id);
+        }
+        if points.is_empty() {
+            self.points.remove(&vps);
+            self.deleted.remove(&vps);
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// Strikes the points that a pool lacks, and ends the jobs that wanted to make a volume of one.
+    pub(super) fn strike_points(&self, vps: VpsId, pool: &str, ids: &[PointId]) -> Vec<Event> {
+        let place = Place { host: self.command.origin.host, pool: pool.to_owned() };
+        let there = self.compute.points_of(vps).iter().filter(|point| point.place == place);
+        let lost: Vec<&Point> = there.filter(|point| ids.contains(&point.id)).take(MAX_STRUCK).collect();
+        let mut events = Vec::new();
+        for point in lost.iter().copied() {
+            let (subject, keeper, taken_at) =
+                (self.compute.subject_of(point), point.keeper.clone(), point.taken_at);
+            events
+                .push(PointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
+        }
+        // One job at most: several ends in one entry would each be decided without the others.
+        let wanted = |job: &Job| {
+            let is_there =
+                job.work.target().unwrap_or(&job.at) == &place && job.output_of(Step::MakeVolume).is_none();
+            lost.iter().copied().find(|point| is_there && job.source_point() == Some(point.id))
+        };
+        if let Some((job, point)) = self.compute.open_jobs().find_map(|job| Some((job, wanted(job)?))) {
+            events.extend(self.end(job, Ending::Failed(self.loss(point, ids))));
+        }
+        events
+    }
+
+    /// Says that a point is gone, and which one could serve in its place.
+    fn loss(&self, point: &Point, lost: &[PointId]) -> Problem {
+        let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
+            || "it has no other one there".to_owned(),
+            |next| {
+                let (id, at) = (next.id.to_string(), Calendar::UTC.in_words(next.taken_at));
+                format!("the newest one left is {id:.8} of {at}: repeat the command, and choose it with --point or by its id")
+            },
+        );
+        let (host, name) = (self.host_name(point.place.host), self.compute.subject_of(point).name);
+        let id = point.id.to_string();
+        Problem::new(
+            ProblemCode::Missing,
+            format!("host {host} has lost the point {id:.8} of {name}; {next}"),
+        )
+    }
+
+    pub(super) fn note_size(&self, vps: VpsId, id: PointId, bytes: u64) -> Option<Vec<Event>> {
+        let is_held = |point: &&Point| point.id == id && point.place.host == self.command.origin.host;
+        let facts = self.compute.facts(self.compute.points_of(vps).iter().find(is_held)?)?;
+        facts.bytes.is_none().then(|| vec![PointMeasured { point: id, bytes }.into()])
+    }
+}

@@ -1,0 +1,214 @@
+//! Protection follows a server through a restore, and a server that loses it needs attention.
+
+use log_format::event::{BackupExclusion, Event, Keeper, Point, Problem, Selection};
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use super::rules::Rules;
+use super::state::{Compute, Plan, Vps};
+
+/// Where a server comes from, and the protection that it has had.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct History {
+    /// The id that it had before any restore.
+    original: VpsId,
+    /// The server from whose backup it was made, if it can take that one's place.
+    restored_from: Option<VpsId>,
+    pub(super) had_job: bool,
+    pub(super) had_replica: bool,
+    pub(super) had_backup: bool,
+}
+
+impl History {
+    pub(super) const fn new(id: VpsId) -> Self {
+        Self { original: id, restored_from: None, had_job: false, had_replica: false, had_backup: false }
+    }
+
+    fn take_over_from(&mut self, predecessor: Self) {
+        self.had_job |= predecessor.had_job;
+        self.had_replica |= predecessor.had_replica;
+    }
+}
+
+/// A deleted server whose backups remain.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Deleted {
+    /// Its last name.
+    pub(super) name: String,
+    /// The schedules that listed it, until a restored server has taken its place in them.
+    pub(super) jobs: Vec<String>,
+    history: History,
+}
+
+/// Why a server is less protected than it was, or than it seems.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Exposure<'a> {
+    /// No job copies it any more.
+    NoJob,
+    /// It runs on the target of this job, and no other one replicates it.
+    OnTarget(&'a str),
+    /// It has no recovery point any more, until this job runs.
+    NoRecoveryPoint(&'a str),
+    /// It has no backup any more, until this job runs.
+    NoBackup(&'a str),
+    /// The host with its recovery points lacks this bridge, and no other host could take over.
+    NoBridge(HostId, &'a str),
+    /// The newest of its checked points in one place has failed.
+    CheckFailed(&'a Point, &'a Problem),
+}
+
+impl Exposure<'_> {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoJob => "no_job",
+            Self::OnTarget(_) => "on_target",
+            Self::NoRecoveryPoint(_) => "no_recovery_point",
+            Self::NoBackup(_) => "no_backup",
+            Self::NoBridge(..) => "no_bridge",
+            Self::CheckFailed(..) => "check_failed",
+        }
+    }
+}
+
+impl Compute {
+    /// The worst gap in a server's protection. A server that never had a job has none.
+    pub fn exposure<'a>(&'a self, vps: &'a Vps) -> Option<Exposure<'a>> {
+        let job = |suits: &dyn Fn(&Plan) -> bool| {
+            self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
+        };
+        let replicating = job(&|plan| plan.is_replication() && plan.copies(vps));
+        let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));
+        let (had, is_excluded) = (vps.history, vps.profile.exclusion == BackupExclusion::Always);
+        let has_backup = self.points_of(vps.id).iter().any(|point| matches!(point.keeper, Keeper::Backup(_)));
+        let replication = match replicating {
+            Some(job) => self.replicas(vps).next().is_none().then_some(Exposure::NoRecoveryPoint(job)),
+            None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(Exposure::OnTarget),
+        };
+        let backups = match backing_up {
+            Some(job) => (had.had_backup && !has_backup).then_some(Exposure::NoBackup(job)),
+            None => (had.had_job && replicating.is_none()).then_some(Exposure::NoJob),
+        };
+        let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
+        lost.or_else(|| self.failed_check(vps)).or_else(|| self.missing_bridge(vps))
+    }
+
+    fn missing_bridge(&self, vps: &Vps) -> Option<Exposure<'_>> {
+        let network = self.network(&vps.profile.nic.as_ref()?.network)?;
+        let newest = self.replicas(vps).next_back()?;
+        let is_lacking =
+            self.replicas(vps).all(|point| self.bridge_trouble(network, point.place.host).is_some());
+        is_lacking.then_some(Exposure::NoBridge(newest.place.host, &network.bridge))
+    }
+
+    fn failed_check(&self, vps: &Vps) -> Option<Exposure<'_>> {
+        self.points_of(vps.id).iter().rev().find_map(|point| {
+            let problem = self.check_of(point)?.problem.as_ref()?;
+            let newest = self.peers_of(point).find(|peer| self.check_of(peer).is_some())?;
+            (newest.id == point.id).then_some(Exposure::CheckFailed(point, problem))
+        })
+    }
+
+    /// Whether a schedule has no server to copy.
+    pub fn is_without_servers(&self, plan: &Plan) -> bool {
+        let is_left_out_once = |vps: &Vps| {
+            !plan.is_replication() && plan.selects(vps) && vps.profile.exclusion == BackupExclusion::Next
+        };
+        !self.servers().any(|vps| plan.copies(vps) || is_left_out_once(vps))
+    }
+
+    /// The id that a server, also a deleted one, had before any restore.
+    pub fn original_of(&self, id: VpsId) -> VpsId {
+        self.history_of(id).map_or(id, |history| history.original)
+    }
+
+    /// Whether a point belongs to a living server: it is its own, or one of the deleted server of the
+    /// same name from which it was restored.
+    pub fn belongs_to(&self, point: &Point, vps: &Vps) -> bool {
+        let is_former_self =
+            |gone: &Deleted| gone.name == vps.profile.name && gone.history.original == vps.history.original;
+        point.vps == vps.id || self.deleted.get(&point.vps).is_some_and(is_former_self)
+    }
+
+    /// Whether a point's server is deleted, and had this name at its end or when it was copied.
+    pub fn was_called(&self, point: &Point, name: &str) -> bool {
+        self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
+    }
+
+    fn history_of(&self, id: VpsId) -> Option<History> {
+        self.vps(id).map(|vps| vps.history).or(self.deleted.get(&id).map(|gone| gone.history))
+    }
+
+    fn listing(&self, id: VpsId) -> impl Iterator<Item = &Plan> {
+        self.plans().filter(
+            move |plan| matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id)),
+        )
+    }
+
+    /// Whether a restored server can serve the phones of the one that it was made from. One that was
+    /// restored without its network is only for looking at the data.
+    fn can_replace(&self, restored: &Vps, of: VpsId) -> bool {
+        restored.profile.nic.is_some() || self.points_of(of).iter().all(|point| point.profile.nic.is_none())
+    }
+
+    /// The newest server that was restored beside this one.
+    fn successor_of(&self, id: VpsId) -> Option<&Vps> {
+        self.servers().filter(|vps| vps.history.restored_from == Some(id)).max_by_key(|vps| vps.created_at)
+    }
+
+    /// Folds the end of a restore.
+    pub(super) fn inherit(&mut self, id: VpsId, of: VpsId) {
+        let (Some(vps), Some(theirs)) = (self.vps(id), self.history_of(of)) else { return };
+        let mut history = History { original: theirs.original, ..vps.history };
+        if self.can_replace(vps, of) {
+            history.restored_from = Some(of);
+            if let Some(gone) = self.deleted.get_mut(&of) {
+                history.take_over_from(theirs);
+                gone.jobs.clear();
+            }
+        }
+        self.servers.entry(id).and_modify(|vps| vps.history = history);
+    }
+
+    /// Folds the removal of a server, before its schedules forget it.
+    pub(super) fn remember_deleted(&mut self, id: VpsId) {
+        let Some((name, history)) = self.vps(id).map(|vps| (vps.profile.name.clone(), vps.history)) else {
+            return;
+        };
+        let mut jobs: Vec<String> = self.listing(id).map(|plan| plan.schedule.name.clone()).collect();
+        if let Some(successor) = self.successor_of(id).map(|vps| vps.id) {
+            self.servers.entry(successor).and_modify(|vps| vps.history.take_over_from(history));
+            jobs.clear();
+        }
+        if self.points.contains_key(&id) {
+            self.deleted.insert(id, Deleted { name, jobs, history });
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// A restored server takes the place of its deleted original in the schedules that listed that.
+    pub(super) fn rejoin_jobs(&self, restored: &Vps, of: VpsId) -> Vec<Event> {
+        let gone = self.compute.deleted.get(&of).filter(|_| self.compute.can_replace(restored, of));
+        let plans = gone.into_iter().flat_map(|gone| &gone.jobs).filter_map(|name| self.compute.plan(name));
+        plans.flat_map(|plan| self.replace_in(plan, of, restored.id)).collect()
+    }
+
+    /// The same when the original is deleted only after the restore.
+    pub(super) fn hand_jobs_on(&self, deleted: &Vps) -> Vec<Event> {
+        let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };
+        self.compute
+            .listing(deleted.id)
+            .flat_map(|plan| self.replace_in(plan, deleted.id, successor.id))
+            .collect()
+    }
+
+    fn replace_in(&self, plan: &Plan, old: VpsId, new: VpsId) -> Vec<Event> {
+        let mut schedule = plan.schedule.clone();
+        let Selection::Listed(servers) = &mut schedule.selection else { return Vec::new() };
+        servers.retain(|listed| ![old, new].contains(listed));
+        servers.push(new);
+        servers.sort();
+        self.redefine(schedule, None)
+    }
+}

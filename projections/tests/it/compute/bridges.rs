@@ -1,0 +1,95 @@
+//! Whose a network is, and what follows for a host without its bridge.
+
+use log_format::event::BridgeState::{Missing, NotABridge, Other, Own, RangeReached};
+use projections::plan::orders::Order;
+
+use super::*;
+
+impl Cluster {
+    fn lan(&self) -> VpsNetwork {
+        self.state().network("lan").unwrap().clone()
+    }
+
+    fn see(&mut self, states: &[BridgeState]) {
+        for (host, state) in [ONE, TWO, THREE].into_iter().zip(states) {
+            self.report(host, Report::Bridges(vec![(self.lan(), *state)]));
+        }
+    }
+
+    fn awaits_bridge(&self) -> bool {
+        let [Action::Order(Order::Start(_, definition), _)] = &self.actions(ONE)[..] else { panic!() };
+        definition.card.as_ref().unwrap().awaits_bridge
+    }
+}
+
+#[test]
+fn a_bridge_is_made_only_if_no_host_had_it_or_reached_its_range() {
+    for (states, is_own) in [
+        (&[Missing, Missing, Missing][..], Some(true)),
+        (&[Missing, Missing], None),
+        (&[Missing, Other], Some(false)),
+        (&[Missing, NotABridge], Some(false)),
+        (&[Missing, Missing, RangeReached], Some(false)),
+        (&[Own, Other], Some(false)),
+        (&[Own, RangeReached, Missing], Some(true)),
+    ] {
+        let mut cluster = Cluster::new();
+        cluster.see(states);
+        assert_eq!(cluster.state().is_own(&cluster.lan()), is_own, "{states:?}");
+        assert_eq!(cluster.awaits_bridge(), is_own != Some(true), "{states:?}");
+    }
+}
+
+#[test]
+fn a_network_stays_the_administrators_when_its_bridge_is_late_on_every_host() {
+    let mut cluster = Cluster::new();
+    cluster.see(&[Other; 3]);
+    cluster.see(&[Missing; 3]);
+    assert!(cluster.awaits_bridge());
+}
+
+#[test]
+fn a_silent_host_may_have_a_bridge_that_was_named() {
+    let mut cluster = Cluster::new();
+    cluster.lose(THREE);
+    let plain = VpsNetwork { bridge: "pal-new".to_owned(), ..network("new", "10.2.0.0/24", SYSTEM) };
+    cluster.grant(Wish::AddNetwork(plain.clone()));
+    for host in [ONE, TWO] {
+        cluster.report(host, Report::Bridges(vec![(cluster.lan(), Missing), (plain.clone(), Missing)]));
+    }
+    assert_eq!([&cluster.lan(), &plain].map(|network| cluster.state().is_own(network)), [None, Some(true)]);
+}
+
+#[test]
+fn a_host_without_the_bridge_takes_copies_and_no_server() {
+    let mut cluster = Cluster::new();
+    cluster.see(&[Other, Missing, Other]);
+    cluster.replicate();
+    let point = cluster.job().point();
+    let restore = |card| Wish::Restore { point, name: Some("copy".to_owned()), card };
+    for wish in [
+        Wish::Move(cluster.pbx, Some(TWO)),
+        cluster.takeover(false),
+        Wish::Create(NewVps { host: Some(TWO), ..new("other") }),
+        restore(Some(CardWish::default())),
+    ] {
+        cluster.refuse(wish, "bridge_missing", "host host2 has no bridge br0 for the network lan");
+    }
+    assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
+    cluster.complete(restore(None));
+    cluster.complete(Wish::Drill(cluster.pbx, TWO));
+    cluster.see(&[Other; 3]);
+    assert_eq!(cluster.exposure("pbx"), None);
+    cluster.grant(cluster.takeover(false));
+}
+
+#[test]
+fn a_server_that_has_lost_its_bridge_gets_a_start_that_is_no_restart() {
+    let mut cluster = Cluster::new();
+    cluster.observe("pbx", Condition::Running(None));
+    let running = |is_impaired| [Running { vps: cluster.pbx, mac: None, is_impaired }];
+    assert_eq!(cluster.duties(ONE, &running(false)), []);
+    let [duty] = &cluster.duties(ONE, &running(true))[..] else { panic!() };
+    assert!(matches!(duty.action, Action::Order(Order::Start(..), _)) && !duty.is_restart);
+    assert!(cluster.duties(ONE, &[])[0].is_restart);
+}

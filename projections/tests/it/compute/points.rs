@@ -1,0 +1,229 @@
+//! The list of points is true, and protection follows a server.
+
+use std::time::Duration;
+
+use projections::plan::orders::Order;
+
+use super::*;
+
+impl Cluster {
+    /// A cluster that mails, whose dataset checks each backup and keeps so many.
+    fn checking(keep: u16) -> Self {
+        let mut cluster = Self::mailing();
+        backups(last(keep), true).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+        cluster
+    }
+
+    /// Makes a backup while the server answers SIP or not, and checks it. Returns the mails.
+    fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) -> Vec<String> {
+        self.grant(Wish::Run("nightly".to_owned()));
+        self.due();
+        self.answer(Ok(Output::Tried(answers_sip)));
+        self.work_until(None);
+        self.work_until(Some(Step::Try));
+        self.answer(check);
+        self.new_letters()
+    }
+
+    /// Whether each backup has passed, the oldest first.
+    fn marks(&self) -> Vec<bool> {
+        let checks = self.state().points().filter_map(|point| self.state().check_of(point));
+        checks.map(|check| check.problem.is_none()).collect()
+    }
+
+    fn lose_points(&mut self, host: HostId, points: &[PointId]) -> Vec<Event> {
+        self.report(host, Report::Lost { vps: self.pbx, pool: "main".to_owned(), points: points.to_vec() })
+    }
+
+    /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
+    fn list_pbx(&mut self) -> PointId {
+        let selection = Selection::Listed(vec![self.pbx]);
+        let [dataset, Wish::AddSchedule(nightly)] = backups(last(3), false) else { panic!() };
+        self.grant(dataset);
+        for schedule in [geo(2), nightly] {
+            self.grant(Wish::AddSchedule(Schedule { selection: selection.clone(), ..schedule.clone() }));
+            self.run(&schedule.name);
+        }
+        self.job().point()
+    }
+
+    fn restore_as(&mut self, point: PointId, name: &str, card: Option<CardWish>) {
+        self.complete(Wish::Restore { point, name: Some(name.to_owned()), card });
+    }
+
+    fn jobs_of(&self, name: &str) -> usize {
+        self.state().plans().filter(|plan| plan.selects(self.vps(name))).count()
+    }
+}
+
+#[test]
+fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
+    let mut cluster = Cluster::checking(5);
+    expect(&cluster.back_up(false, Ok(Output::Tried(false))), &[]);
+    expect(&cluster.back_up(true, Ok(Output::Tried(true))), &[]);
+    expect(
+        &cluster.back_up(true, Ok(Output::Tried(false))),
+        &["no SIP on port 5060, which pbx did when it was copied"],
+    );
+    assert_eq!(cluster.last_run("nightly").state(), RunState::CompletedWithErrors);
+    expect(&cluster.back_up(false, Ok(Output::Tried(false))), &[]);
+    assert!(cluster.why_failed().contains("at an earlier copy"));
+    assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
+    expect(&cluster.back_up(true, Ok(Output::Tried(true))), &["has passed its check again"]);
+    assert_eq!((cluster.marks(), cluster.exposure("pbx")), (vec![true, true, false, false, true], None));
+    cluster.grant(Wish::Check(cluster.points(THREE)[4]));
+    cluster.work_until(Some(Step::Try));
+    let expects =
+        |action: &Action| matches!(action, Action::Order(Order::Try(_, tried), _) if tried.expects_sip);
+    assert!(cluster.actions(THREE).iter().any(expects));
+}
+
+#[test]
+fn the_newest_backup_that_passed_stays_until_another_one_passes() {
+    let mut cluster = Cluster::checking(1);
+    cluster.back_up(false, Ok(Output::Tried(false)));
+    expect(
+        &cluster.back_up(false, trouble(ProblemCode::EngineFailed)),
+        &["A backup of pbx on host3 has failed"],
+    );
+    expect(&cluster.back_up(false, trouble(ProblemCode::EngineFailed)), &[]);
+    assert_eq!(cluster.marks(), [true, false]);
+    cluster.back_up(false, Ok(Output::Tried(false)));
+    assert_eq!(cluster.marks(), [true]);
+    cluster.grant(Wish::Check(cluster.points(THREE)[0]));
+    cluster.answer(trouble(ProblemCode::NoSpace));
+    assert_eq!(cluster.marks(), [true], "a check without room says nothing about the backup");
+}
+
+#[test]
+fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
+    let mut cluster = Cluster::mailing();
+    cluster.grant(Wish::ChangeSchedule(geo(2)));
+    (0..2).for_each(|_| cluster.run("geo"));
+    let [older, newest] = cluster.points(TWO)[..] else { panic!() };
+    assert_eq!(cluster.lose_points(THREE, &[newest]), []);
+    cluster.grant(cluster.takeover(false));
+    cluster.lose_points(TWO, &[newest]);
+    expect(&cluster.new_letters(), &["A recovery point of pbx is gone from its pool on host2"]);
+    assert!(cluster.why_failed().contains(&format!("the newest one left is {:.8}", older.to_string())));
+    assert!(cluster.job().done.is_empty());
+    assert!(cluster.state().leftovers().all(|(left, _)| left.remains != Remains::Snapshot(newest)));
+    cluster.run("geo");
+    assert_eq!(cluster.points(TWO)[0], older, "the lost point displaces no whole one");
+}
+
+#[test]
+fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.exposure("pbx"), None);
+    let backup = cluster.list_pbx();
+    assert_eq!(cluster.exposure("pbx"), None);
+    cluster.lose_points(THREE, &[backup]);
+    assert_eq!(cluster.exposure("pbx"), Some("no_backup"));
+    cluster.run("nightly");
+    cluster.lose_points(TWO, &cluster.points(TWO));
+    assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
+    cluster.run("geo");
+    cluster.complete(cluster.takeover(false));
+    assert_eq!(cluster.exposure("pbx"), Some("on_target"));
+    assert!(cluster.state().is_without_servers(cluster.state().plan("geo").unwrap()));
+    cluster.grant(Wish::RemoveSchedule("geo".to_owned()));
+    assert_eq!(cluster.exposure("pbx"), None);
+    cluster.grant(Wish::RemoveSchedule("nightly".to_owned()));
+    assert_eq!(cluster.exposure("pbx"), Some("no_job"));
+    let exclusion = Some(BackupExclusion::Always);
+    cluster.grant(Wish::Change(cluster.pbx, VpsChange { exclusion, ..VpsChange::default() }));
+    assert_eq!(cluster.exposure("pbx"), None);
+}
+
+#[test]
+fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
+    let mut cluster = Cluster::new();
+    let backup = cluster.list_pbx();
+    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.restore_as(backup, "look", None);
+    cluster.restore_as(backup, "pbx", Some(CardWish::default()));
+    cluster.restore_as(backup, "second", Some(CardWish::default()));
+    assert_eq!(["look", "pbx", "second"].map(|name| cluster.jobs_of(name)), [0, 2, 0]);
+    assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
+    let backup = cluster.state().points().find(|point| point.id == backup).unwrap();
+    assert_eq!(
+        ["pbx", "second"].map(|name| cluster.state().belongs_to(backup, cluster.vps(name))),
+        [true, false]
+    );
+}
+
+#[test]
+fn a_server_that_was_restored_beside_its_original_gets_the_jobs_when_that_is_deleted() {
+    let mut cluster = Cluster::new();
+    let backup = cluster.list_pbx();
+    cluster.restore_as(backup, "new", Some(CardWish::default()));
+    assert_eq!(cluster.jobs_of("new"), 0);
+    cluster.complete(Wish::Delete(cluster.pbx));
+    assert_eq!(cluster.jobs_of("new"), 2);
+}
+
+#[test]
+fn only_the_host_with_a_point_gives_its_size() {
+    let mut cluster = Cluster::new();
+    let backup = cluster.list_pbx();
+    assert_eq!([ONE, TWO, THREE].map(|host| cluster.state().unmeasured(host).count()), [0, 1, 1]);
+    assert_eq!(cluster.report(TWO, Report::Measured(cluster.pbx, backup, 1)), []);
+    cluster.report(THREE, Report::Measured(cluster.pbx, backup, 7));
+    assert_eq!(cluster.state().unmeasured(THREE).count(), 0);
+}
+
+#[test]
+fn the_first_run_is_at_the_start_time_also_after_other_changes() {
+    let next = |cluster: &Cluster| {
+        cluster.state().plan("geo").unwrap().next_slot().unwrap().to_string()[11..16].to_owned()
+    };
+    let mut cluster = Cluster::new();
+    cluster.world.pass(9 * 3_600 + 38 * 60);
+    let schedule = Schedule { is_enabled: true, start_minute: 23 * 60 + 15, ..geo(2) };
+    cluster.grant(Wish::StartScheduleAt { schedule: schedule.clone(), is_new: true });
+    assert_eq!(next(&cluster), "23:15");
+    cluster.grant(Wish::ChangeSchedule(Schedule { limit_mbps: Some(9), ..schedule }));
+    cluster.world.pass(13 * 3_600);
+    assert_eq!((cluster.due(), next(&cluster)), (vec![], "23:15".to_owned()));
+    cluster.world.pass(3_600);
+    cluster.finish_runs();
+    assert_eq!((cluster.last_run("geo").missed, next(&cluster)), (0, "03:15".to_owned()));
+}
+
+#[test]
+fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
+    let mut cluster = Cluster::new();
+    let often = Schedule { is_enabled: true, cycle_minutes: 1, ..geo(3) };
+    cluster.grant(Wish::AddSchedule(often.clone()));
+    let true_time = cluster.world.now;
+    cluster.world.pass(20 * 86_400);
+    cluster.finish_runs();
+    cluster.world.now = true_time;
+    assert!(cluster.state().may_be_due(true_time));
+    for (minute, keep) in [(1, 4), (2, 5)] {
+        cluster.due();
+        cluster.world.pass(60);
+        cluster.finish_runs();
+        let newest = cluster.state().replicas(cluster.vps("pbx")).next_back().unwrap().taken_at;
+        assert_eq!(cluster.points(TWO).len(), 1 + minute);
+        assert!(newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1));
+        cluster.grant(Wish::ChangeSchedule(Schedule {
+            destination: Destination::Host(TWO, keep),
+            ..often.clone()
+        }));
+    }
+}
+
+#[test]
+fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
+    let mut cluster = Cluster::new();
+    cluster.grant(Wish::AddSchedule(Schedule {
+        cycle_minutes: 1,
+        time_zone: "Europe/Berlin".to_owned(),
+        ..geo(1)
+    }));
+    let goal =
+        |at| cluster.state().plan("geo").unwrap().goal(log_format::time::Timestamp::parse(at).unwrap());
+    assert_eq!(["2026-10-24T01:30:00Z", "2026-10-25T01:30:00Z"].map(|at| goal(at).as_secs()), [420, 3_720]);
+}

@@ -1,0 +1,70 @@
+//! Reports what this host has of the networks' bridges. It needs no engine service, since a host
+//! without one can still show that a network is the administrator's.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engines::{Interface, look_for_bridge};
+use log_format::event::{BridgeState, VpsNetwork};
+use projections::decide::{Compute, Report};
+
+use super::host::EngineHost;
+use crate::runtime::runner::{Next, Ran, Task};
+
+/// The time between two looks at few networks.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// Each look reads the host's routes, so every network lengthens that time by this much.
+const FOR_EACH_NETWORK: Duration = Duration::from_millis(30);
+
+pub(crate) struct BridgeTask(pub(crate) Arc<EngineHost>);
+
+impl Task for BridgeTask {
+    const NAME: &'static str = "vps_bridges";
+
+    async fn run_once(&mut self) -> Ran {
+        let networks = u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
+        let next = Next::After(LOOK_EVERY + FOR_EACH_NETWORK * networks);
+        self.0.observe_bridges().await.map_or_else(|problem| Ran::badly(next, problem), |()| Ran::well(next))
+    }
+}
+
+impl EngineHost {
+    /// Brings the log up to date with this host's bridges.
+    pub(super) async fn observe_bridges(&self) -> Result<(), String> {
+        let _turn = self.reporting_bridges.lock().await;
+        let networks: Vec<VpsNetwork> = {
+            let compute = &self.host.views().compute;
+            compute.networks().filter(|_| compute.has_level_5()).cloned().collect()
+        };
+        if networks.is_empty() || self.only_senses(self.this()) {
+            return Ok(());
+        }
+        let looking =
+            tokio::task::spawn_blocking(|| networks.into_iter().map(look_at).collect::<Result<Vec<_>, _>>());
+        let mut seen = looking.await.map_err(|error| error.to_string())??;
+        {
+            let compute = &self.host.views().compute;
+            seen.retain(|(network, state)| {
+                compute.bridge_state(network, self.this()) != Some(*state)
+                    || compute.is_own(network).is_none()
+            });
+        }
+        for some in seen.chunks(Compute::MAX_BRIDGES_REPORTED) {
+            self.tell(Report::Bridges(some.to_vec())).await?;
+        }
+        Ok(())
+    }
+}
+
+fn look_at(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
+    let view = look_for_bridge(&network.bridge, network.range, network.gateway)
+        .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
+    let state = match view.interface {
+        Interface::Missing if view.is_range_reached => BridgeState::RangeReached,
+        Interface::Missing => BridgeState::Missing,
+        Interface::OwnBridge => BridgeState::Own,
+        Interface::OtherBridge => BridgeState::Other,
+        Interface::NotABridge => BridgeState::NotABridge,
+    };
+    Ok((network, state))
+}

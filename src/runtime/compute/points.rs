@@ -1,0 +1,126 @@
+//! Compares the log's points with this host's pools, and counts their data.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use log_format::ids::{PointId, VpsId};
+use projections::decide::Report;
+use projections::plan::orders::{Answer, Order};
+use tokio::time::{sleep, timeout};
+
+use super::host::EngineHost;
+use crate::runtime::runner::{Next, Ran, Task};
+
+/// The pause between two comparisons of all points.
+const COMPARE_EVERY: Duration = Duration::from_secs(20);
+/// The pause between two servers: a pool of ZFS starts a program for each.
+const BETWEEN_SERVERS: Duration = Duration::from_millis(500);
+/// How long the engine service may count one snapshot.
+const MEASURE_WITHIN: Duration = Duration::from_secs(900);
+/// How long a snapshot that could not be counted is left alone.
+const MEASURE_AGAIN_AFTER: Duration = Duration::from_secs(600);
+
+/// Finds lost points also while no job uses them.
+pub(crate) struct CompareTask(pub(crate) Arc<EngineHost>);
+
+impl Task for CompareTask {
+    const NAME: &'static str = "point_inventory";
+
+    async fn run_once(&mut self) -> Ran {
+        let this = self.0.this();
+        let servers: BTreeSet<VpsId> = {
+            let views = self.0.host.views();
+            views.compute.points().filter(|point| point.place.host == this).map(|point| point.vps).collect()
+        };
+        for vps in servers {
+            self.0.compare_points(vps).await;
+            sleep(BETWEEN_SERVERS).await;
+        }
+        Ran::well(Next::After(COMPARE_EVERY))
+    }
+}
+
+/// Counts the data of this host's new points, one at a time.
+pub(crate) struct MeasureTask {
+    engines: Arc<EngineHost>,
+    /// The points that were tried, each with the monotonic time of the attempt.
+    tried: BTreeMap<PointId, Duration>,
+    /// The state's revision at which no point was left to count.
+    done_at: Option<u64>,
+}
+
+impl MeasureTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, tried: BTreeMap::new(), done_at: None }
+    }
+}
+
+impl Task for MeasureTask {
+    const NAME: &'static str = "point_sizes";
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    async fn run_once(&mut self) -> Ran {
+        let now = self.engines.host.clocks.now().monotonic;
+        if self.tried.extract_if(.., |_, at| *at + MEASURE_AGAIN_AFTER <= now).count() > 0 {
+            self.done_at = None;
+        }
+        let next = {
+            let compute = &self.engines.host.views().compute;
+            let is_due = compute.has_level_5() && self.done_at != Some(compute.revision());
+            let mut left = is_due.then(|| compute.unmeasured(self.engines.this())).into_iter().flatten();
+            let next = left.find(|point| !self.tried.contains_key(&point.id));
+            self.done_at = next.is_none().then(|| compute.revision());
+            next.map(|point| (point.vps, point.place.pool.clone(), point.id))
+        };
+        let Some((vps, pool, point)) = next else {
+            return Ran::well(Next::OnLogOrAfter(MEASURE_AGAIN_AFTER));
+        };
+        self.tried.insert(point, now);
+        // The list shows an unknown size until an attempt succeeds.
+        if let Ok(Ok(Answer::Bytes(bytes))) =
+            timeout(MEASURE_WITHIN, self.engines.client.order(Order::Measure { vps, pool, point })).await
+        {
+            drop(self.engines.tell(Report::Measured(vps, point, bytes)).await);
+        }
+        Ran::well(Next::After(Self::PAUSE))
+    }
+}
+
+impl EngineHost {
+    /// Reports the points of a server that this host's pools have lost. A pool that cannot be read
+    /// proves nothing. The log is read before the pool, so a point that has just arrived is never
+    /// taken for a lost one.
+    pub(super) async fn compare_points(&self, vps: VpsId) {
+        let mut named = BTreeMap::<String, Vec<PointId>>::new();
+        {
+            let compute = &self.host.views().compute;
+            let own = compute
+                .points_of(vps)
+                .iter()
+                .filter(|point| compute.has_level_5() && point.place.host == self.this());
+            own.for_each(|point| named.entry(point.place.pool.clone()).or_default().push(point.id));
+        }
+        for (pool, points) in named {
+            // A list that is made while ZFS renames a dataset can miss a snapshot, so a loss must show twice.
+            let points = self.absent(vps, &pool, self.absent(vps, &pool, points).await).await;
+            if !points.is_empty()
+                && let Err(problem) = self.tell(Report::Lost { vps, pool, points }).await
+            {
+                tracing::info!(%vps, problem, "cannot report lost points");
+            }
+        }
+    }
+
+    /// Those of these snapshots that a pool is known to lack.
+    async fn absent(&self, vps: VpsId, pool: &str, mut points: Vec<PointId>) -> Vec<PointId> {
+        if points.is_empty() {
+            return points;
+        }
+        let Ok(Answer::Points(found)) = self.look(Order::Points { vps, pool: pool.to_owned() }).await else {
+            return Vec::new();
+        };
+        points.retain(|point| !found.contains(point));
+        points
+    }
+}
