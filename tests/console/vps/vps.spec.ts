@@ -89,22 +89,22 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await submit(page, 'Add');
   await expect(page.getByRole('table', { name: 'Jobs' })).toContainText(`from ${at} UTC`);
 
-  await press(page, 'Run now: offsite');
-  const panel = page.getByRole('dialog', { name: 'Replication details' });
-  await expect(panel.getByRole('status')).toHaveText('Completed');
-  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL/]);
-  await submit(page, 'Close');
-
-  // The limit makes the rate low on every machine, and the few changes keep the run short.
+  // The limit makes the first copy slow on every machine.
   await press(page, 'Edit offsite');
-  await dialog(page).getByLabel('Limit in Mbps').fill('10');
+  await dialog(page).getByLabel('Limit in Mbps').fill('3');
   await submit(page, 'Save');
   await press(page, 'Run now: offsite');
-  await expect(panel.getByRole('status')).toHaveText('Completed');
+  const panel = page.getByRole('dialog', { name: 'Replication details' });
+  await expect(panel.getByRole('status')).toHaveText('Completed', { timeout: 60_000 });
   await expect(panel).toContainText('Replication transfer rate low.');
   await expect(panel).toContainText((await read(page, '/schedules/offsite')).last_run.id);
-  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+INCR.*Completed.*10\.77\.0\..*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
+  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\..*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
   await checkLooks(page, 'run');
+  await submit(page, 'Close');
+
+  await press(page, 'Run now: offsite');
+  await expect(panel.getByRole('status')).toHaveText('Completed');
+  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+INCR/]);
 });
 
 test('backups list not refreshed when switching datasets', async ({ watch }) => {

@@ -11,6 +11,8 @@
   import When from '../../components/When.svelte';
   import type { Point, Started } from './dto';
   import RestoreForm from './RestoreForm.svelte';
+  import State from './State.svelte';
+  import { size } from './units';
   import { act, began } from './writes';
 
   interface Props {
@@ -38,7 +40,7 @@
 </script>
 
 <table class="rows" aria-label={label}>
-  <thead><tr>{#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+  <thead><tr>{#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th>{say.size}</th><th>{say.lastCheck}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
   <tbody>
     {#each points as point (`${point.id} ${point.host.id} ${point.pool} ${point.kind} ${point.keeper}`)}
       {@const name = `${point.vps.name}, ${fullTime(point.taken_at)}`}
@@ -49,6 +51,11 @@
         <th scope="row" class="wide"><When at={point.taken_at} /></th>
         <td>{say.pointKinds[point.kind]} {point.keeper ?? ''}</td>
         <td>{point.host.name} <span class="dim">{point.pool}</span></td>
+        <td class="figures nowrap" data-label={say.size}>{point.size_bytes === null ? '' : size(point.size_bytes)}</td>
+        <td data-label={say.lastCheck}>
+          {#if point.check !== null}<State state={point.check.state} isTask />{:else if point.kind !== 'base'}<span class="dim">{say.notChecked}</span>{/if}
+          {#if point.check?.state === 'failed'}<p class="dim small">{point.check.problem?.detail}</p>{/if}
+        </td>
         <td class="act wide">
           <div>
             {@render more?.(point)}
@@ -67,6 +74,12 @@
 {#if restoring !== null}<RestoreForm point={restoring} onclose={() => (restoring = null)} />{/if}
 
 <style>
+  p {
+    max-width: 34ch;
+    margin: 0;
+    overflow-wrap: anywhere;
+  }
+
   div {
     display: inline-flex;
     flex-wrap: wrap;

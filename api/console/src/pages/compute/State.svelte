@@ -23,6 +23,7 @@
   }
 
   [data-state='running'],
+  [data-state='passed'],
   [data-state='completed'] {
     --lamp: var(--good);
   }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Run, Vps } from './dto';
 import { copyNeeds } from './needs';
 
-const job = { name: 'offsite', kind: 'replication', enabled: true, slow_link: false, cycle_too_short: false, last_run: null } as const;
+const job = { name: 'offsite', kind: 'replication', enabled: true, slow_link: false, cycle_too_short: false, without_servers: false, last_run: null } as const;
 const run = (state: Run['state']) => ({ id: 'ab12', state }) as Run;
 const server = (name: string, late: boolean) => ({ id: `id-${name}`, name, state: 'running', recovery: { late } }) as Vps;
 
@@ -18,4 +18,9 @@ test('a failed run, a slow link and a late recovery point each lead to their pag
 test('many late servers are one need', () => {
   const needs = copyNeeds([], [...'abcde'].map((name) => server(name, true)));
   expect(needs).toMatchObject([{ what: 'Late recovery point: a, b, c, and 2 more.', href: '/vps' }]);
+});
+
+test('a server that has lost its protection and a job without servers need attention', () => {
+  const exposed = { ...server('pbx1', false), exposure: { code: 'on_target', detail: '' } } as Vps;
+  expect(copyNeeds([{ ...job, without_servers: true }], [exposed]).map(({ what }) => what)).toEqual(['Not replicated: pbx1.', 'offsite has no server to copy.']);
 });

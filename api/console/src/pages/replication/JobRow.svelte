@@ -46,6 +46,7 @@
   <td class="figures" data-label={say.next}>{#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(job.next_run_at, clock.now)}{/if}</td>
   <td data-label={say.last}>
     {#if job.last_run === null}<span class="dim">{say.noRun}</span>{:else}<a href={route.with({ job: name, run: job.last_run.id })}><State state={job.last_run.state} isTask /></a>{/if}
+    {#if job.without_servers}<div class="small warn">{say.empty}</div>{/if}
     {#if job.slow_link}<div class="small warn">{say.slowLink}</div>{/if}
     {#if job.cycle_too_short}<div class="small warn">{say.tooShort}</div>{/if}
   </td>

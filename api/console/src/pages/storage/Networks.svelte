@@ -48,7 +48,11 @@
           <tr>
             <th scope="row" class="wide"><strong>{name}</strong><div class="dim small">{network.partition}</div></th>
             <td><span class="mono">{network.range}</span><div class="dim small">{say.gateway} {network.gateway}</div></td>
-            <td data-label={say.bridge}>{network.bridge}</td>
+            <td data-label={say.bridge}>
+              {network.bridge}
+              {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
+              {#if network.bridge_missing.length > 0}<div class="small warn">{say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}</div>{/if}
+            </td>
             <td><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
             <td data-label={say.nextFree}><span class="mono">{network.next_free_address ?? say.full}</span></td>
             <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
@@ -66,3 +70,9 @@
 </Section>
 
 {#if adding}<NetworkForm onclose={() => (adding = false)} />{/if}
+
+<style>
+  .warn {
+    color: var(--warn-text);
+  }
+</style>

@@ -49,6 +49,10 @@
 {#if vps !== null}
   <Tabs label={vps.name} {tabs} />
   {#if vps.problem !== null}<Remark tone="bad">{vps.problem.detail}</Remark>{/if}
+  {#if vps.exposure !== null}
+    {@const { what, why } = words.compute.exposures[vps.exposure.code]}
+    <Remark><strong>{what(vps.name)}</strong> {why}</Remark>
+  {/if}
   {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
   {#if part === 'overview'}<Overview {vps} />
   {:else if part === 'network'}<Network {vps} />

@@ -24,6 +24,8 @@ export const storage: Words['storage'] = {
   noNetworksMore: 'Jeder neue Server bekommt die nächste freie Adresse seines Netzes.',
   range: 'Bereich',
   bridge: 'Bridge',
+  madeByHosts: 'von den Hosts angelegt',
+  missingOn: (hosts) => `fehlt auf ${hosts}`,
   bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',
   gateway: 'Gateway',
   gatewayHint: 'Leer: die erste Adresse des Bereichs.',

@@ -23,6 +23,8 @@ export const storage = {
   noNetworksMore: 'Each new server gets the next free address of its network.',
   range: 'Range',
   bridge: 'Bridge',
+  madeByHosts: 'made by the hosts',
+  missingOn: (hosts: string) => `missing on ${hosts}`,
   bridgeHint: 'One that the hosts have, such as br0. Empty: they make one.',
   gateway: 'Gateway',
   gatewayHint: 'Empty: the first address of the range.',
