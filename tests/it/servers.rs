@@ -8,5 +8,6 @@ mod copies;
 mod kills;
 mod lab;
 mod life;
+mod safety;
 
 pub(crate) use self::lab::Lab;

@@ -172,7 +172,7 @@ impl Lab {
     }
 
     /// The folder of a host's pool of btrfs, as its engine service sees it.
-    fn pool(&self, place: Place) -> PathBuf {
+    pub(super) fn pool(&self, place: Place) -> PathBuf {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
         let mounts = fs::read_to_string(format!("/proc/{}/mountinfo", service.id())).unwrap();
         let mount =

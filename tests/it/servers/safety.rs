@@ -1,0 +1,132 @@
+//! What goes wrong around a copy or a move costs no data and no service, and is said.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Host1, Host2};
+
+use super::Lab;
+use crate::support::{output_of, wait_until};
+
+fn ip(lab: &Lab, place: Place, line: &str) -> String {
+    output_of(lab.cluster.network.run_in(place, "/usr/sbin/ip").args(line.split(' ')))
+}
+
+/// What `palisade status` says needs attention. Its exit code is about the cluster.
+fn attention(lab: &Lab) -> String {
+    lab.attempt(Host1, "status").1.split("Needs attention").nth(1).unwrap_or_default().to_owned()
+}
+
+#[test]
+fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
+    let Some(lab) = Lab::start("a_bridge_of_the_administrator_is_waited_for_and_never_made") else { return };
+    let add_bridge = |place| ip(&lab, place, "link add br1 up type bridge");
+    add_bridge(Host1);
+    let added = lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
+    assert!(added.contains("host host2 has no bridge br1") && !added.contains("each host makes"), "{added}");
+    lab.run("vps create pbx1 --network VOICE --grace 1");
+    lab.refused("vps move pbx1 --to host2", 3, "host host2 has no bridge br1 for the network VOICE");
+    add_bridge(Host2);
+    lab.run("vps move pbx1 --to host2");
+
+    ip(&lab, Host2, "link delete br1");
+    wait_until("the server is reported", || attention(&lab).contains("br1"));
+    assert!(!ip(&lab, Host2, "-o link").contains("br1"));
+    add_bridge(Host2);
+    wait_until("it is plugged in again", || lab.vps("pbx1")["state"] == "running");
+    assert_eq!(ip(&lab, Host2, "-o link show master br1").lines().count(), 1);
+    assert!(lab.vps("pbx1")["last_stop"].is_null(), "it ran all the time");
+
+    ip(&lab, Host1, "route add 10.89.0.0/16 dev br0");
+    assert!(lab.run("network add TYPO 10.89.1.0/24 --bridge vmbr0").contains("reaches 10.89.1.0/24 already"));
+    lab.refused("vps create pbx2 --network TYPO --host host2", 3, "has no bridge vmbr0");
+    assert!(lab.run("network add OWN 10.90.0.0/24").contains("each host makes the bridge pal-own"));
+    lab.run("vps create pbx2 --network OWN --grace 1");
+    assert!(ip(&lab, Host1, "-o address show pal-own").contains("10.90.0.1/24"));
+}
+
+#[test]
+fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
+    let Some(lab) = Lab::start("a_server_stays_at_its_source_if_the_target_cannot_run_it") else { return };
+    lab.run("vps create pbx1 --grace 1");
+    fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
+    let since = lab.vps("pbx1")["since"].clone();
+    lab.run("vps set pbx1 --memory 4096G");
+    let (code, said) = lab.attempt(Host1, "vps move pbx1 --to host2");
+    assert!(code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"), "{said}");
+    assert_eq!(lab.vps("pbx1")["since"], since);
+    lab.run("vps set pbx1 --memory 64M");
+    lab.settle();
+
+    // No check sees that a file is in the way of the server's folder.
+    let folder = lab.cluster.data(Host2).with_file_name("data-engines/servers");
+    fs::create_dir_all(&folder).unwrap();
+    fs::write(folder.join(lab.vps("pbx1")["id"].as_str().unwrap()), "").unwrap();
+    lab.refused("vps move pbx1 --to host2", 1, "pbx1 does not start on host2, so it goes on at host1");
+    wait_until("it runs at its source", || lab.vps("pbx1")["state"] == "running");
+    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
+    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
+}
+
+#[test]
+fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
+    let Some(lab) = Lab::start("a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed") else {
+        return;
+    };
+    lab.run("vps create pbx1 --grace 1");
+    lab.run("replication add offsite --to host2 --every 24h --no-measure");
+    let replicas = || {
+        let points = lab.rows("vps points pbx1").into_iter().filter(|point| point["kind"] == "replica");
+        points.map(|point| point["id"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    let delete_newest = || {
+        let newest = replicas().remove(0);
+        let path = lab.subvolumes(Host2).into_iter().find(|path| path.contains(&newest)).unwrap();
+        output_of(Command::new("btrfs").args(["subvolume", "delete"]).arg(lab.pool(Host2).join(path)));
+        newest
+    };
+    (0..2).for_each(|_| drop(lab.run("replication run offsite")));
+    let oldest = replicas().remove(1);
+    delete_newest();
+    lab.run("replication run offsite");
+    assert_eq!(replicas()[1..], *std::slice::from_ref(&oldest), "the whole point stays");
+
+    let (since, lost) = (lab.vps("pbx1")["since"].clone(), delete_newest());
+    // The host may also find the loss by itself before the command does.
+    let (code, said) = lab.attempt(Host1, &format!("vps takeover pbx1 --to host2 --point {lost}"));
+    assert!(code != 0 && lab.vps("pbx1")["since"] == since, "{said}");
+    assert_eq!(replicas(), [oldest]);
+    let said = lab.run("vps takeover pbx1 --to host2");
+    assert!(said.contains("it runs on the target of the job offsite"), "{said}");
+    let needs = attention(&lab);
+    assert!(needs.contains("pbx1: it runs on the target") && needs.contains("no server to copy"), "{needs}");
+}
+
+#[test]
+fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays() {
+    let Some(lab) = Lab::start("a_backup_without_its_telephone_system_fails_its_check") else { return };
+    lab.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
+    lab.register_at("10.77.0.20");
+    lab.run("backup dataset add vault --keep-last 1 --check");
+    lab.run("backup job add nightly --dataset vault --vps pbx1");
+    assert!(lab.run("backup job run nightly").contains("pbx1: its copy passed the check"));
+    fs::remove_file(lab.file("pbx1", "usr/bin/palisade")).unwrap();
+    lab.refused(
+        "backup job run nightly",
+        1,
+        "answered no SIP on port 5060, which pbx1 did when it was copied",
+    );
+    let backups = || lab.rows("backup list --vps pbx1");
+    let marks: Vec<Value> = backups().iter().map(|backup| backup["check"]["state"].clone()).collect();
+    assert_eq!(marks, ["failed", "passed"]);
+    wait_until("the list has sizes", || {
+        backups().iter().all(|backup| Some(1 << 20) < backup["size_bytes"].as_u64())
+    });
+    assert!(attention(&lab).contains("failed its check"));
+
+    lab.run("vps delete pbx1");
+    let restored = lab.run(&format!("backup restore {}", backups()[1]["id"].as_str().unwrap()));
+    assert!(restored.contains("its jobs: nightly"), "{restored}");
+    lab.register_at("10.77.0.20");
+}
