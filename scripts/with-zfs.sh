@@ -4,11 +4,18 @@
 # The daemon's socket has a fixed path, so both get a mount namespace with a private copy of that
 # folder. Other processes reach the daemon with `nsenter --mount --target PID-OF-THE-COMMAND`.
 # Namespaces that the command makes see the daemon's mounts unless they are private.
+#
+# With PALISADE_OPENZFS set, as in the emulated machine of `make test-systems`, the command uses the
+# kernel's OpenZFS instead. Never set it elsewhere: tests then see and change all zpools of the machine.
 set -eu
 if [ "${1-}" != --inside ]; then
   exec unshare --mount --propagation private "$0" --inside "$@"
 fi
 shift
+if [ -n "${PALISADE_OPENZFS-}" ]; then
+  mount --make-rshared /
+  exec "$@"
+fi
 for folder in /run/zfs /run/lock/zfs /var/lib/zfs; do
   mkdir -p "$folder"
   mount -t tmpfs zfs "$folder"

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use self::site::Site;
 use super::files::{self, failed};
-use super::program::{command, is_installed, run};
-use super::{VolumeStore, Work};
+use super::program::is_installed;
+use super::{VolumeStore, Work, zfs};
 use crate::records::held;
 
 const MAX_POOLS: usize = 16;
@@ -183,7 +183,7 @@ impl Pools {
         let store = site.open().map_err(|problem| Lack {
             what: format!("pool {} does not open: {problem}", record.name),
             remedy: match (record.kind, &record.site) {
-                (StoreKind::Zfs, PoolSite::Existing(_)) => "zpool import -a".to_owned(),
+                (StoreKind::Zfs, PoolSite::Existing(dataset)) => zfs::remedy(dataset),
                 (_, PoolSite::Existing(_)) => "mount -a".to_owned(),
                 (_, PoolSite::Default | PoolSite::Loop(_)) => "journalctl --dmesg".to_owned(),
             },
@@ -228,12 +228,8 @@ fn lack(kind: StoreKind) -> Option<Lack> {
         StoreKind::Qcow2 if !is_installed("qemu-img") => {
             ("qemu-img is not installed", "apt-get install qemu-utils")
         }
-        StoreKind::Zfs if !is_installed("zfs") => ("ZFS is not installed", "apt-get install zfsutils-linux"),
-        StoreKind::Zfs if run(command("zpool").arg("list"), &Work::default()).is_err() => (
-            "ZFS does not run",
-            if is_installed("zfs-fuse") { "systemctl start zfs-fuse" } else { "modprobe zfs" },
-        ),
-        StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 => return None,
+        StoreKind::Zfs => return zfs::lack(),
+        StoreKind::Btrfs | StoreKind::Qcow2 => return None,
     };
     Some(Lack { what: what.to_owned(), remedy: remedy.to_owned() })
 }

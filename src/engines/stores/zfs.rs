@@ -2,23 +2,33 @@
 //!
 //! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as
 //! soon as it can be. A clone for another virtual server is a copy.
+//!
+//! Other programs may take snapshots, holds and bookmarks in the pool. No call uses `-F`, `-r` or
+//! `-R` to change anything, since each of them would destroy those.
 
+mod call;
+mod chores;
 mod family;
+mod pool;
 
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
-use self::family::{Chore, Family, Mark, PROPERTIES, ROLE, Role};
-use super::program::{self, command, run};
+pub(super) use self::call::call;
+use self::call::zfs;
+use self::family::{Family, Mark, PROPERTIES, ROLE, Role, gone};
+pub(super) use self::pool::{lack, make, remedy, tune_zpool};
+use super::program::{self, command};
 use super::tree::{bad_stream, has_volume, no_snapshot, no_volume};
 use super::turns::Turns;
-use super::{Cargo, CopyDisk, Inbox, Incoming, Room, Snapshot, VolumeSize, VolumeStore, Work, files};
+use super::{Cargo, CopyDisk, Inbox, Incoming, Pause, Room, Snapshot, VolumeSize, VolumeStore, Work, files};
+use crate::records::held;
 
 /// Maximum chores in a row; the rest waits for the next call.
 const MAX_CHORES: usize = 1_000;
@@ -28,6 +38,8 @@ const START_BYTES: u64 = 2 << 20;
 /// How often a stream is offered to a busy dataset, and the pause between two offers.
 const MAX_TRIES: usize = 150;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
+/// How ZFS refuses a stream for a line that was written to after the base.
+const CHANGED: [&str; 2] = ["has been modified", "match incremental source"];
 /// The first word of a stream's first record after its type.
 const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
 
@@ -43,10 +55,8 @@ pub(super) struct Zfs {
     /// One entry for each stream that leaves. Destroying or moving its snapshots would fail on
     /// OpenZFS, and wait for its end on zfs-fuse.
     sending: Mutex<Vec<VpsId>>,
-}
-
-fn zfs(arguments: &[&str]) -> Result<String, Problem> {
-    run(command("zfs").args(arguments), &Work::default())
+    /// The warnings since the last sweep.
+    warned: Mutex<BTreeSet<String>>,
 }
 
 /// Whether a dataset exists.
@@ -59,15 +69,6 @@ fn if_exists(output: Result<String, Problem>) -> Result<Option<String>, Problem>
         Err(problem) if problem.detail.contains("does not exist") => Ok(None),
         output => output.map(Some),
     }
-}
-
-/// Makes the dataset of a pool, unless it exists.
-pub(super) fn make(root: &str, records: &Path) -> Result<(), Problem> {
-    if !exists(root)? {
-        let mountpoint = format!("mountpoint={}", records.join("mount").display());
-        zfs(&["create", "-o", "canmount=noauto", "-o", &mountpoint, root])?;
-    }
-    Ok(())
 }
 
 fn mount(dataset: &str, folder: &Path) -> Result<(), Problem> {
@@ -95,6 +96,7 @@ impl Zfs {
     pub(super) fn open(root: &str, records: &Path) -> Result<Self, Problem> {
         let (home, mounts) = (records.join("mount"), records.join("volumes"));
         mount(root, &home)?;
+        pool::tune_dataset(root);
         files::make_folder(&mounts)?;
         let inbox = Inbox::open(&home, records)?;
         Ok(Self {
@@ -104,11 +106,12 @@ impl Zfs {
             changing: Turns::new(),
             receiving: Turns::new(),
             sending: Mutex::default(),
+            warned: Mutex::default(),
         })
     }
 
     fn sending(&self) -> MutexGuard<'_, Vec<VpsId>> {
-        self.sending.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.sending)
     }
 
     fn is_sending(&self, vps: VpsId) -> bool {
@@ -137,7 +140,7 @@ impl Zfs {
 
     /// A name for a new line. Lines are not mounted unless they say so.
     fn new_line(&self, vps: VpsId, family: &Family) -> Result<String, Problem> {
-        if !family.exists {
+        if family.parent.is_none() {
             zfs(&["create", "-o", "mountpoint=none", &self.parent(vps)])?;
         }
         Ok(format!("{}/{:08x}", self.parent(vps), u128::from_be_bytes(files::random()?) as u32))
@@ -145,67 +148,37 @@ impl Zfs {
 
     /// Takes the role from the draft and the volume, and frees what no snapshot has of them.
     fn retire(&self, vps: VpsId, family: &Family) -> Result<(), Problem> {
-        for line in family.lines.iter().filter(|line| line.role != Role::Carrier) {
+        for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
-            if files::is_mounted(&self.folder(vps)) {
-                zfs(&["unmount", &line.name])?;
-            }
-            // Removing the folder also unmounts it in the namespaces of earlier services.
-            let _ = std::fs::remove_dir(self.folder(vps));
-            zfs(&["inherit", "mountpoint", &line.name])?;
-            if let Some(last) = family.last_of(&line.name) {
-                zfs(&["rollback", &last.name])?;
+            chores::unmount(&line.name, &self.folder(vps))?;
+            // A later bookmark of another program forbids this. The data then goes with the line.
+            if let Some(Err(problem)) = family.last_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
+            {
+                self.warn(vps, problem.detail);
             }
             zfs(&["inherit", ROLE, &line.name])?;
         }
         Ok(())
     }
 
-    /// Destroys what is not needed. While a stream arrives or leaves, that is left to its end.
-    fn collect(&self, vps: VpsId) {
-        if let Some(_turn) = self.receiving.if_free(vps) {
-            self.collect_in_turn(vps);
-        }
-    }
-
-    fn collect_in_turn(&self, vps: VpsId) {
-        let step = |family: &Family| match family.chore() {
-            _ if self.is_sending(vps) => Ok(false),
-            Some(Chore::Destroy(name)) => zfs(&["destroy", name]).map(|_| true),
-            Some(Chore::Promote(name)) => zfs(&["promote", name]).map(|_| true),
-            None if family.exists && family.lines.is_empty() => {
-                zfs(&["destroy", "-r", &self.parent(vps)]).map(|_| false)
-            }
-            None => Ok(false),
-        };
-        for _ in 0..MAX_CHORES {
-            match self.with(vps, step) {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(problem) => return tracing::info!(%problem, %vps, "left for the next sweep"),
-            }
-        }
-    }
-
-    fn send_command(&self, cargo: &Cargo, options: &[&str]) -> Result<Command, Problem> {
+    /// The arguments of `zfs send` that name the snapshots.
+    fn names_of(&self, cargo: &Cargo) -> Result<Vec<String>, Problem> {
         self.with(cargo.vps, |family| {
-            let name = |point| family.mark(point).map(|mark| &mark.name).ok_or_else(|| no_snapshot(point));
-            let mut send = command("zfs");
-            send.arg("send").args(options);
-            if let Some(base) = cargo.base {
-                send.arg("-i").arg(name(base.point)?);
-            }
-            send.arg(name(cargo.snapshot.point)?);
-            Ok(send)
+            let name =
+                |point| family.mark(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point));
+            Ok(match cargo.base {
+                Some(base) => vec!["-i".to_owned(), name(base.point)?, name(cargo.snapshot.point)?],
+                None => vec![name(cargo.snapshot.point)?],
+            })
         })
     }
 
-    /// A line that a stream can go into: a new one, or a carrier that ends with the base.
-    fn line_for(&self, cargo: &Cargo, family: &Family) -> Result<String, Problem> {
+    /// A line that a stream can go into: a new one, or a carrier that ends with the base, unless
+    /// ZFS has refused that.
+    fn line_for(&self, cargo: &Cargo, family: &Family, refused: Option<&str>) -> Result<String, Problem> {
         let Some(base) = cargo.base else { return self.new_line(cargo.vps, family) };
         let mark = family.mark(base.point).ok_or_else(|| no_snapshot(base.point))?;
-        let is_last = family.last_of(&mark.line).is_some_and(|last| last.name == mark.name);
-        if is_last && family.line_of(mark).is_some_and(|line| line.role == Role::Carrier) {
+        if family.may_continue(mark) && refused != Some(&mark.line) {
             return Ok(mark.line.clone());
         }
         if self.is_sending(cargo.vps) {
@@ -221,11 +194,12 @@ impl Zfs {
 
     /// Feeds `zfs receive`, and returns the line.
     fn feed(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<String, Problem> {
-        let (mut start, mut tries) = (Vec::new(), 0);
+        let (mut start, mut tries, mut refused) = (Vec::new(), 0, None);
         loop {
             self.collect_in_turn(cargo.vps);
-            let mut can_repeat = true;
-            let result = self.with(cargo.vps, |family| self.line_for(cargo, family)).and_then(|line| {
+            let (mut can_repeat, mut offered) = (true, None);
+            let line = self.with(cargo.vps, |family| self.line_for(cargo, family, refused.as_deref()));
+            let result = line.and_then(|line| {
                 if start.is_empty() {
                     input
                         .take(START_BYTES)
@@ -233,8 +207,9 @@ impl Zfs {
                         .map_err(files::failed("read the stream"))?;
                     check_start(&start, cargo)?;
                 }
+                offered = Some(line.clone());
                 let mut receive = command("zfs");
-                receive.args(["receive", "-u"]).args(cargo.base.map(|_| "-F")).arg(part_name(&line, cargo));
+                receive.args(["receive", "-u"]).arg(part_name(&line, cargo));
                 let fed = program::write_to("zfs receive", &mut receive, work, |pipe| {
                     pipe.write_all(&start)?;
                     while let piece @ [_, ..] = input.fill_buf()? {
@@ -247,13 +222,15 @@ impl Zfs {
                 fed.map(|()| line)
             });
             tries += 1;
-            match result {
+            let says = |words: &&str| result.as_ref().is_err_and(|problem| problem.detail.contains(words));
+            if can_repeat && refused.is_none() && CHANGED.iter().any(says) {
+                refused = offered;
+            } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
                 // ZFS goes on for a moment with the stream of a service that was killed.
-                Err(problem) if can_repeat && tries < MAX_TRIES && problem.detail.contains("is busy") => {
-                    std::thread::sleep(BUSY_PAUSE);
-                    work.check()?;
-                }
-                result => return result,
+                std::thread::sleep(BUSY_PAUSE);
+                work.check()?;
+            } else {
+                return result;
             }
         }
     }
@@ -307,9 +284,10 @@ impl Zfs {
             let origin =
                 from.map(|(_, point)| family.mark(point).ok_or_else(|| no_snapshot(point))).transpose()?;
             let line = self.new_line(vps, family)?;
-            let mut make = command("zfs");
-            make.arg(if origin.is_some() { "clone" } else { "create" }).args(options.as_flattened());
-            run(make.args(origin.map(|mark| &mark.name)).arg(&line), work)?;
+            let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
+            make.extend(options.as_flattened());
+            make.extend(origin.map(|mark| mark.name.as_str()).into_iter().chain([line.as_str()]));
+            call("zfs", &make, work)?;
             mount(&line, &self.folder(vps))
         })
     }
@@ -365,13 +343,23 @@ impl VolumeStore for Zfs {
         _: Option<CopyDisk<'_>>,
         work: &Work,
     ) -> Result<(), Problem> {
+        self.snapshot_paused(vps, point, &|instant| instant(), work)
+    }
+
+    fn snapshot_paused(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        pause: Pause<'_>,
+        work: &Work,
+    ) -> Result<(), Problem> {
         let _turn = self.inbox().reserve(vps, point, work)?;
         self.with(vps, |family| {
-            if family.mark(point).is_none() {
-                let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
-                run(command("zfs").args(["snapshot", &format!("{}@{point}", line.name)]), work)?;
+            if family.mark(point).is_some() {
+                return Ok(());
             }
-            Ok(())
+            let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
+            pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], work).map(drop))
         })
     }
 
@@ -417,7 +405,10 @@ impl VolumeStore for Zfs {
     }
 
     fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
-        let dry_run = run(&mut self.send_command(cargo, &["-nvP"])?, work).unwrap_or_default();
+        let names = self.names_of(cargo)?;
+        let arguments: Vec<_> =
+            ["send", "-nvP"].into_iter().chain(names.iter().map(String::as_str)).collect();
+        let dry_run = call("zfs", &arguments, work).unwrap_or_default();
         if let Some(size) = dry_run.lines().find_map(|line| line.strip_prefix("size")?.trim().parse().ok()) {
             return Ok(size);
         }
@@ -430,7 +421,9 @@ impl VolumeStore for Zfs {
 
     fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
         self.sending().push(cargo.vps);
-        let result = self.send_command(cargo, &[]).and_then(|mut send| program::pour(&mut send, out, work));
+        let result = self
+            .names_of(cargo)
+            .and_then(|names| program::pour(command("zfs").arg("send").args(names), out, work));
         let mut sending = self.sending();
         if let Some(place) = sending.iter().position(|vps| *vps == cargo.vps) {
             sending.swap_remove(place);
@@ -450,13 +443,18 @@ impl VolumeStore for Zfs {
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.with(vps, |family| {
             let Some(mark) = family.mark(point) else { return Ok(()) };
-            zfs(&["rename", &mark.name, &format!("{}@gone-{:x}", mark.line, mark.guid)]).map(drop)
+            // The program that holds a snapshot releases it by its name.
+            if mark.is_held {
+                return zfs(&["destroy", "-d", &mark.name]).map(drop);
+            }
+            zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, gone(mark.guid))]).map(drop)
         })?;
         self.collect(vps);
         Ok(())
     }
 
     fn sweep(&self) -> Result<(), Problem> {
+        held(&self.warned).clear();
         let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
         let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
         children.filter_map(VpsId::parse).for_each(|vps| self.collect(vps));

@@ -144,7 +144,7 @@ impl Site<'_> {
             run(command("umount").arg(mount), &work)?;
         }
         if self.has_zpool()? {
-            run(command("zpool").args(["destroy", &self.zpool()]), &work)?;
+            zfs::call("zpool", &["destroy", &self.zpool()], &work)?;
         }
         // The proof goes last.
         ["mount", IMAGE, HOME, UNFINISHED].iter().try_for_each(|name| files::remove(&self.records.join(name)))
@@ -179,15 +179,10 @@ impl Site<'_> {
         let (work, mount) = (Work::default(), self.records.join("mount"));
         if self.record.kind == StoreKind::Zfs {
             if !zfs::exists(&self.zpool())? {
-                let mut import = command("zpool");
-                run(
-                    import
-                        .args(["import", "-o", "cachefile=none", "-d"])
-                        .arg(&self.records)
-                        .arg(self.zpool()),
-                    &work,
-                )?;
+                let folder = self.records.display().to_string();
+                zfs::call("zpool", &["import", "-o", "cachefile=none", "-d", &folder, &self.zpool()], &work)?;
             }
+            zfs::tune_zpool(&self.zpool());
         } else if !files::is_mounted(&mount) {
             files::make_folder(&mount)?;
             // What is freed in the pool is freed in the file.

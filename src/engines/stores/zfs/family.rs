@@ -2,6 +2,9 @@
 //!
 //! A *line* is a dataset with its snapshots. A takeover from a snapshot, or a stream whose base is
 //! not the last of its line, starts a new line as a clone.
+//!
+//! Only what has a name of the store's own making is ever removed. All else is *foreign*: the
+//! snapshots, bookmarks and datasets of other programs.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +15,7 @@ use crate::stores::Snapshot;
 /// The property that makes a line the draft or the volume.
 pub(super) const ROLE: &str = "palisade:role";
 /// The properties that [`Family::parse`] reads.
-pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,palisade:role";
+pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,defer_destroy,palisade:role";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
@@ -20,6 +23,8 @@ pub(super) enum Role {
     Volume,
     /// It only carries snapshots.
     Carrier,
+    /// It has no files, and stays only for what is foreign in it.
+    Spent,
 }
 
 #[derive(Debug)]
@@ -29,12 +34,47 @@ pub(super) struct Line {
     pub(super) origin: Option<String>,
 }
 
-/// A snapshot of ZFS. Unless it is named after a point, it is unfinished or dropped.
+impl Line {
+    /// Whether it is the draft or the volume.
+    pub(super) fn is_writable(&self) -> bool {
+        matches!(self.role, Role::Draft | Role::Volume)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Point(PointId),
+    /// Unfinished or dropped.
+    Waste,
+    /// Dropped while another program held it. ZFS destroys it with its last hold and clone.
+    Deferred,
+    Foreign,
+}
+
+impl Kind {
+    fn of(label: &str, guid: u64, is_deferred: bool) -> Self {
+        let is_part = |rest| rest == "copy" || PointId::parse(rest).is_some();
+        match PointId::parse(label) {
+            Some(_) if is_deferred => Self::Deferred,
+            Some(point) => Self::Point(point),
+            None if label == gone(guid) || label.strip_prefix("part-").is_some_and(is_part) => Self::Waste,
+            None => Self::Foreign,
+        }
+    }
+}
+
+/// The label of a dropped snapshot.
+pub(super) fn gone(guid: u64) -> String {
+    format!("gone-{guid:x}")
+}
+
+/// A snapshot of ZFS.
 #[derive(Debug)]
 pub(super) struct Mark {
     pub(super) name: String,
     pub(super) line: String,
-    pub(super) point: Option<PointId>,
+    pub(super) kind: Kind,
+    pub(super) is_held: bool,
     pub(super) guid: u64,
     pub(super) referenced_bytes: u64,
     created: u64,
@@ -42,24 +82,33 @@ pub(super) struct Mark {
 
 impl Mark {
     pub(super) fn snapshot(&self) -> Option<Snapshot> {
-        Some(Snapshot { point: self.point?, guid: u128::from(self.guid).to_be_bytes() })
+        let Kind::Point(point) = self.kind else { return None };
+        Some(Snapshot { point, guid: u128::from(self.guid).to_be_bytes() })
+    }
+
+    fn is_dropped(&self) -> bool {
+        matches!(self.kind, Kind::Waste | Kind::Deferred)
     }
 }
 
 /// A step towards a family without waste.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Chore<'a> {
-    Destroy(&'a str),
-    Promote(&'a str),
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Chore {
+    Destroy(String),
+    Promote(String),
+    /// Remove the files of a line.
+    Empty(String),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Family {
-    /// Whether the dataset above the lines exists.
-    pub(super) exists: bool,
+    /// The dataset above the lines, if it exists.
+    pub(super) parent: Option<String>,
     pub(super) lines: Vec<Line>,
     /// The oldest first.
     pub(super) marks: Vec<Mark>,
+    /// The names of all that is foreign.
+    foreign: Vec<String>,
 }
 
 impl Family {
@@ -71,31 +120,30 @@ impl Family {
                 datasets.entry(name).or_default().insert(property, value);
             }
         }
-        let mut family = Self { exists: true, ..Self::default() };
-        datasets.retain(|name, _| name.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/')));
+        let mut family = Self { parent: Some(parent.to_owned()), ..Self::default() };
+        datasets.remove(parent);
+        // A dataset sorts before its snapshots.
         for (name, properties) in datasets {
             let text = |property| properties.get(property).copied().filter(|value| *value != "-");
             let number = |property| text(property).and_then(|value| value.parse().ok()).unwrap_or_default();
-            if let Some((line, label)) = name.split_once('@') {
+            let snapshot = name.split_once('@').filter(|(line, _)| family.named(line).is_some());
+            if let Some((line, label)) = snapshot {
+                let kind = Kind::of(label, number("guid"), text("defer_destroy") == Some("on"));
+                family.foreign.extend((kind == Kind::Foreign).then(|| name.to_owned()));
                 family.marks.push(Mark {
                     name: name.to_owned(),
                     line: line.to_owned(),
-                    point: PointId::parse(label),
+                    kind,
+                    is_held: 0 < number("userrefs"),
                     guid: number("guid"),
                     referenced_bytes: number("referenced"),
                     created: number("createtxg"),
                 });
+            } else if let Some(role) = role_of(parent, name, properties.get(ROLE).copied()) {
+                let origin = text("origin").map(str::to_owned);
+                family.lines.push(Line { name: name.to_owned(), role, origin });
             } else {
-                let role = match text(ROLE) {
-                    Some("draft") => Role::Draft,
-                    Some("volume") => Role::Volume,
-                    _ => Role::Carrier,
-                };
-                family.lines.push(Line {
-                    name: name.to_owned(),
-                    role,
-                    origin: text("origin").map(str::to_owned),
-                });
+                family.foreign.push(name.to_owned());
             }
         }
         family.marks.sort_by_key(|mark| mark.created);
@@ -107,34 +155,97 @@ impl Family {
     }
 
     pub(super) fn line_of(&self, mark: &Mark) -> Option<&Line> {
-        self.lines.iter().find(|line| line.name == mark.line)
+        self.named(&mark.line)
     }
 
     pub(super) fn mark(&self, point: PointId) -> Option<&Mark> {
-        self.marks.iter().find(|mark| mark.point == Some(point))
+        self.marks.iter().find(|mark| mark.kind == Kind::Point(point))
     }
 
     pub(super) fn last_of(&self, line: &str) -> Option<&Mark> {
         self.marks.iter().rfind(|mark| mark.line == line)
     }
 
-    /// The next thing to do. Snapshots of other programs are left to them while a point or a volume
-    /// remains.
-    pub(super) fn chore(&self) -> Option<Chore<'_>> {
-        let is_in_use = self.marks.iter().any(|mark| mark.point.is_some())
-            || self.lines.iter().any(|line| line.role != Role::Carrier);
-        let clone_of = |mark: &Mark| self.lines.iter().find(|line| line.origin.as_ref() == Some(&mark.name));
-        let is_waste =
-            |mark: &&Mark| !is_in_use || mark.name.contains("@gone-") || mark.name.contains("@part-");
-        if let Some(mark) = self.marks.iter().filter(is_waste).find(|mark| clone_of(mark).is_none()) {
-            return Some(Chore::Destroy(&mark.name));
-        }
-        self.lines.iter().filter(|line| line.role == Role::Carrier).find_map(|line| {
-            match self.last_of(&line.name) {
-                None => Some(Chore::Destroy(&line.name)),
-                // The clone takes all its snapshots over, and the line is left empty.
-                Some(last) => clone_of(last).map(|clone| Chore::Promote(&clone.name)),
-            }
-        })
+    /// Whether a stream with this base may fit the end of its line. ZFS receives past foreign
+    /// snapshots if nothing was written since the base.
+    pub(super) fn may_continue(&self, base: &Mark) -> bool {
+        let last_own = self.marks_of(&base.line).filter(|mark| mark.kind != Kind::Foreign).last();
+        last_own.is_some_and(|last| last.name == base.name)
+            && self.line_of(base).is_some_and(|line| line.role == Role::Carrier)
+    }
+
+    /// What can be done now, the most urgent first.
+    pub(super) fn chores(&self) -> impl Iterator<Item = Chore> {
+        let is_free = |mark: &&Mark| !mark.is_held && self.clones_of(mark).next().is_none();
+        let waste = self.marks.iter().filter(|mark| mark.kind == Kind::Waste).filter(is_free);
+        let idle = || self.lines.iter().filter(|line| !line.is_writable());
+        let bare = idle().filter(|line| self.last_of(&line.name).is_none() && !self.has_foreign(&line.name));
+        let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
+        // The clone takes all snapshots of the line over, and leaves it bare.
+        let heirs = idle().filter_map(|line| {
+            let is_needed = |clone: &&Line| clone.is_writable() || self.has_points(clone);
+            self.clones_of(self.last_of(&line.name)?).find(is_needed)
+        });
+        let spent = idle().filter(|line| {
+            line.role == Role::Carrier && !self.has_points(line) && self.has_foreign(&line.name)
+        });
+        let doomed = waste.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
+        doomed
+            .map(|name| Chore::Destroy(name.clone()))
+            .chain(heirs.map(|line| Chore::Promote(line.name.clone())))
+            .chain(spent.map(|line| Chore::Empty(line.name.clone())))
+    }
+
+    /// How other programs keep dropped points from being freed, and what helps.
+    pub(super) fn obstacles(&self) -> impl Iterator<Item = String> {
+        let dropped = || self.marks.iter().filter(|mark| mark.is_dropped());
+        let held = dropped().filter(|mark| mark.is_held).map(|Mark { name, .. }| {
+            format!("another program holds the dropped recovery point {name}; see `zfs holds {name}`")
+        });
+        let clones = dropped().flat_map(|mark| self.clones_of(mark)).filter(|line| line.role == Role::Spent);
+        held.chain(clones.map(|Line { name, .. }| {
+            format!(
+                "{name} stays for another program's snapshots or bookmarks, and keeps a dropped recovery \
+                 point; if they are not needed, run `zfs destroy -r {name}`"
+            )
+        }))
+    }
+
+    fn named(&self, name: &str) -> Option<&Line> {
+        self.lines.iter().find(|line| line.name == name)
+    }
+
+    fn marks_of(&self, line: &str) -> impl Iterator<Item = &Mark> {
+        self.marks.iter().filter(move |mark| mark.line == line)
+    }
+
+    fn clones_of(&self, mark: &Mark) -> impl Iterator<Item = &Line> {
+        self.lines.iter().filter(|line| line.origin.as_ref() == Some(&mark.name))
+    }
+
+    fn has_points(&self, line: &Line) -> bool {
+        self.marks_of(&line.name).any(|mark| mark.snapshot().is_some())
+    }
+
+    /// To destroy a dataset would destroy its bookmarks without a word.
+    fn has_foreign(&self, line: &str) -> bool {
+        self.foreign
+            .iter()
+            .any(|name| name.strip_prefix(line).is_some_and(|rest| rest.starts_with(['@', '#', '/'])))
+    }
+}
+
+/// The role of a line; `None` for anything else. A line is named with eight hexadecimal digits.
+fn role_of(parent: &str, name: &str, property: Option<&str>) -> Option<Role> {
+    let own = name.strip_prefix(parent)?.strip_prefix('/')?;
+    if own.len() != 8 || !own.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
+        return None;
+    }
+    match property? {
+        "draft" => Some(Role::Draft),
+        "volume" => Some(Role::Volume),
+        "spent" => Some(Role::Spent),
+        "-" => Some(Role::Carrier),
+        _ => None,
     }
 }

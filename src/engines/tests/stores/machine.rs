@@ -7,7 +7,10 @@ use std::process::Command;
 const INSIDE: &str = "PALISADE_TEST_INSIDE";
 /// A file system in memory that only this test sees.
 pub(crate) const SCRATCH: &str = "/mnt";
-const PREPARE: &str = r#"mount -t tmpfs -o mode=755 test /mnt && mount -t tmpfs -o mode=755 test /run && mkdir /run/lock && ip link set lo up && exec "$@""#;
+/// Set in the emulated machine of `make test-systems`. The kernel opens the file of a zpool outside
+/// the test's namespaces, so there the runner mounts [`SCRATCH`], anew for each test.
+const OPENZFS: &str = "PALISADE_OPENZFS";
+const PREPARE: &str = r#"{ [ -n "$PALISADE_OPENZFS" ] || mount -t tmpfs -o mode=755 test /mnt; } && mount -t tmpfs -o mode=755 test /run && mkdir /run/lock && ip link set lo up && exec "$@""#;
 const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/with-zfs.sh");
 
 pub(crate) fn isolated(test: impl Future<Output = ()>) {
@@ -18,6 +21,11 @@ pub(crate) fn isolated_with_zfs(test: impl Future<Output = ()>) {
     run(&[WITH_ZFS], test);
 }
 
+pub(crate) fn isolated_with_openzfs(test: impl Future<Output = ()>) {
+    assert!(std::env::var_os(OPENZFS).is_some(), "this test runs only in `make test-systems`");
+    isolated_with_zfs(test);
+}
+
 fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
     if std::env::var_os(INSIDE).is_some() {
         return tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test);
@@ -26,7 +34,11 @@ fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
     let mut unshare = Command::new("setpriv");
     unshare.args(["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]);
     unshare.args(["sh", "-c", PREPARE, "sh"]).args(wrapper).arg(std::env::current_exe().unwrap());
-    let output = unshare.args(["--exact", &name, "--nocapture"]).env(INSIDE, "1").output().unwrap();
+    let output = unshare
+        .args(["--exact", &name, "--include-ignored", "--nocapture"])
+        .env(INSIDE, "1")
+        .output()
+        .unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("ok. 1 passed"), "{said}{}", String::from_utf8_lossy(&output.stderr));
     said.lines()

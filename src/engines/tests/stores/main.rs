@@ -37,3 +37,4 @@ mod retreats;
 mod subvolumes;
 mod transfers;
 mod volumes;
+mod zfs;

@@ -1,0 +1,96 @@
+//! Frees what a virtual server no longer needs, and reports what cannot be freed.
+//!
+//! No call here is recursive or forced, so ZFS itself refuses to destroy a snapshot that is held or
+//! cloned, and a dataset that has snapshots or children.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::call::{call_on, zfs};
+use super::family::{Chore, Family, ROLE};
+use super::{MAX_CHORES, Zfs, mount};
+use crate::records::held;
+use crate::stores::files;
+
+/// Maximum different warnings of a pool between two sweeps.
+const MAX_WARNINGS: usize = 1_000;
+
+impl Zfs {
+    /// Destroys what is not needed. While a stream arrives or leaves, that is left to its end.
+    pub(super) fn collect(&self, vps: VpsId) {
+        if let Some(_turn) = self.receiving.if_free(vps) {
+            self.collect_in_turn(vps);
+        }
+    }
+
+    /// A chore that fails is skipped until the next call.
+    pub(super) fn collect_in_turn(&self, vps: VpsId) {
+        let mut skipped = BTreeSet::new();
+        for _ in 0..MAX_CHORES {
+            match self.with(vps, |family| Ok(self.step(vps, family, &mut skipped))) {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(problem) => return self.warn(vps, problem.detail),
+            }
+        }
+    }
+
+    /// Does one chore, and returns whether there may be more.
+    fn step(&self, vps: VpsId, family: &Family, skipped: &mut BTreeSet<Chore>) -> bool {
+        if self.is_sending(vps) {
+            return false;
+        }
+        let Some(chore) = family.chores().find(|chore| !skipped.contains(chore)) else {
+            family.obstacles().for_each(|obstacle| self.warn(vps, obstacle));
+            return false;
+        };
+        let done = match &chore {
+            Chore::Destroy(name) => zfs(&["destroy", name]).map(drop),
+            Chore::Promote(name) => zfs(&["promote", name]).map(drop),
+            Chore::Empty(name) => self.empty(name),
+        };
+        if let Err(problem) = done {
+            self.warn(vps, problem.detail);
+            skipped.insert(chore);
+        }
+        true
+    }
+
+    /// Removes the files of a line, so that later snapshots of it keep no data.
+    fn empty(&self, line: &str) -> Result<(), Problem> {
+        let name = line.strip_prefix(&self.root).unwrap_or(line).replace('/', "-");
+        let folder = self.mounts.join(format!("spent{name}"));
+        let path = folder.display().to_string();
+        zfs(&["set", "canmount=noauto", line])?;
+        zfs(&["set", &format!("mountpoint={path}"), line])?;
+        mount(line, &folder)?;
+        // To remove a folder in `.zfs` would destroy a snapshot.
+        let entries = [&path, "-mindepth", "1", "-maxdepth", "1", "!", "-name", ".zfs"];
+        let remove = ["-exec", "rm", "-rf", "--one-file-system", "{}", "+"];
+        let removed = call_on(line, "find", &[entries.as_slice(), &remove].concat());
+        unmount(line, &folder).and(removed)?;
+        zfs(&["set", &format!("{ROLE}=spent"), line]).map(drop)
+    }
+
+    /// Logs a reason once between two sweeps.
+    pub(super) fn warn(&self, vps: VpsId, reason: String) {
+        let mut warned = held(&self.warned);
+        if warned.len() < MAX_WARNINGS && !warned.contains(&reason) {
+            tracing::warn!(%vps, %reason, "cannot free space in a ZFS pool; the next sweep tries again");
+            warned.insert(reason);
+        }
+    }
+}
+
+/// Unmounts a line, and takes its mount point away.
+pub(super) fn unmount(line: &str, folder: &Path) -> Result<(), Problem> {
+    if files::is_mounted(folder) {
+        zfs(&["unmount", line])?;
+    }
+    // Removing the folder also unmounts it in the namespaces of earlier services.
+    let _ = std::fs::remove_dir(folder);
+    zfs(&["inherit", "mountpoint", line]).map(drop)
+}

@@ -1,0 +1,126 @@
+//! The dataset of a pool: its properties, and what a host lacks to use it.
+
+use std::fs;
+use std::path::Path;
+
+use log_format::event::{Lack, Problem, ProblemCode};
+
+use super::call::{call, call_on, is_suspended, zfs, zpool_of};
+use super::exists;
+use crate::stores::Work;
+use crate::stores::program::is_installed;
+
+/// Snapshot tools skip the pool, and `setfacl` works in a guest as it does on btrfs.
+const DATASET_PROPERTIES: [(&str, &str); 2] = [("com.sun:auto-snapshot", "false"), ("acltype", "posixacl")];
+/// For a zpool in a loop file: what is freed in it is freed in the file, and if the disk under it
+/// fills, writes fail instead of waiting for ever.
+const ZPOOL_PROPERTIES: [(&str, &str); 2] = [("autotrim", "on"), ("failmode", "continue")];
+/// Where Debian's installer and Debian's images list the sources of apt.
+const SOURCES: [&str; 2] = ["/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"];
+
+/// Makes the dataset of a pool, unless it exists.
+pub(in crate::stores) fn make(root: &str, records: &Path) -> Result<(), Problem> {
+    if exists(root)? {
+        return Ok(());
+    }
+    if let Some(remedy) = root.rsplit_once('/').and_then(|(above, _)| load_key(above)) {
+        let what = format!("{root} would be encrypted with a key that is not loaded");
+        return Err(Problem::new(ProblemCode::Missing, Lack { what, remedy }));
+    }
+    let mountpoint = format!("mountpoint={}", records.join("mount").display());
+    zfs(&["create", "-o", "canmount=noauto", "-o", &mountpoint, root]).map(drop)
+}
+
+pub(super) fn tune_dataset(root: &str) {
+    tune("zfs", root, &DATASET_PROPERTIES);
+}
+
+/// Only for a zpool that the service has made.
+pub(in crate::stores) fn tune_zpool(zpool: &str) {
+    tune("zpool", zpool, &ZPOOL_PROPERTIES);
+}
+
+/// Sets the properties that have no value of their own there, so an administrator's choice stays.
+/// The pool works without them: zfs-fuse lacks two, and a full pool takes none.
+fn tune(program: &str, name: &str, properties: &[(&str, &str)]) {
+    let work = Work::default();
+    for (property, value) in properties {
+        let Ok(table) = call(program, &["get", property, name], &work) else { continue };
+        if table.split_whitespace().next_back() != Some("local")
+            && let Err(problem) = call(program, &["set", &format!("{property}={value}"), name], &work)
+        {
+            tracing::warn!(%problem, %name, %property, "cannot set a property of ZFS");
+        }
+    }
+}
+
+/// The command that lets a pool below this dataset open.
+pub(in crate::stores) fn remedy(dataset: &str) -> String {
+    let zpool = zpool_of(dataset);
+    if is_suspended(zpool) {
+        return format!("zpool clear {zpool}");
+    }
+    if exists(zpool) == Ok(false) {
+        return format!("zpool import {zpool}");
+    }
+    load_key(dataset).unwrap_or_else(|| format!("zpool status {zpool}"))
+}
+
+/// The command that loads a dataset's key, if that is missing.
+fn load_key(dataset: &str) -> Option<String> {
+    let values = zfs(&["get", "-H", "-o", "value", "keystatus,encryptionroot", dataset]).ok()?;
+    values.trim_end().strip_prefix("unavailable\n").map(|root| format!("zfs load-key {root}"))
+}
+
+/// What this host lacks for ZFS.
+pub(in crate::stores) fn lack() -> Option<Lack> {
+    let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
+    let (what, remedy) = if !is_installed("zfs") {
+        ("ZFS is not installed", install())
+    } else if succeeds("zpool", "list") {
+        return None;
+    } else if is_installed("zfs-fuse") {
+        ("ZFS does not run", "systemctl start zfs-fuse".to_owned())
+    } else if succeeds("modinfo", "zfs") {
+        ("ZFS does not run", "modprobe zfs".to_owned())
+    } else {
+        ("the running kernel has no module for ZFS", install())
+    };
+    Some(Lack { what: what.to_owned(), remedy })
+}
+
+fn install() -> String {
+    let read = |path| fs::read_to_string(path).unwrap_or_default();
+    let sources = SOURCES.into_iter().find(|path| Path::new(path).exists());
+    install_on(&read("/etc/os-release"), read("/proc/sys/kernel/osrelease").trim(), sources)
+}
+
+/// Ubuntu's kernels come with ZFS. Debian has it in `contrib`, as source for DKMS, which needs the
+/// headers of this kernel and of those that follow it.
+fn install_on(os_release: &str, kernel: &str, sources: Option<&str>) -> String {
+    if !os_release.lines().any(|line| line == "ID=debian") {
+        return "apt-get install zfsutils-linux".to_owned();
+    }
+    let is_version = |part: &&str| part.starts_with(|first: char| first.is_ascii_digit());
+    let flavour = kernel.split('-').skip_while(is_version).collect::<Vec<_>>().join("-");
+    let contrib = sources.map_or_else(String::new, |file| {
+        format!("sed -i '/contrib/!s/ main/ main contrib/' {file} && apt-get update && ")
+    });
+    format!("{contrib}apt-get install linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debian_is_advised_to_add_contrib_and_the_headers_of_its_kernel() {
+        for (kernel, flavour) in [("6.1.0-18-amd64", "amd64"), ("6.12.48+deb13-cloud-amd64", "cloud-amd64")] {
+            let advice = install_on("NAME=Debian\nID=debian\n", kernel, Some(SOURCES[0]));
+            let packages = format!("linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux");
+            assert!(advice.contains("main contrib/' /etc/apt/") && advice.ends_with(&packages), "{advice}");
+        }
+        let ubuntu = install_on("ID=ubuntu\nID_LIKE=debian\n", "6.8.0-31-generic", Some(SOURCES[1]));
+        assert_eq!(ubuntu, "apt-get install zfsutils-linux");
+    }
+}
