@@ -33,7 +33,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from common import allow_plain_requests, fail, until  # noqa: E402
+from common import allow_plain_requests, fail, until
 
 MEMBERS = (1, 2, 3)
 WAIT = 30
@@ -55,26 +55,24 @@ class Etcd:
     def __init__(self, folder, load):
         self.load = load
         cluster = ",".join(f"m{n}=http://127.0.0.1:{23800 + n}" for n in MEMBERS)
-        self.processes = [
-            subprocess.Popen(
-                [
-                    "etcd", "--name", f"m{n}", "--data-dir", str(folder / f"m{n}"), "--log-level", "error",
-                    "--logger", "zap", "--listen-peer-urls", f"http://127.0.0.1:{23800 + n}",
-                    "--initial-advertise-peer-urls", f"http://127.0.0.1:{23800 + n}",
-                    "--listen-client-urls", f"http://127.0.0.1:{23700 + n}",
-                    "--advertise-client-urls", f"http://127.0.0.1:{23700 + n}",
-                    "--initial-cluster", cluster, "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30),
-                ],
-                stdout=subprocess.DEVNULL, stderr=open(folder / f"m{n}.log", "w"),
-            )
-            for n in MEMBERS
-        ]
+        self.processes = []
+        for n in MEMBERS:
+            command = [
+                "etcd", "--name", f"m{n}", "--data-dir", str(folder / f"m{n}"), "--log-level", "error",
+                "--logger", "zap", "--listen-peer-urls", f"http://127.0.0.1:{23800 + n}",
+                "--initial-advertise-peer-urls", f"http://127.0.0.1:{23800 + n}",
+                "--listen-client-urls", f"http://127.0.0.1:{23700 + n}",
+                "--advertise-client-urls", f"http://127.0.0.1:{23700 + n}",
+                "--initial-cluster", cluster, "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30),
+            ]
+            with open(folder / f"m{n}.log", "w") as output:
+                self.processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=output))
         self.address = until("etcd has a leader", self.leader, WAIT)
 
     def leader(self):
         for n in MEMBERS:
             status = subprocess.run(
-                ["curl", "-sf", "-d", "{}", f"http://127.0.0.1:{23700 + n}/v3/maintenance/status"], capture_output=True
+                ["curl", "-sf", "-d", "{}", f"http://127.0.0.1:{23700 + n}/v3/maintenance/status"], capture_output=True, check=False
             )
             if status.returncode == 0:
                 status = json.loads(status.stdout)
@@ -99,12 +97,13 @@ class Palisade:
         self.processes = []
         for n, configuration in zip(MEMBERS, self.configurations):
             allow_plain_requests(configuration)
-            self.processes.append(
-                subprocess.Popen(
-                    [program, "serve", "--config", str(configuration)],
-                    stdout=subprocess.DEVNULL, stderr=open(folder / f"h{n}.log", "w"),
+            with open(folder / f"h{n}.log", "w") as output:
+                self.processes.append(
+                    subprocess.Popen(
+                        [program, "serve", "--config", str(configuration)],
+                        stdout=subprocess.DEVNULL, stderr=output,
+                    )
                 )
-            )
         leader = until("palisade has a leader", self.leader, WAIT)
         self.leader_configuration = self.configurations[leader - 1]
         self.follower_configuration = self.configurations[leader % len(MEMBERS)]
@@ -112,7 +111,7 @@ class Palisade:
     def leader(self):
         for configuration in self.configurations:
             command = [self.program, "cluster", "status", "--config", str(configuration), "--format", "jsonl"]
-            status = subprocess.run(command, capture_output=True, text=True)
+            status = subprocess.run(command, capture_output=True, text=True, check=False)
             if status.returncode != 0:
                 return None
             leader = json.loads(status.stdout)["leader"]

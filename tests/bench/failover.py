@@ -22,7 +22,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from common import allow_plain_requests, fail, until  # noqa: E402
+from common import allow_plain_requests, fail, until  # noqa: F401 (other benchmarks import `fail` from here)
 
 WAIT = 120
 TIMEOUT = 6
@@ -46,9 +46,9 @@ class Cluster:
             self.start(n)
 
     def start(self, n):
-        log = open(self.folders[n] / "log", "a")
         command = [self.program, "serve", "--config", str(self.folders[n] / "palisade.toml"), "--log", self.log_level]
-        self.processes[n] = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=log)
+        with open(self.folders[n] / "log", "a") as log:
+            self.processes[n] = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=log)
 
     def kill(self, n):
         self.processes[n].send_signal(signal.SIGKILL)
@@ -120,7 +120,7 @@ def measure_failover(program, folder, kills):
         started = time.monotonic()
         cluster.kill(leader)
         turn = iter(range(1 << 30))
-        until("a write is acknowledged", lambda: cluster.write(others[next(turn) % 2], f"20.2.{kill}.1"), WAIT, pause=0.002)
+        until("a write is acknowledged", lambda others=others, turn=turn, kill=kill: cluster.write(others[next(turn) % 2], f"20.2.{kill}.1"), WAIT, pause=0.002)
         times.append(time.monotonic() - started)
         cluster.start(leader)
     cluster.leader()

@@ -17,7 +17,6 @@ import shutil
 import socket
 import statistics
 import struct
-import subprocess
 import tempfile
 import time
 from pathlib import Path
@@ -49,8 +48,7 @@ def write_capture(path):
             guess = f'Authorization: Digest username="1001", realm="pbx", nonce="n{number:08x}", uri="sip:{VICTIM}", response="{number:032x}"'
             request = f"REGISTER sip:{VICTIM} SIP/2.0\r\n{common % ''}Contact: <sip:1001@{source}>\r\nUser-Agent: Phone 1.0\r\n{guess}\r\nContent-Length: 0\r\n\r\n"
             answer = f'SIP/2.0 401 Unauthorized\r\n{common % f";tag=r{number}"}WWW-Authenticate: Digest realm="pbx", nonce="m{number:08x}"\r\nContent-Length: 0\r\n\r\n'
-            for sent in (frame(source, VICTIM, request), frame(VICTIM, source, answer)):
-                file.write(struct.pack("<IIII", 0, 0, len(sent), len(sent)) + sent)
+            file.writelines(struct.pack("<IIII", 0, 0, len(sent), len(sent)) + sent for sent in (frame(source, VICTIM, request), frame(VICTIM, source, answer)))
 
 
 def memory(process, field):

@@ -59,7 +59,7 @@ def measure(arguments, folder):
         countries = f'\n[geo]\ndatabase = "{Path(arguments.countries).resolve()}"\n' if arguments.countries else ""
         configuration.write_text(text + countries)
         cluster.start(1)
-        status = lambda: json.dumps(cluster.ask(1, "GET", "/cluster"))  # noqa: E731
+        status = lambda: json.dumps(cluster.ask(1, "GET", "/cluster"))
         until("the host drops with XDP", lambda: f"fast path: native on {HERE}" in status(), WAIT, pause=0.1)
         time.sleep(arguments.seconds / 2)
         used = processor_seconds(cluster.processes[1])

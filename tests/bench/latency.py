@@ -28,7 +28,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from common import until  # noqa: E402
+from common import until
 
 HOST, ATTACKER = "10.98.0.1", "10.98.0.2"
 SPACES = {"host": "palisade-bench-host", "attacker": "palisade-bench-attacker"}
@@ -59,7 +59,7 @@ def create_namespaces():
 
 def delete_namespaces():
     for name in SPACES.values():
-        subprocess.run(["ip", "netns", "delete", name], capture_output=True)
+        subprocess.run(["ip", "netns", "delete", name], capture_output=True, check=False)
 
 
 # These run inside the namespaces.
@@ -131,10 +131,11 @@ def palisade(folder, _log, arguments):
     made = folder / "cluster"
     run(arguments.palisade, "cluster", "init", "--out", made, "--host", f"one={HOST}:7100", "--device", "eth0", capture_output=True)
     config = next(made.rglob("palisade.toml"))
-    serve = subprocess.Popen(inside("host", arguments.palisade, "serve", "--config", config), stdout=subprocess.DEVNULL, stderr=open(folder / "palisade.log", "w"))
+    with open(folder / "palisade.log", "w") as output:
+        serve = subprocess.Popen(inside("host", arguments.palisade, "serve", "--config", config), stdout=subprocess.DEVNULL, stderr=output)
 
     def is_ready():
-        said = subprocess.run(inside("host", arguments.palisade, "cluster", "status", "--config", config, "--format", "jsonl"), capture_output=True, text=True).stdout
+        said = subprocess.run(inside("host", arguments.palisade, "cluster", "status", "--config", config, "--format", "jsonl"), capture_output=True, text=True, check=False).stdout
         return said and json.loads(said)["leader"] and json.loads(said)["hosts"][0]["firewall"]["mode"] == "enforcing" and "capture started" in (folder / "palisade.log").read_text()
 
     until("palisade is ready", is_ready, 60)
@@ -154,7 +155,7 @@ def fail2ban(folder, log, _arguments):
     (config / "fail2ban.local").write_text("[Definition]\ndbfile = None\n")
     own = ["-c", config, "-s", folder / "f2b.sock", "-p", folder / "f2b.pid"]
     server = subprocess.Popen(inside("host", "fail2ban-server", *own, "-xf", "--logtarget", folder / "fail2ban.log", "start"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    until("fail2ban is ready", lambda: subprocess.run(inside("host", "fail2ban-client", *own, "status", "registrar"), capture_output=True).returncode == 0, 60)
+    until("fail2ban is ready", lambda: subprocess.run(inside("host", "fail2ban-client", *own, "status", "registrar"), capture_output=True, check=False).returncode == 0, 60)
     return [server]
 
 
@@ -188,8 +189,9 @@ def crowdsec(folder, log, _arguments):
     cscli = ["cscli", "-c", config / "config.yaml"]
     run(*inside("host", *cscli, "machines", "add", "bench", "--password", "bench-bench", "--force", "-f", config / "local_api_credentials.yaml"), capture_output=True)
     run(*inside("host", *cscli, "bouncers", "add", "bench", "--key", "0123456789abcdef0123456789abcdef"), capture_output=True)
-    agent = subprocess.Popen(inside("host", "crowdsec", "-c", config / "config.yaml"), stdout=open(folder / "crowdsec.log", "w"), stderr=subprocess.STDOUT)
-    answers = lambda: subprocess.run(inside("host", *cscli, "lapi", "status"), capture_output=True).returncode == 0  # noqa: E731
+    with open(folder / "crowdsec.log", "w") as output:
+        agent = subprocess.Popen(inside("host", "crowdsec", "-c", config / "config.yaml"), stdout=output, stderr=subprocess.STDOUT)
+    answers = lambda: subprocess.run(inside("host", *cscli, "lapi", "status"), capture_output=True, check=False).returncode == 0
     until("crowdsec responds", answers, 60)
     bouncer = folder / "bouncer.yaml"
     bouncer.write_text(
@@ -256,7 +258,7 @@ def main():
     for name, rounds in figures.items():
         rounds = [figure for figure in rounds if figure]
         delays, passed = [delay for delay, _ in rounds], [passed for _, passed in rounds]
-        median = lambda numbers: round(statistics.median(numbers), 1) if numbers else None  # noqa: E731
+        median = lambda numbers: round(statistics.median(numbers), 1) if numbers else None
         print(json.dumps({"bench": "latency", "defence": name, "rounds": len(rounds), "delay_ms": median(delays), "delays_ms": [round(d, 1) for d in delays], "passed": median(passed)}))
 
 

@@ -35,7 +35,7 @@ FIRST = int(ipaddress.ip_address("20.0.0.1"))
 
 
 def kernel_blocks(name, address):
-    return subprocess.run(["nft", "get", "element", "inet", "palisade", name, "{", address, "}"], capture_output=True).returncode == 0
+    return subprocess.run(["nft", "get", "element", "inet", "palisade", name, "{", address, "}"], capture_output=True, check=False).returncode == 0
 
 
 def seconds(duration):
@@ -76,12 +76,12 @@ def main():
     folder = Path(tempfile.mkdtemp(prefix="bench-load-", dir=arguments.dir)).resolve()
     cluster = Cluster(arguments.palisade, folder / "one", 1, PORT)
     config = cluster.folders[1] / "palisade.toml"
-    own = lambda *words: subprocess.run([arguments.palisade, *words, "--config", config], check=True, stdout=subprocess.DEVNULL)  # noqa: E731
+    own = lambda *words: subprocess.run([arguments.palisade, *words, "--config", config], check=True, stdout=subprocess.DEVNULL)
     try:
         cluster.kill(1)
         text = re.sub(r"\[firewall\]\nenabled = false", "[firewall]\ndevices = []", config.read_text())
         config.write_text(text + '\n[outside]\nallow = ["127.0.0.0/8"]\n')
-        cluster.log_level = "info,palisade::runtime::actuator=debug"
+        cluster.log_level = "info,palisade::runtime::firewall::worker=debug"
         cluster.start(1)
         cluster.leader()
         own("settings", "geo", "deny", arguments.country)

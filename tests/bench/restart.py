@@ -50,7 +50,7 @@ def start(cluster, turn):
     for n in cluster.folders:
         cluster.start(n)
     for n in cluster.folders:
-        until("the host responds", lambda: cluster.ask(n, "GET", "/cluster"), WAIT, pause=0.002)
+        until("the host responds", lambda n=n: cluster.ask(n, "GET", "/cluster"), WAIT, pause=0.002)
     answers = time.monotonic() - started
     used = max(map(processor_seconds, cluster.processes.values()))
     until("a write is acknowledged", lambda: cluster.write(1, f"20.3.1.{turn}"), WAIT, pause=0.002)

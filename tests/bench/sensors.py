@@ -86,7 +86,7 @@ def compare(palisade, capture, rounds):
         for name, command in present.items():
             seconds[name].append(processor_time(command))
     messages = measured[0]["detection"]["messages"]
-    for name, figure in measured[0].items():
+    for name in measured[0]:
         rates = [stage[name]["per_cpu_second"] for stage in measured]
         ratios = [stage[name]["ratio_to_hdr"] for stage in measured]
         show(f"stage {name}", statistics.median(rates), rounds=rates, ratio_to_hdr=statistics.median(ratios))

@@ -55,7 +55,7 @@ def prepare_bare(hosts):
     run("umount", "--lazy", "/sys")
     run("mount", "-t", "sysfs", "sysfs", "/sys")
     run("mount", "--rbind", "/run/cgroup", "/sys/fs/cgroup")
-    subprocess.run(["mount", "-t", "securityfs", "securityfs", "/sys/kernel/security"], capture_output=True)
+    subprocess.run(["mount", "-t", "securityfs", "securityfs", "/sys/kernel/security"], capture_output=True, check=False)
     # With these, LXC wants the range of ids in /etc/subuid.
     for helper in filter(None, map(shutil.which, ["newuidmap", "newgidmap"])):
         run("mount", "--bind", "/dev/null", helper)
@@ -80,7 +80,7 @@ def measure(hosts, rounds):
         try:
             theirs.append(started(["lxc-start", *container, "--daemon", "--pidfile", monitor, "--", "/sbin/init"]))
         finally:
-            subprocess.run(["lxc-stop", *container, "--kill"])
+            subprocess.run(["lxc-stop", *container, "--kill"], check=False)
         until("the bare container has ended", lambda: not monitor.exists(), WAIT)
     (ours, our_return), (theirs, their_return) = map(median, zip(*ours)), map(median, zip(*theirs))
     return {

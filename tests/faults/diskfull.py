@@ -25,7 +25,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from common import allow_plain_requests, fail, until  # noqa: E402
+from common import allow_plain_requests, fail, until
 
 # Log files, spare files and the reserve grow to 64 MiB each, and each round needs a few more of them.
 DISK_BYTES = 1 << 30
@@ -53,7 +53,8 @@ class Host:
 
     def start(self):
         command = [self.program, "serve", "--config", str(self.configuration)]
-        self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=open(self.log, "a"))
+        with open(self.log, "a") as output:
+            self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=output)
 
     def has_ended(self):
         return self.process.poll() is not None

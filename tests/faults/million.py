@@ -19,10 +19,12 @@ import sys
 import threading
 import time
 from pathlib import Path
+from typing import ClassVar
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from common import allow_plain_requests, fail, until as reach  # noqa: E402
+from common import allow_plain_requests, fail
+from common import until as reach
 
 FIRST = ("h1", "h2", "h3")
 PEERS, CONSOLE = 26901, 26902
@@ -45,7 +47,7 @@ class Host:
     """A host in a folder that `cluster init` or `cluster join` created, and its process."""
 
     # All hosts, so that their processes can be killed after a failure.
-    all = []
+    all: ClassVar[list] = []
 
     def __init__(self, program, number, folder):
         self.program, self.number, self.folder, self.process = program, number, folder, None
@@ -54,13 +56,13 @@ class Host:
         allow_plain_requests(self.configuration)
 
     def serve(self):
-        log = open(self.folder / "serve.log", "a")
         command = [self.program, "serve", "--config", str(self.configuration)]
-        self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=log)
+        with open(self.folder / "serve.log", "a") as log:
+            self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=log)
 
     def command(self, *words):
         """Runs a command with this host's configuration; returns its exit code and its output."""
-        done = subprocess.run([self.program, *words, "--config", str(self.configuration)], capture_output=True, text=True)
+        done = subprocess.run([self.program, *words, "--config", str(self.configuration)], capture_output=True, text=True, check=False)
         return done.returncode, (done.stdout if done.returncode == 0 else done.stderr).strip()
 
     def must(self, *words):
@@ -103,7 +105,7 @@ def fill(host, events):
     words += ["--clients", str(CLIENTS), "--events", str(BATCH), "--seconds", "10"]
     written, started = 0, time.monotonic()
     while written < events:
-        done = subprocess.run(words, capture_output=True, text=True)
+        done = subprocess.run(words, capture_output=True, text=True, check=False)
         if done.returncode != 0:
             fail(f"filling the log exits with {done.returncode}: {done.stderr.strip()}")
         written += json.loads(done.stdout)["requests"] * BATCH
@@ -143,7 +145,7 @@ def join(program, work, via, number):
     token = via.must("cluster", "token", "issue")
     command = [program, "cluster", "join", "--token", token, "--via", f"{via.address}:{PEERS}", "--name", name, "--watch-only"]
     command += ["--address", f"127.0.0.{number}:{PEERS}", "--console-port", str(CONSOLE), "--data", str(work / name)]
-    done = subprocess.run(command, capture_output=True, text=True)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         fail(f"join exits with {done.returncode}: {done.stderr.strip()}")
     joined = time.monotonic()
@@ -243,7 +245,7 @@ def main():
         state = same_state(hosts)
         say("same state", hosts=[host.number for host in hosts], index=state["index"], hash=state["hash"])
         for host in hosts:
-            done = subprocess.run([program, "log", "verify", "--data", str(host.folder / "data")], capture_output=True, text=True)
+            done = subprocess.run([program, "log", "verify", "--data", str(host.folder / "data")], capture_output=True, text=True, check=False)
             said = (done.stdout.strip() or done.stderr.strip()).splitlines()
             say("log verify", host=host.number, exit=done.returncode, says=said[-1] if said else "")
             if done.returncode != 0:

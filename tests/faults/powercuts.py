@@ -24,7 +24,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from common import allow_plain_requests, fail  # noqa: E402
+from common import allow_plain_requests, fail
 
 # Under TCG, on a loaded machine, a boot with an election takes half a minute.
 BOOT = 300
@@ -116,7 +116,7 @@ class Machine:
 
     def __init__(self, work, image, packed, disk):
         self.serial = work / "serial.log"
-        self.output = open(self.serial, "wb")
+        self.output = open(self.serial, "wb")  # noqa: SIM115 (open as long as the machine runs)
         self.process = subprocess.Popen(
             [
                 "qemu-system-x86_64", "-accel", "tcg", "-cpu", "max", "-m", "512", "-nographic", "-no-reboot",
@@ -180,7 +180,7 @@ def cut_and_check(cuts, boot):
     promised, lost = set(), set()
     for cut in range(cuts + 1):
         machine = boot()
-        machine.until("accept writes", lambda: machine.kept() is not None)
+        machine.until("accept writes", lambda machine=machine: machine.kept() is not None)
         most, missing = machine.kept()
         now_lost = {number for number in promised if most < number or number in missing}
         if now_lost - lost:
@@ -188,7 +188,7 @@ def cut_and_check(cuts, boot):
         lost |= now_lost
         wanted = random.randint(LEAST, MOST)
         if cut < cuts:
-            machine.until("acknowledge", lambda: wanted <= len(machine.acknowledged()))
+            machine.until("acknowledge", lambda wanted=wanted, machine=machine: wanted <= len(machine.acknowledged()))
             time.sleep(random.random() / 5)
         machine.cut()
         promised |= set(machine.acknowledged())

@@ -21,7 +21,7 @@ def wait(what, reached):
 def run(command, stdin="", may_fail=False):
     """Returns both outputs together."""
     done = subprocess.run(
-        list(map(str, command)), input=stdin, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE
+        list(map(str, command)), input=stdin, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE, check=False
     )
     assert may_fail or done.returncode == 0, f"{shlex.join(done.args)}: exit code {done.returncode}\n{done.stdout}"
     return done.stdout

@@ -66,7 +66,7 @@ class World:
             return len(re.findall(r"(leader|follower) +active .* enforcing", status)) == len(self.hosts)
 
         for host in self.hosts:
-            wait(f"{host.name} sees all hosts vote and enforce", lambda: is_whole(host))
+            wait(f"{host.name} sees all hosts vote and enforce", lambda host=host: is_whole(host))
 
     def attack(self):
         """Guesses passwords at the first host until all hosts drop the attacker."""
@@ -81,7 +81,7 @@ class World:
     def expect_dropped(self, address, namespace):
         for host, neighbour in zip(self.hosts, self.hosts[1:] + self.hosts):
             host.wait_for("nft list ruleset", address)
-            wait("others are answered", lambda: self.is_answered(neighbour.network, host))
+            wait("others are answered", lambda neighbour=neighbour, host=host: self.is_answered(neighbour.network, host))
             assert not self.is_answered(namespace, host), f"{host.name} answers {address}"
 
     def fill(self):
@@ -308,7 +308,10 @@ def upgrade(world):
         # Each host takes changes while the versions differ.
         for other in world.hosts:
             address = f"198.51.100.1{number}{other.name[-1]}"
-            wait("a block is accepted", lambda: other.says(f"palisade block {address} --for 1d") and address in other.says("palisade blocks"))
+            wait(
+                "a block is accepted",
+                lambda other=other, address=address: other.says(f"palisade block {address} --for 1d") and address in other.says("palisade blocks"),
+            )
             host.wait_for("nft list ruleset", address)
 
 
@@ -362,7 +365,7 @@ def root_of(suite):
     made = WORK / f"{suite}.recipe"
     if not made.exists() or made.read_text() != recipe.read_text():
         shutil.rmtree(base, ignore_errors=True)
-        code = subprocess.run([recipe, suite, base]).returncode
+        code = subprocess.run([recipe, suite, base], check=False).returncode
         if code == 3 and suite != "bookworm":
             return None
         assert code == 0, f"cannot make a root file system of {suite}"

@@ -24,7 +24,7 @@ def registrar(link):
 
 def register(link, call, sequence, *more):
     """The answer; empty if none came."""
-    own, server = "%s:%d" % link.getsockname(), link.getpeername()[0]
+    own, server = "{}:{}".format(*link.getsockname()), link.getpeername()[0]
     lines = [
         f"REGISTER sip:{server} SIP/2.0",
         f"Via: SIP/2.0/UDP {own};branch=z9hG4bK{secrets.token_hex(8)}",

@@ -1,5 +1,6 @@
 # Starts a container from a new mount namespace: sh start.sh NAME DEFINITION ROOTFS COMMAND...
 # Its monitor stays in that namespace, so the machine sees none of these mounts.
+# shellcheck shell=sh
 set -eu
 umask 022
 name=$1
