@@ -2,17 +2,19 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-test console build fast deb release demo test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.DELETE_ON_ERROR:
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
+	@echo 'make quick    the tests of what has changed (BASE=main: since that commit; ONLY=word: the tests with that word)'
 	@echo 'make test     everything that CI runs'
 	@echo 'make test-long  that, then make seeds and make bugs'
 	@echo 'make build    the binary, optimised: target/release/palisade'
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
-	@echo 'make check    formatting, clippy, advisories: the quick part of the tests'
+	@echo 'make check    formatting, linters and advisories, without any test'
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
 	@echo 'make chaos    70 pauses, partitions and losses;  make powercuts    20 machines without power, in QEMU;  make diskfull    3 full disks'
 	@echo 'make million  hosts come and go under a million events;  make erasure    erased attacks are in no file'
@@ -31,7 +33,7 @@ setup:
 setup-test:
 	scripts/setup.sh test
 
-# Only after a change: a console that is built anew compiles the program again.
+# Only after a change: each build of the console compiles the program again.
 console: setup api/console/dist/index.html
 
 api/console/dist/index.html: $(shell find api/console -mindepth 1 \( -name node_modules -o -name dist \) -prune -o -print) | setup
@@ -42,6 +44,12 @@ build: console
 
 fast: console
 	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked --profile fast -p palisade
+
+# Published figures come from `release`. To try a change sooner: `make bench-log PROFILE=fast`.
+PROFILE = release
+MEASURED = target/$(PROFILE)/palisade
+measured:
+	cargo build --locked --profile $(PROFILE) -p palisade
 
 deb release: build
 	scripts/setup.sh package
@@ -61,11 +69,16 @@ demo: console
 test: setup-test
 	scripts/test.sh
 
+quick: setup-test
+	scripts/test.sh $(if $(ONLY),named $(ONLY),changed $(BASE))
+
 # Thousands of simulated clusters need an optimised build of their own, which takes minutes.
 test-long: test seeds bugs
 
 check:
+	scripts/setup.sh check
 	cargo fmt --check
+	scripts/lint.sh
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	python3 tests/advisories/check.py
 
@@ -82,67 +95,61 @@ bugs:
 	target/bugs/simulation/simulation --seeds 1..2001 --bugs
 
 kills: setup-test
-	cargo build --locked --workspace --all-targets
-	PALISADE_KILL_ROUNDS=20 cargo test --locked --workspace --test hosts -- kill:: no_mail_is_lost servers::kills --nocapture --test-threads=1
+	scripts/cargo.sh build --locked --workspace --all-targets
+	PALISADE_KILL_ROUNDS=20 scripts/cargo.sh test --locked --workspace --test hosts -- kill:: no_mail_is_lost servers::kills --nocapture --test-threads=1
 
 transfers: setup-test
-	PALISADE_TRANSFER_ROUNDS=50 cargo test --locked --workspace --test stores no_fault -- --nocapture
+	PALISADE_TRANSFER_ROUNDS=50 scripts/cargo.sh test --locked --workspace --test stores no_fault -- --nocapture
 
 syscalls: setup-test
-	cargo build --locked --workspace --all-targets
-	PALISADE_FAULT_POINTS=1000 cargo test --locked --workspace --test hosts syscalls:: -- --nocapture --test-threads=1
+	scripts/cargo.sh build --locked --workspace --all-targets
+	PALISADE_FAULT_POINTS=1000 scripts/cargo.sh test --locked --workspace --test hosts syscalls:: -- --nocapture --test-threads=1
 
 chaos: setup-test
-	cargo build --locked --workspace --all-targets
-	PALISADE_CHAOS_ROUNDS=10 cargo test --locked --workspace --test hosts chaos:: -- --nocapture --test-threads=1
+	scripts/cargo.sh build --locked --workspace --all-targets
+	PALISADE_CHAOS_ROUNDS=10 scripts/cargo.sh test --locked --workspace --test hosts chaos:: -- --nocapture --test-threads=1
 
 # Needs qemu-system-x86, busybox-static and cpio, and the network once for a kernel.
-powercuts:
-	cargo build --locked --release -p palisade
-	tests/faults/powercuts.py --palisade target/release/palisade
+powercuts: fast
+	tests/faults/powercuts.py --palisade target/fast/palisade
 
 # Needs root, for a loop mount.
-diskfull:
-	cargo build --locked --release -p palisade
-	tests/faults/diskfull.py --palisade target/release/palisade
+diskfull: fast
+	tests/faults/diskfull.py --palisade target/fast/palisade
 
 # A million events, then hosts come and go by command.
-million:
-	cargo build --locked --release -p palisade
-	tests/faults/million.py --palisade target/release/palisade
+million: fast
+	tests/faults/million.py --palisade target/fast/palisade
 
 # An attack's data is in no file of any host once it is erased; five minutes, most of them waiting.
 erasure: setup-test
-	cargo build --locked --workspace --all-targets
-	cargo test --locked --workspace --test hosts chapters:: -- --ignored --nocapture
+	scripts/cargo.sh build --locked --workspace --all-targets
+	scripts/cargo.sh test --locked --workspace --test hosts chapters:: -- --ignored --nocapture
 
 # The log's writer alone, three hosts beside etcd (`apt-get install etcd-server`), a leader that is killed, a restart with a long log.
-bench-log:
-	cargo build --locked --release -p palisade
+bench-log: measured
 	CARGO_TARGET_DIR=target/bench cargo build --locked --release --manifest-path tests/bench/etcd-load/Cargo.toml
-	target/release/palisade bench log --dir target
-	tests/bench/etcd.py --palisade target/release/palisade --load target/bench/release/etcd-load
-	tests/bench/failover.py --palisade target/release/palisade
-	tests/bench/restart.py --palisade target/release/palisade
-	tests/bench/restart.py --palisade target/release/palisade --hosts 3
+	$(MEASURED) bench log --dir target
+	tests/bench/etcd.py --palisade $(MEASURED) --load target/bench/release/etcd-load
+	tests/bench/failover.py --palisade $(MEASURED)
+	tests/bench/restart.py --palisade $(MEASURED)
+	tests/bench/restart.py --palisade $(MEASURED) --hosts 3
 
 # The stages of the sensor, a flood of forged sources, and other programs on the same capture (`apt-get install tcpdump sngrep tshark`).
-bench-sensors:
-	cargo build --locked --release -p palisade
-	target/release/palisade bench sensors
-	target/release/palisade bench sensors --flood
-	target/release/palisade bench sensors --tables
-	tests/bench/sensors.py --palisade target/release/palisade
+bench-sensors: measured
+	$(MEASURED) bench sensors
+	$(MEASURED) bench sensors --flood
+	$(MEASURED) bench sensors --tables
+	tests/bench/sensors.py --palisade $(MEASURED)
 
 # Needs root. An idle host with a sensor, nftables, XDP and countries.
-bench-idle: build
-	tests/bench/idle.py --palisade target/release/palisade --countries target/share/palisade/countries.mmdb
+bench-idle: console measured
+	tests/bench/idle.py --palisade $(MEASURED) --countries target/share/palisade/countries.mmdb
 
 # Needs root. Wrong passwords from 50,000 addresses on a wire.
-bench-live:
+bench-live: measured
 	scripts/packages.sh tcpreplay
-	cargo build --locked --release -p palisade
-	tests/bench/guesses.py --palisade target/release/palisade
+	tests/bench/guesses.py --palisade $(MEASURED)
 
 # Needs root, and ethtool beside what `make demo` needs. What else the machine does disturbs it less than one would think: it counts processor time.
 bench-drops:
@@ -150,34 +157,29 @@ bench-drops:
 	unshare --net target/bench/release/drops
 
 # The same questions to the attack log, SQLite and PostgreSQL (`apt-get install postgresql`), and a host that starts with these attacks.
-bench-query:
-	cargo build --locked --release -p palisade
-	tests/bench/query.py --palisade target/release/palisade
+bench-query: measured
+	tests/bench/query.py --palisade $(MEASURED)
 
-bench-console: build setup-test
-	tests/bench/console.sh target/release/palisade
+bench-console: console measured setup-test
+	tests/bench/console.sh $(MEASURED)
 
 # Needs root. A full copy of a virtual server beside `btrfs send | nc`, on loopback and over 1 Gbit/s, and the time of a takeover.
-bench-replication:
+bench-replication: measured
 	scripts/packages.sh lxc busybox-static btrfs-progs netcat-openbsd
-	cargo build --locked --release -p palisade
-	tests/bench/replication.py --palisade target/release/palisade --link 1gbit
+	tests/bench/replication.py --palisade $(MEASURED) --link 1gbit
 
 # Needs root. The start of a virtual server beside a bare `lxc-start`.
-bench-start:
+bench-start: measured
 	scripts/packages.sh lxc busybox-static btrfs-progs
-	cargo build --locked --release -p palisade
-	tests/bench/start.py --palisade target/release/palisade
+	tests/bench/start.py --palisade $(MEASURED)
 
 # Pages of long lists, and writes beside 40 readers.
-bench-lists:
-	cargo build --locked --release -p palisade
-	tests/bench/lists.py --palisade target/release/palisade
+bench-lists: measured
+	tests/bench/lists.py --palisade $(MEASURED)
 
 # Fails if a hostile message of twice the length costs more than 2.3 times as much.
-linearity:
-	cargo build --locked --release -p palisade
-	target/release/palisade bench sensors --linearity
+linearity: measured
+	$(MEASURED) bench sensors --linearity
 
 # `rustup toolchain install nightly`, `cargo install cargo-fuzz --locked`. What is found goes to sensors/fuzz/artifacts; what is new to
 # a corpus goes to target/fuzz/corpus, from where a small input may be taken into sensors/fuzz/corpus.
@@ -192,12 +194,11 @@ fuzz:
 	done
 
 # With fail2ban, python3-pyinotify, crowdsec and crowdsec-firewall-bouncer installed, beside those, too.
-latency: setup-test
-	cargo build --locked --release -p palisade
+latency: setup-test measured
 	for lost in 0 20; do \
-	    PALISADE_LATENCY_LOSS=$$lost PALISADE_LATENCY_RUNS=50 PALISADE_BINARY=$(CURDIR)/target/release/palisade cargo test --locked --workspace --test hosts latency:: -- --nocapture --test-threads=1; \
+	    PALISADE_LATENCY_LOSS=$$lost PALISADE_LATENCY_RUNS=50 PALISADE_BINARY=$(CURDIR)/$(MEASURED) scripts/cargo.sh test --locked --workspace --test hosts latency:: -- --nocapture --test-threads=1; \
 	done
-	tests/bench/latency.py --palisade target/release/palisade
+	tests/bench/latency.py --palisade $(MEASURED)
 
 clean:
 	cargo clean

@@ -4,6 +4,7 @@
 #   scripts/setup.sh demo     what the demo needs beside that for its virtual server
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh hosting  what `make test-hosting` needs beside that
+#   scripts/setup.sh check    what `make check` needs
 #   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -56,11 +57,17 @@ need_countries() {
 # Installs a package of Python, in a version, into a virtual environment of its own.
 need_python_tool() {
     local name=$1 version=$2 venv=target/tools/$1
-    [ -x "$venv/bin/${3:-$name}" ] && return
-    say "installing with pip into $venv: $name"
+    [ -x "$venv/bin/${3:-$name}" ] && compgen -G "$venv/lib/*/site-packages/$name-$version.dist-info" >/dev/null && return
+    say "installing with pip into $venv: $name $version"
     mkdir -p target/tools
     python3 -m venv "$venv"
     "$venv/bin/pip" install --quiet --disable-pip-version-check "$name==$version"
+}
+
+need_linters() {
+    need_packages python3-venv shellcheck
+    need_python_tool ruff 0.17.8
+    need_python_tool mypy 2.5.0
 }
 
 # Unoptimised, since that builds faster and xz does the work.
@@ -148,6 +155,10 @@ test)
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack
     need_python_tool schemathesis 4.32.5
     need_python_tool aiosmtpd 1.4.6
+    need_linters
+    ;;
+check)
+    need_linters
     ;;
 hosting)
     need_qemu_10
@@ -157,7 +168,7 @@ package)
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, demo, test, hosting or package)"
+    say "unknown: $1 (build, demo, test, hosting, check or package)"
     exit 2
     ;;
 esac

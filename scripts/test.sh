@@ -1,27 +1,30 @@
 #!/usr/bin/env bash
-# Everything that CI runs, quick checks first. The last line has the sum: `N passed, N failed`.
+# Runs checks and tests, quick ones first. The last line has the sum: `N passed, N failed, N not run`.
+#   scripts/test.sh                  everything that CI runs
+#   scripts/test.sh changed [BASE]   the same build, and the tests of what has changed
+#   scripts/test.sh named WORD...    the same build, and the tests with one of these words in their name
+# With a list in PALISADE_MAY_NOT_RUN, the run fails on any other test that did not run.
 set -uo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/.." || exit
 
 # Tests, browsers and tools keep their temporary files in one folder, which goes with the run. Some tests act as other users.
 TMPDIR=$(mktemp -d -t tests-XXXXXX) && chmod 1777 "$TMPDIR" || exit 1
-export TMPDIR
-log=$(mktemp)
-beside=$(mktemp)
-trap 'kill $(jobs -p) 2>/dev/null; rm -rf --one-file-system "$TMPDIR"' EXIT
-failed_steps=0
+trap 'jobs -p | xargs -rn 1 pkill -P; rm -rf --one-file-system "$TMPDIR"' EXIT
+export TMPDIR PALISADE_NOT_RUN=$TMPDIR/not-run PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1
+# Property tests draw the same cases each time; without this variable they look for new ones.
+export PROPTEST_RNG_SEED=20
+install -m 666 /dev/null "$PALISADE_NOT_RUN"
+log=$TMPDIR/steps.log
+cargo_test=(scripts/cargo.sh test --locked --workspace --no-fail-fast)
 
-# Runs one step and keeps its output for the sum.
+# Runs one step and keeps its output for the sum. Of its tests, `threads` run at once.
 step() {
-    local name=$1 started=$SECONDS
+    local name=$1 started=$SECONDS outcome='done in' threads=${threads:-1}
     shift
     printf '\n== %s\n' "$name"
-    if "$@" 2>&1 | tee -a "$log"; then
-        printf '== %s: done in %d s\n' "$name" $((SECONDS - started))
-    else
-        printf '== %s: FAILED after %d s\n' "$name" $((SECONDS - started))
-        failed_steps=$((failed_steps + 1))
-    fi
+    "$@" 2>&1 | scripts/tally.py record "$log" --threads "$threads" || outcome='FAILED after'
+    printf '== %s: %s %d s\n' "$name" "$outcome" $((SECONDS - started)) | tee -a "$log"
+    [ "$outcome" = 'done in' ]
 }
 
 # A check without a runner of its own counts as one test.
@@ -33,36 +36,71 @@ check() {
 
 in_console() { (cd api/console && "$@"); }
 
-step 'formatting' check formatting cargo fmt --check
-step 'advisories' check advisories python3 tests/advisories/check.py
-step 'console types and lint' check console in_console npm run --silent check
-step 'console unit tests' in_console npm test --silent -- --reporter=default
-step 'console build' check console-build in_console npm run --silent build
-export PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1
-# Clippy compiles as rustc does and checks at the same time: one pass over our packages, not two.
-# All steps build the same selection of packages: another one has other features, and builds again.
-clippy_driver=$(rustup which clippy-driver 2>/dev/null || command -v clippy-driver)
-export RUSTC_WORKSPACE_WRAPPER=$clippy_driver CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__
-step 'clippy and build' check clippy-and-build cargo build --locked --workspace --all-targets
-# Property tests draw the same cases each time; without this variable they look for new ones.
-export PROPTEST_RNG_SEED=20
-# Unit tests and simulated clusters need only the processor, so they run with a lower priority beside
-# the integration tests, which wait half of their time. A much lower one starves on a busy machine.
-nice -n 3 cargo test --locked --workspace --no-fail-fast > "$beside" 2>&1 &
-unit_tests=$!
-# Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
-step 'integration tests' cargo test --locked --workspace --test hosts --test stores --no-fail-fast -- --test-threads=3
-started=$SECONDS
-wait "$unit_tests"
-unit_status=$?
-show_unit_tests() { cat "$beside"; return "$unit_status"; }
-step "unit tests and simulated clusters, beside them and $((SECONDS - started)) s longer" show_unit_tests
+check_text() {
+    step 'formatting' check formatting cargo fmt --check
+    step 'lint of scripts' check lint scripts/lint.sh
+}
 
-sum() { sed 's/\x1b\[[0-9;]*m//g' "$log" | grep -E "$1" | grep -oE "[0-9]+ $2" | awk '{ total += $1 } END { print total + 0 }'; }
-# cargo: `test result: ok. 3 passed; 0 failed`; vitest: `Tests  39 passed`; Playwright's reporter and checks: `29 passed, 0 failed`.
-lines='^(test result:|check .* \.\.\. |[0-9]+ passed, [0-9]+ failed)|^ +Tests +'
-passed=$(sum "$lines" passed)
-failed=$(sum "$lines" failed)
-if [ "$failed" -eq 0 ] && [ "$failed_steps" -ne 0 ]; then failed=$failed_steps; fi
-printf '\n%d passed, %d failed\n' "$passed" "$failed"
-[ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
+check_console() {
+    step 'console types and lint' check console in_console npm run --silent check
+    step 'console unit tests' in_console npm test --silent -- --reporter=default
+}
+
+build() {
+    step 'console build' check console-build make --silent --old-file=setup console
+    step 'clippy and build' check clippy-and-build scripts/cargo.sh build --locked --workspace --all-targets
+}
+
+# Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
+integration_tests() {
+    local name=$1
+    shift
+    threads=3 step "$name" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "$@"
+}
+
+everything() {
+    check_text
+    step 'advisories' check advisories python3 tests/advisories/check.py
+    step 'tests of these scripts' check scripts python3 -B -m unittest discover --start-directory tests/scripts
+    check_console
+    build
+    # Unit tests and simulated clusters need only the processor, so they run with a lower priority beside
+    # the integration tests, which wait half of their time. A much lower one starves on a busy machine.
+    log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
+        nice -n 3 "${cargo_test[@]}" -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
+    integration_tests 'integration tests' --test hosts --test stores
+    wait
+    cat "$TMPDIR/beside"
+}
+
+changed() {
+    local selected packages modules console
+    selected=$(scripts/changed.py "$@") || exit
+    { read -r packages; read -ra modules; read -r console; } <<<"$selected"
+    check_text
+    [ -z "$console" ] || check_console
+    build || return
+    if [ -n "$packages" ]; then
+        PALISADE_PACKAGES=$packages integration_tests "tests of $packages" --tests --test stores \
+            --config "target.'cfg(unix)'.runner = ['$PWD/scripts/only-packages.sh']"
+    fi
+    integration_tests "integration tests in ${modules[*]}" --test hosts -- "${modules[@]}"
+}
+
+named() {
+    build || return
+    integration_tests "tests named $*" --tests --test hosts --test stores -- "$@"
+    grep -q ' running [1-9]' "$log" || step "no test has '$*' in its name" false
+}
+
+case "${1:-everything}" in
+everything) everything ;;
+changed) changed "${@:2}" ;;
+named) named "${@:2}" ;;
+*)
+    echo "'$1' is no selection of tests; use 'changed' or 'named WORD', or none for all" >&2
+    exit 2
+    ;;
+esac
+[ "$(id -u)" -eq 0 ] || printf '\nWITHOUT ROOT, no test of the firewall, of virtual servers or of their pools is run.\n'
+scripts/tally.py sum "$TMPDIR"/*.log "$PALISADE_NOT_RUN" ${PALISADE_MAY_NOT_RUN:+--may-not-run "$PALISADE_MAY_NOT_RUN"}

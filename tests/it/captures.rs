@@ -1,8 +1,7 @@
 //! `palisade capture` on all available captures: checks the program and its output. The engine has
 //! its own tests.
 //!
-//! The captures are in the folder that `PALISADE_CAPTURES` names, by default `../shared/captures`
-//! beside the workspace.
+//! The captures are in the folder that `PALISADE_CAPTURES` names.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
@@ -56,11 +55,11 @@ const NOTE: [&str; 8] = ["type", "kind", "source", "victim", "account", "packet"
 #[test]
 fn all_captures_are_played_and_the_verdicts_match_their_labels() {
     const TEST: &str = "all_captures_are_played_and_the_verdicts_match_their_labels";
-    let root = std::env::var_os("PALISADE_CAPTURES").unwrap_or_else(|| "../shared/captures".into());
+    let Some(root) = std::env::var_os("PALISADE_CAPTURES") else {
+        return not_run(TEST, "PALISADE_CAPTURES is not set");
+    };
     let root = Path::new(WORKSPACE).join(root);
-    if !root.is_dir() {
-        return not_run(TEST, format!("no recordings at {}", root.display()));
-    }
+    assert!(root.is_dir(), "PALISADE_CAPTURES: {} is not a folder", root.display());
     let mut recordings = Vec::new();
     find_recordings(&root, &mut recordings);
     let attacks: BTreeMap<PathBuf, Vec<Value>> =

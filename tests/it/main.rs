@@ -25,6 +25,8 @@ mod license;
 mod lists;
 mod manual;
 mod metrics;
+#[path = "../not_run.rs"]
+mod not_run;
 mod openapi;
 mod packages;
 mod projections;

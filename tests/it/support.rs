@@ -5,7 +5,6 @@
 
 use std::fmt;
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc;
@@ -91,7 +90,7 @@ pub(crate) fn print_last_lines(log: &Path) {
 
 /// Reports that a test was not run, and why.
 pub(crate) fn not_run(test: &str, why: impl fmt::Display) {
-    writeln!(std::io::stderr(), "NOT RUN {test}: {why}").unwrap();
+    crate::not_run::report(test, why);
 }
 
 /// Runs a program and returns its standard output; fails the test if the program fails.

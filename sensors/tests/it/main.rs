@@ -1,8 +1,7 @@
 //! Tests of the engine's public interface with generated traffic, captures and hostile messages.
 //!
-//! Captures that cannot be published are read from the folder in `PALISADE_CAPTURES`, by default
-//! `../shared/captures` next to the workspace. If the folder is missing, the tests that need it say
-//! so. `corpus/` is always there.
+//! Captures that cannot be published are read from the folder in `PALISADE_CAPTURES`. Without that
+//! variable, the tests that need them are not run. `corpus/` is always there.
 
 #[cfg(test)]
 mod acceptance;
@@ -24,6 +23,8 @@ mod generator;
 mod innocents;
 #[cfg(test)]
 mod long_messages;
+#[path = "../../../tests/not_run.rs"]
+mod not_run;
 #[cfg(test)]
 mod pipe;
 #[cfg(test)]

@@ -87,17 +87,16 @@ pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// A folder of captures outside the repository. If it is missing, says so and returns `None`.
+/// A folder of captures in `PALISADE_CAPTURES`. Without that variable the test is not run.
 #[expect(clippy::disallowed_methods, reason = "a test is a shell: it asks where the recordings are")]
 pub(crate) fn recordings(folder: &str) -> Option<PathBuf> {
-    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let root = std::env::var_os("PALISADE_CAPTURES").unwrap_or_else(|| "../shared/captures".into());
-    let path = workspace.join(root).join(folder);
-    if path.is_dir() {
-        return Some(path);
-    }
-    eprintln!("no recordings at {}: only the corpus is checked", path.display());
-    None
+    let Some(root) = std::env::var_os("PALISADE_CAPTURES") else {
+        crate::not_run::report(folder, "PALISADE_CAPTURES is not set");
+        return None;
+    };
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(root).join(folder);
+    assert!(path.is_dir(), "PALISADE_CAPTURES: {} is not a folder", path.display());
+    Some(path)
 }
 
 /// The lines of a tab-separated table without its header.

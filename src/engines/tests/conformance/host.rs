@@ -1,7 +1,6 @@
 //! A host with its engine service, and the values of orders.
 
 use std::fs::{self, DirBuilder, Permissions};
-use std::io::Write;
 use std::os::fd::AsFd;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -50,8 +49,7 @@ macro_rules! need_root {
 pub(crate) use need_root;
 
 pub(crate) fn not_run(why: &str) {
-    let test = std::thread::current().name().unwrap_or_default().to_owned();
-    writeln!(std::io::stderr(), "NOT RUN {test}: {why}").unwrap();
+    crate::not_run::report("conformance", why);
 }
 
 impl Scratch {

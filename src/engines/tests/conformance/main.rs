@@ -12,6 +12,8 @@ mod host;
 mod images;
 mod layout;
 mod machines;
+#[path = "../../../../tests/not_run.rs"]
+mod not_run;
 mod pairs;
 mod service;
 mod virtualization;

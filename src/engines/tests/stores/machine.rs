@@ -30,6 +30,9 @@ fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
     if std::env::var_os(INSIDE).is_some() {
         return tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test);
     }
+    if !rustix::process::geteuid().is_root() {
+        return crate::not_run::report("stores", "pools need root");
+    }
     let name = std::thread::current().name().unwrap().to_owned();
     let mut unshare = Command::new("setpriv");
     unshare.args(["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]);

@@ -31,6 +31,8 @@ mod btrfs;
 mod faults;
 mod host;
 mod machine;
+#[path = "../../../../tests/not_run.rs"]
+mod not_run;
 mod pools;
 mod rates;
 mod retreats;
