@@ -20,8 +20,16 @@ fn a_container_has_its_name_address_and_memory_and_no_root() {
     assert_eq!(fs::metadata(host.inside(1, "root/new")).unwrap().uid(), 0x7000_0000);
     assert!(host.shell(1, "ip route").contains("default via 10.9.0.254"));
     wait_until("it answers", || host.reaches("10.9.0.1"));
-    let limits = "cat */lxc.payload.$0/memory.limit_in_bytes lxc.payload.$0/memory.max";
-    assert_eq!(host.in_cgroups(1, limits), format!("{}\n", 64 << 20));
+    // The container's cgroup lies below that of the shell which runs this test.
+    let monitor = host.process(1, "pid");
+    let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
+    let cgroups = fs::read_to_string(format!("/proc/{}/cgroup", init.trim())).unwrap();
+    let path = |controller| cgroups.lines().find_map(|line| Some(line.split_once(controller)?.1));
+    let limit = match path(":memory:") {
+        Some(of_version_1) => format!("memory{of_version_1}/memory.limit_in_bytes"),
+        None => format!(".{}/memory.max", path("0::").unwrap()),
+    };
+    assert_eq!(host.in_cgroups(1, &format!("cat '{limit}'")), format!("{}\n", 64 << 20), "{cgroups}");
     assert!(host.stop(1, 600).unwrap().is_graceful);
 }
 
