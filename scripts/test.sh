@@ -52,7 +52,7 @@ build() {
 }
 
 # Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
-integration_tests() {
+run_tests() {
     local name=$1
     shift
     threads=3 step "$name" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "$@"
@@ -68,7 +68,7 @@ everything() {
     # the integration tests, which wait half of their time. A much lower one starves on a busy machine.
     log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
         nice -n 3 "${cargo_test[@]}" -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
-    integration_tests 'integration tests' --test hosts --test stores
+    run_tests 'integration tests' --test hosts --test stores
     wait
     cat "$TMPDIR/beside"
 }
@@ -80,16 +80,18 @@ changed() {
     check_text
     [ -z "$console" ] || check_console
     build || return
-    if [ -n "$packages" ]; then
-        PALISADE_PACKAGES=$packages integration_tests "tests of $packages" --tests --test stores \
-            --config "target.'cfg(unix)'.runner = ['$PWD/scripts/only-packages.sh']"
-    fi
-    integration_tests "integration tests in ${modules[*]}" --test hosts -- "${modules[@]}"
+    local -x PALISADE_PACKAGES=$packages
+    local only=(--config "target.'cfg(unix)'.runner = ['$PWD/scripts/only-packages.sh']")
+    [ -z "$packages" ] || run_tests "tests of $packages" --tests "${only[@]}"
+    [[ " $packages " != *' engines '* ]] || run_tests 'tests of the stores' --test stores
+    run_tests "integration tests of ${modules[*]%::}" --test hosts -- "${modules[@]}"
 }
 
 named() {
     build || return
-    integration_tests "tests named $*" --tests --test hosts --test stores -- "$@"
+    # Beside `--tests`, Cargo ignores `--test NAME`.
+    run_tests "unit tests named $*" --tests -- "$@"
+    run_tests "integration tests named $*" --test hosts --test stores -- "$@"
     grep -q ' running [1-9]' "$log" || step "no test has '$*' in its name" false
 }
 
