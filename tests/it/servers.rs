@@ -9,5 +9,6 @@ mod kills;
 mod lab;
 mod life;
 mod safety;
+mod telephone;
 
 pub(crate) use self::lab::Lab;

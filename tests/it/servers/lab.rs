@@ -30,11 +30,15 @@ pub(crate) struct Lab {
 impl Lab {
     /// Hosts with bridges and no engine service; `None` without root.
     pub(super) fn bare(test: &str) -> Option<Self> {
+        Self::bare_with_lease(test, 15)
+    }
+
+    pub(super) fn bare_with_lease(test: &str, seconds: u32) -> Option<Self> {
         may_make_namespaces(test).then(|| {
             let network = Namespaces::create().unwrap();
             Place::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
             let cluster = WireCluster::start_on(network, |configuration| {
-                configuration + "\n[vps]\nlease_seconds = 15\n"
+                format!("{configuration}\n[vps]\nlease_seconds = {seconds}\n")
             });
             Self { cluster, services: Vec::new() }
         })

@@ -1,0 +1,177 @@
+//! A real telephone system is copied, moved and restored while it works: the reference guest of
+//! `tests/guest`. It is reached over the network only, so it may be a container or a machine.
+//!
+//! | variable | |
+//! |---|---|
+//! | `PALISADE_STORE` | `btrfs` (the default), `zfs`, or `qcow2` for a virtual machine |
+//! | `PALISADE_GUEST` | the image, if it is not in `target/tools` |
+//! | `PALISADE_PATIENCE` | multiplies the limit of each wait and the lease, for an emulated host |
+
+mod call;
+mod customer;
+mod database;
+
+use std::env;
+use std::io::Write;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Instant;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Host1, Office};
+
+use self::customer::{Customer, Point};
+use super::Lab;
+use crate::support::{output_of, wait_for};
+
+const TOOLS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools");
+const PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 77, 0, 20));
+
+fn patience() -> u32 {
+    env::var("PALISADE_PATIENCE").map_or(1, |text| text.parse().expect("PALISADE_PATIENCE is a number"))
+}
+
+/// Waits as long as the guest may need to boot on a busy machine.
+fn wait(what: &str, reached: impl FnMut() -> bool) {
+    wait_for(3 * patience(), what, reached);
+}
+
+/// What differs between the stores.
+struct Store {
+    pool: &'static str,
+    image: &'static str,
+    is_machine: bool,
+    needs_zfs_fuse: bool,
+}
+
+impl Store {
+    fn chosen() -> Self {
+        let btrfs =
+            Self { pool: "--loop 3G", image: "reference-guest", is_machine: false, needs_zfs_fuse: false };
+        match env::var("PALISADE_STORE").as_deref().unwrap_or("btrfs") {
+            "btrfs" => btrfs,
+            "zfs" => {
+                let needs_zfs_fuse = !Path::new("/sys/module/zfs").exists();
+                Self { pool: "--loop 3G --kind zfs", needs_zfs_fuse, ..btrfs }
+            }
+            "qcow2" => Self { pool: "--kind qcow2", image: "reference-machine", is_machine: true, ..btrfs },
+            other => panic!("PALISADE_STORE: '{other}' is not btrfs, zfs or qcow2"),
+        }
+    }
+
+    fn image(&self) -> PathBuf {
+        let path =
+            env::var_os("PALISADE_GUEST").map_or_else(|| Path::new(TOOLS).join(self.image), Into::into);
+        path.canonicalize().unwrap_or_else(|error| {
+            let goal = if self.is_machine { "hosting" } else { "test" };
+            panic!("{}: {error}; `scripts/setup.sh {goal}` builds it", path.display())
+        })
+    }
+}
+
+#[test]
+fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
+    let test = "a_telephone_system_is_copied_moved_and_restored_and_loses_nothing";
+    let Some(mut lab) = Lab::bare_with_lease(test, (60 * patience()).min(3_600)) else { return };
+    let store = Store::chosen();
+    for place in Place::HOSTS {
+        lab.start_service(place, store.needs_zfs_fuse);
+        lab.run_at(place, &format!("storage init {}", store.pool));
+    }
+    lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+    create(&lab, &store);
+    let office = lab.cluster.network.door(Office).unwrap();
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            office.enter().unwrap();
+            let mut customer = Customer::arrive();
+            replicate(&lab, &mut customer);
+            let backup = back_up(&lab, &mut customer);
+            relocate(&lab, &mut customer, "vps move pbx --to host3", "full");
+            take_over(&lab, &mut customer);
+            relocate(&lab, &mut customer, "vps failback pbx", "incremental");
+            act(&lab, "vps delete pbx");
+            act(&lab, "backup restore pbx");
+            customer.continues_from(backup);
+        });
+    });
+}
+
+fn create(lab: &Lab, store: &Store) {
+    let how = if store.is_machine { "--engine qemu --allow-emulation" } else { "--root-password-stdin" };
+    let grace = (120 * patience()).min(600);
+    let mut command =
+        lab.command(Host1, &format!("vps create pbx --address {PBX} --memory 512M --grace {grace} {how}"));
+    command.arg("--image").arg(store.image());
+    let (password, mut typed) = std::io::pipe().unwrap();
+    typed.write_all(b"Vb7-kq2-Lm9x\n").unwrap();
+    drop(typed);
+    output_of(command.stdin(password));
+}
+
+/// Runs a command, and returns the tasks that it has caused. None may have needed a second attempt,
+/// or another base than the newest.
+fn act(lab: &Lab, line: &str) -> Vec<Value> {
+    let before: Vec<Value> = lab.rows("tasks --limit 200").iter().map(|task| task["id"].clone()).collect();
+    let start = Instant::now();
+    lab.run(line);
+    println!("{:6.1} s  {line}", start.elapsed().as_secs_f32());
+    let mut tasks = lab.rows("tasks --limit 200");
+    tasks.retain(|task| !before.contains(&task["id"]));
+    for task in &tasks {
+        assert!(task["attempt"] == 1 && task["fallback_reason"].is_null(), "`palisade {line}`: {task}");
+    }
+    tasks
+}
+
+/// Runs a command that copies the server once, and returns that task.
+fn copy(lab: &Lab, line: &str) -> Value {
+    let mut copies = act(lab, line);
+    copies.retain(|task| task["sync"].is_string());
+    assert_eq!(copies.len(), 1, "`palisade {line}`: {copies:?}");
+    copies.remove(0)
+}
+
+fn replicate(lab: &Lab, customer: &mut Customer) {
+    // Paused, so that no slot falls into the test.
+    lab.run("replication add offsite --to host2 --every 24h --vps pbx --no-measure");
+    lab.run("replication pause offsite");
+    for sync in ["full", "incremental", "incremental", "incremental", "incremental"] {
+        assert_eq!(copy(lab, "replication run offsite")["sync"], sync);
+        customer.has_noticed_nothing();
+    }
+}
+
+/// The dataset is beside the replicas, so that the third host stays without a copy.
+fn back_up(lab: &Lab, customer: &mut Customer) -> Point {
+    lab.run("backup dataset add vault --host host2 --keep-last 1");
+    lab.run("backup job add nightly --dataset vault --every 24h --vps pbx");
+    lab.run("backup job pause nightly");
+    copy(lab, "backup job run nightly");
+    customer.has_noticed_nothing();
+    let point =
+        customer.works_during(|| assert_eq!(copy(lab, "backup job run nightly")["sync"], "incremental"));
+    let backups = lab.rows("backup list --dataset vault");
+    let newest = backups.iter().max_by_key(|backup| backup["taken_at"].as_str()).unwrap();
+    let checks = act(lab, &format!("backup check {}", newest["id"].as_str().unwrap()));
+    assert!(checks.iter().any(|task| task["answers_sip"] == true), "{checks:?}");
+    customer.has_noticed_nothing();
+    point
+}
+
+/// Brings the server to the third host.
+fn relocate(lab: &Lab, customer: &mut Customer, line: &str, sync: &str) {
+    customer.loses_no_row_in(|| {
+        let task = copy(lab, line);
+        assert!(task["sync"] == sync && task["stop"]["graceful"] == true, "`palisade {line}`: {task}");
+    });
+    assert_eq!(lab.vps("pbx")["host"]["name"], "host3");
+}
+
+fn take_over(lab: &Lab, customer: &mut Customer) {
+    let point = customer.works_during(|| drop(copy(lab, "replication run offsite")));
+    act(lab, "vps takeover pbx --to host2");
+    customer.continues_from(point);
+    assert_eq!(lab.vps("pbx")["host"]["name"], "host2");
+}

@@ -1,0 +1,183 @@
+//! A call to the guest's echo, with RTP in both directions.
+
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::thread;
+use std::time::Duration;
+
+use sip::builder::Request;
+use sip::digest;
+use traffic::dice::Dice;
+use traffic::namespaces::Place::Office;
+use traffic::registrar::password_of;
+use traffic::stop::Stop;
+
+use super::{PBX, wait};
+
+const ECHO: &str = "600";
+/// A request is repeated after this silence.
+const REPEAT: Duration = Duration::from_millis(500);
+/// One packet has 20 ms of G.711.
+const FRAME: Duration = Duration::from_millis(20);
+const SAMPLES: u32 = 160;
+const RTP_HEADER_BYTES: usize = 12;
+/// So many packets make an echo.
+const AUDIBLE: u32 = 15;
+
+/// Distinguishes the calls of a test.
+static CALLS: AtomicU32 = AtomicU32::new(0);
+
+/// Dropping it ends the sound, and tells the guest nothing.
+pub(super) struct Call {
+    dialog: Dialog,
+    sound: Arc<Sound>,
+}
+
+#[derive(Default)]
+struct Sound {
+    /// Packets that came back as they were sent.
+    echoed: AtomicU32,
+    garbled: AtomicU32,
+    stop: Stop,
+}
+
+struct Dialog {
+    socket: UdpSocket,
+    account: String,
+    id: String,
+    /// The header To, with the guest's tag once it has answered.
+    to: String,
+    cseq: u32,
+}
+
+impl Call {
+    pub(super) fn to_the_echo(account: u32) -> Self {
+        let bind = || UdpSocket::bind((Office.ipv4().unwrap(), 0)).unwrap();
+        let (socket, media) = (bind(), bind());
+        socket.connect((PBX, 5060)).unwrap();
+        socket.set_read_timeout(Some(REPEAT)).unwrap();
+        let id = format!("call-{}", CALLS.fetch_add(1, SeqCst));
+        let mut dialog = Dialog { socket, account: account.to_string(), id, to: String::new(), cseq: 0 };
+        media.connect((PBX, dialog.invite(media.local_addr().unwrap()))).unwrap();
+        media.set_nonblocking(true).unwrap();
+        let sound = Arc::new(Sound::default());
+        let speaking = Arc::clone(&sound);
+        thread::spawn(move || speaking.speak(&media));
+        Self { dialog, sound }
+    }
+
+    pub(super) fn hears_its_echo(&self) {
+        let before = self.sound.echoed.load(SeqCst);
+        wait("the call hears its echo", || before + AUDIBLE <= self.sound.echoed.load(SeqCst));
+        assert_eq!(self.sound.garbled.load(SeqCst), 0, "packets came back changed");
+    }
+
+    pub(super) fn hang_up(mut self) {
+        let answer = self.dialog.ask("BYE", |request| request);
+        assert_eq!(sip::parse(&answer).unwrap().status(), Some(200), "{}", String::from_utf8_lossy(&answer));
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.sound.stop.end();
+    }
+}
+
+impl Sound {
+    fn speak(&self, media: &UdpSocket) {
+        let mut heard = [0; 2_048];
+        for number in (0..u32::MAX / SAMPLES).take_while(|_| !self.stop.wait(FRAME)) {
+            // Version 2, PCMU, the sequence number, the time, and a source.
+            let header =
+                [[0x80, 0, (number >> 8) as u8, number as u8], (number * SAMPLES).to_be_bytes(), *b"echo"];
+            let _lost = media.send(&[header.concat(), samples(number.to_be_bytes())].concat());
+            while let Ok(length) = media.recv(&mut heard) {
+                let echo = &heard[RTP_HEADER_BYTES..length];
+                let is_ours = echo.first_chunk().is_some_and(|number| echo == samples(*number));
+                if is_ours { &self.echoed } else { &self.garbled }.fetch_add(1, SeqCst);
+            }
+        }
+    }
+}
+
+/// The number of a packet, and noise that follows from it.
+fn samples(number: [u8; 4]) -> Vec<u8> {
+    let mut dice = Dice::new(u32::from_be_bytes(number).into());
+    let noise = std::iter::repeat_with(|| dice.roll() as u8);
+    number.into_iter().chain(noise).take(SAMPLES as usize).collect()
+}
+
+impl Dialog {
+    /// Sets the call up, and returns the guest's port for RTP.
+    fn invite(&mut self, media: SocketAddr) -> u16 {
+        let (address, port) = (media.ip(), media.port());
+        let offer = format!(
+            "v=0\r\no=- 1 1 IN IP4 {address}\r\ns=-\r\nc=IN IP4 {address}\r\nt=0 0\r\nm=audio {port} RTP/AVP 0\r\n"
+        );
+        let with_offer = |request: Request| request.header("Content-Type", "application/sdp").body(&offer);
+        let refusal = self.ask("INVITE", with_offer);
+        let answer = digest::Answer {
+            username: &self.account,
+            password: &password_of(&self.account),
+            method: "INVITE",
+            uri: &uri(),
+            nc: 1,
+            cnonce: &self.id,
+        };
+        let proof =
+            sip::parse(&refusal).unwrap().challenge().map(|asked| digest::authorization(&asked, &answer));
+        let proof = proof.unwrap_or_else(|| panic!("no challenge: {}", String::from_utf8_lossy(&refusal)));
+        let answer = self.ask("INVITE", |request| with_offer(request).header("Authorization", &proof));
+        let answer = String::from_utf8(answer).unwrap();
+        let port = answer.split_once("m=audio ").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+        port.unwrap_or_else(|| panic!("the call was not answered: {answer}"))
+    }
+
+    /// Sends a request until it has a final answer, and acknowledges that of an INVITE.
+    fn ask(&mut self, method: &str, finish: impl Fn(Request) -> Request) -> Vec<u8> {
+        self.cseq += 1;
+        if method == "INVITE" {
+            self.to = format!("<{}>", uri());
+        }
+        let branch = format!("z9hG4bK-{}-{}", self.id, self.cseq);
+        let request = finish(self.request(method, &branch)).build();
+        let (mut heard, mut answer, mut is_due) = ([0; 4_096], Vec::new(), true);
+        wait(&format!("{method} is answered"), || {
+            if is_due {
+                let _lost = self.socket.send(&request);
+            }
+            answer =
+                self.socket.recv(&mut heard).map_or_else(|_| Vec::new(), |length| heard[..length].to_vec());
+            is_due = answer.is_empty();
+            sip::parse(&answer).is_ok_and(|message| {
+                message.branch() == Some(branch.as_bytes()) && Some(200) <= message.status()
+            })
+        });
+        if method == "INVITE" {
+            let message = sip::parse(&answer).unwrap();
+            self.to += &format!(";tag={}", String::from_utf8_lossy(message.to().unwrap().tag().unwrap()));
+            // Only the ACK of a refusal belongs to the transaction of its INVITE.
+            let branch = if message.status() == Some(200) { format!("{branch}-ack") } else { branch };
+            self.socket.send(&self.request("ACK", &branch).build()).unwrap();
+        }
+        answer
+    }
+
+    fn request(&self, method: &str, branch: &str) -> Request {
+        let (Self { account, id, to, cseq, .. }, local) = (self, self.socket.local_addr().unwrap());
+        Request::new(method, &uri())
+            .header("Via", format!("SIP/2.0/UDP {local};branch={branch};rport"))
+            .header("Max-Forwards", "70")
+            .header("From", format!("<sip:{account}@{PBX}>;tag={id}"))
+            .header("To", to)
+            .header("Call-ID", id)
+            .header("CSeq", format!("{cseq} {method}"))
+            .header("Contact", format!("<sip:{account}@{local}>"))
+    }
+}
+
+fn uri() -> String {
+    format!("sip:{ECHO}@{PBX}")
+}

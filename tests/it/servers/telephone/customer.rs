@@ -1,0 +1,168 @@
+//! The customer of the telephone system: phones that register, a call, and rows that must stay.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
+
+use traffic::namespaces::Place::Office;
+use traffic::phones::office::{self, OfficeOptions};
+use traffic::stop::Stop;
+
+use super::call::Call;
+use super::database::{self, Database};
+use super::{PBX, wait};
+
+/// The first of them makes the long calls, the second the short ones.
+const ACCOUNTS: [u32; 3] = [100, 101, 102];
+/// New rows and new call records that show that the guest works.
+const PROGRESS: usize = 3;
+
+type Rows = BTreeSet<String>;
+
+/// What a copy must have, and what it cannot have.
+pub(super) struct Point {
+    before: Rows,
+    after: Rows,
+}
+
+/// Its threads are in the namespace of the thread that makes it, and end when it is dropped.
+pub(super) struct Customer {
+    /// The successful registrations of each phone.
+    registrations: [Arc<AtomicU64>; 3],
+    phones: [Stop; 3],
+    writer: Stop,
+    /// The rows that the database has acknowledged to the writer.
+    acknowledged: mpsc::Receiver<String>,
+    /// The rows and call records that the database must have.
+    owed: Rows,
+    call: Option<Call>,
+}
+
+impl Customer {
+    /// Returns when the guest has booted and serves a call.
+    pub(super) fn arrive() -> Self {
+        let (registrations, phones) = (<[Arc<AtomicU64>; 3]>::default(), <[Stop; 3]>::default());
+        for ((account, count), stop) in ACCOUNTS.into_iter().zip(registrations.clone()).zip(phones.clone()) {
+            thread::spawn(move || {
+                office::run(&phone(account), &stop, |figures| {
+                    count.store(figures.sum.successes, Ordering::SeqCst)
+                })
+            });
+        }
+        let (writer, (acknowledge, acknowledged)) = (Stop::new(), mpsc::channel());
+        let stop = writer.clone();
+        thread::spawn(move || database::write_rows(&stop, &acknowledge));
+        let mut customer =
+            Self { registrations, phones, writer, acknowledged, owed: Rows::new(), call: None };
+        customer.is_served_again();
+        customer
+    }
+
+    /// The same call goes on, the guest writes, and all is there.
+    pub(super) fn has_noticed_nothing(&mut self) {
+        self.call.as_ref().unwrap().hears_its_echo();
+        let rows = self.next_rows();
+        self.owed.extend(rows);
+        let mut database = Database::reach();
+        let records = database.call_records().len();
+        wait("Asterisk writes call records", || records + PROGRESS <= database.call_records().len());
+        self.has_all(&mut database);
+    }
+
+    /// Has the server copied, and returns what the copy holds.
+    pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> Point {
+        self.has_all(&mut Database::reach());
+        let before = self.owed.clone();
+        copy();
+        // The first of these rows may have been on its way while the snapshot was taken.
+        self.has_noticed_nothing();
+        let after = self.next_rows();
+        self.owed.extend(after.clone());
+        Point { before, after }
+    }
+
+    /// Has the server moved. Rows that are acknowledged meanwhile are owed, too.
+    pub(super) fn loses_no_row_in(&mut self, moving: impl FnOnce()) {
+        self.has_all(&mut Database::reach());
+        moving();
+        self.is_served_again();
+    }
+
+    /// The server has started from a copy.
+    pub(super) fn continues_from(&mut self, point: Point) {
+        // The former server has ended, but its last answer may not have been read yet.
+        self.next_rows();
+        self.owed = point.before;
+        self.is_served_again();
+        assert!(self.owed.is_disjoint(&point.after), "the server has rows from after its point");
+    }
+
+    /// After a start: the phones register, and a call is echoed and recorded. Another one goes on.
+    fn is_served_again(&mut self) {
+        self.call = None;
+        let counts = || {
+            self.phones.iter().for_each(Stop::ask_for_report);
+            self.registrations.each_ref().map(|count| count.load(Ordering::SeqCst))
+        };
+        // A count lags until it is asked for, so the first rise may be from before the start.
+        for _ in 0..2 {
+            let before = counts();
+            wait("each phone registers", || counts().iter().zip(before).all(|(now, then)| then < *now));
+        }
+        let mut database = Database::reach();
+        let mut echoes =
+            || database.rows("SELECT id FROM cdr WHERE dst = '600' AND channel LIKE 'PJSIP/101-%'").len();
+        let before = echoes();
+        let call = Call::to_the_echo(ACCOUNTS[1]);
+        call.hears_its_echo();
+        call.hang_up();
+        wait("the call has its record", || before < echoes());
+        self.call = Some(Call::to_the_echo(ACCOUNTS[0]));
+        self.has_noticed_nothing();
+    }
+
+    /// The rows that were acknowledged since the last look, of which some are acknowledged just now.
+    fn next_rows(&self) -> Rows {
+        let mut rows: Rows = self.acknowledged.try_iter().collect();
+        let wanted = rows.len() + PROGRESS;
+        wait("the database takes rows", || {
+            rows.extend(self.acknowledged.try_iter());
+            wanted <= rows.len()
+        });
+        rows
+    }
+
+    /// The tables are whole and have what is owed. What else they have is owed from now on.
+    fn has_all(&mut self, database: &mut Database) {
+        self.owed.extend(self.acknowledged.try_iter());
+        let checked = database.rows("CHECK TABLE cdr, ledger EXTENDED");
+        assert_eq!(checked, ["pbx.cdr check status OK", "pbx.ledger check status OK"]);
+        let stored: Rows = database.whole_rows().into_iter().chain(database.call_records()).collect();
+        let lost: Vec<&String> = self.owed.difference(&stored).collect();
+        assert!(lost.is_empty(), "{} of {} rows are lost: {lost:?}", lost.len(), self.owed.len());
+        self.owed = stored;
+    }
+}
+
+impl Drop for Customer {
+    fn drop(&mut self) {
+        self.phones.iter().chain([&self.writer]).for_each(Stop::end);
+    }
+}
+
+fn phone(account: u32) -> OfficeOptions {
+    OfficeOptions {
+        address: Office.ipv4().unwrap().into(),
+        first_port: 0,
+        phones: 1,
+        first_account: account,
+        domain: PBX.to_string(),
+        registrar: SocketAddr::new(PBX, 5060),
+        interval: Duration::from_secs(1),
+        keep_alive: None,
+        spread: Duration::ZERO,
+    }
+}
