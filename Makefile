@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -13,6 +13,7 @@ help:
 	@echo 'make build    the binary, optimised: target/release/palisade'
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
+	@echo 'make test-hosting  copies, moves and restores a telephone system on every store (as root)'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make check    formatting, linters and advisories, without any test'
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
@@ -54,6 +55,11 @@ measured:
 deb release: build
 	scripts/setup.sh package
 	scripts/package.sh $@ target/release/palisade
+
+# Needs root. ROWS='zfs-fuse qemu-10' chooses among the rows of the script.
+test-hosting: setup-test
+	scripts/setup.sh hosting
+	scripts/test-hosting.sh $(ROWS)
 
 # Needs root. TEST_PACKAGE='--suite bookworm' passes options; `tests/package/run.py --help` lists them.
 test-package: release

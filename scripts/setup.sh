@@ -96,23 +96,39 @@ need_guest_kernel() {
     rm -rf $folder/package
 }
 
-# QEMU 10, as Debian 13 has it, for scripts/with-qemu-10.sh. It is unpacked from the backports for Debian 12, with the
-# libraries that this machine lacks. Nothing is installed, and apt's own lists stay as they are.
+# Unpacks packages from the backports for Debian 12 into a folder, with the libraries that this machine lacks.
+# Nothing is installed, and apt's own lists stay as they are.
+unpack_backports() {
+    local root=$1 apt=$1.apt options package
+    shift
+    rm -rf "$root" "$apt"
+    mkdir -p "$apt"/{lists/partial,archives/partial,root}
+    printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian %s main\n' \
+        bookworm bookworm-backports >"$apt/sources.list"
+    options=(-qq -o "Dir::Etc::SourceList=$apt/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$apt"
+        -o "Dir::State::Lists=$apt/lists" -o Debug::NoLocking=true -o "APT::Sandbox::User=$(id -un)")
+    apt-get "${options[@]}" update
+    apt-get "${options[@]}" install -y --download-only --reinstall --no-install-recommends -t bookworm-backports "$@" >/dev/null
+    for package in "$apt"/archives/*.deb; do dpkg -x "$package" "$apt/root"; done
+    mv "$apt/root" "$root"
+    rm -rf "$apt"
+}
+
+# btrfs-progs as Debian 13 has them.
+need_btrfs_progs_6_14() {
+    local folder=$PWD/target/tools/btrfs-progs-6.14
+    [ -x "$folder/bin/btrfs" ] && return
+    say "fetching btrfs-progs 6.14 from bookworm-backports into target/tools/btrfs-progs-6.14"
+    unpack_backports "$folder" btrfs-progs
+}
+
+# QEMU 10, as Debian 13 has it, for scripts/with-qemu-10.sh.
 need_qemu_10() {
-    local folder=$PWD/target/tools/qemu-10 options package program
+    local folder=$PWD/target/tools/qemu-10 program
     [ -x "$folder/bin/qemu-system-x86_64" ] && return
     say "fetching QEMU 10 (about 25 MB) from bookworm-backports into target/tools/qemu-10"
-    rm -rf "$folder"
-    mkdir -p "$folder"/{apt/lists/partial,apt/archives/partial,root,bin}
-    printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian %s main\n' \
-        bookworm bookworm-backports >"$folder/apt/sources.list"
-    options=(-qq -o "Dir::Etc::SourceList=$folder/apt/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$folder/apt"
-        -o "Dir::State::Lists=$folder/apt/lists" -o Debug::NoLocking=true -o "APT::Sandbox::User=$(id -un)")
-    apt-get "${options[@]}" update
-    apt-get "${options[@]}" install -y --download-only --reinstall --no-install-recommends -t bookworm-backports \
-        qemu-system-x86 qemu-system-common qemu-system-data qemu-utils seabios >/dev/null
-    for package in "$folder"/apt/archives/*.deb; do dpkg -x "$package" "$folder/root"; done
-    rm -rf "$folder/apt"
+    unpack_backports "$folder/root" qemu-system-x86 qemu-system-common qemu-system-data qemu-utils seabios
+    mkdir -p "$folder/bin"
     # QEMU finds its modules beside itself, but not its firmware.
     for program in qemu-img qemu-io qemu-system-x86_64; do
         cat >"$folder/bin/$program" <<'WRAPPER'
@@ -149,6 +165,10 @@ test)
     need_packages prometheus
     # The engines and stores of virtual servers.
     need_packages lxc busybox-static btrfs-progs zfs-fuse qemu-system-x86 qemu-utils cpio xz-utils
+    need_packages mmdebstrap debian-archive-keyring
+    # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
+    { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &
+    guest=$!
     need_guest_kernel
     need_modules api/console
     need_modules tests/console
@@ -156,12 +176,16 @@ test)
     need_python_tool schemathesis 4.32.5
     need_python_tool aiosmtpd 1.4.6
     need_linters
+    wait $guest
     ;;
 check)
     need_linters
     ;;
 hosting)
+    need_packages e2fsprogs
+    need_btrfs_progs_6_14
     need_qemu_10
+    tests/guest/machine.sh
     ;;
 package)
     need_packages dpkg-dev xz-utils

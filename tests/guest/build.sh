@@ -28,7 +28,7 @@ install_packages() {
     rm -rf $packages
     mkdir $packages
     for suite in "${suites[@]}"; do
-        say "building the reference guest from Debian $suite (about 90 MB to fetch)"
+        say "building the reference guest from Debian $suite (about 60 MB to fetch)"
         if tests/guest/packages.sh "$suite" $packages/root.tar >"$packages/$suite.log" 2>&1; then
             echo "$suite" >$packages/suite
             digest <$packages/root.tar >$packages/digest
@@ -59,6 +59,8 @@ write_layout() {
 }
 
 mkdir -p target/tools
+exec 9>$layout.lock
+flock 9
 recipe=$(digest <tests/guest/packages.sh)
 if [ "$(cat $packages/recipe 2>/dev/null)" != "$recipe" ]; then
     install_packages

@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# Tests of virtual servers that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
+# Each row copies, moves and restores the reference guest on one store, with one version of its tools.
+# PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+
+rows=(btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
+tools=$PWD/target/tools
+# The exit code of a row that cannot run here; its last line says why.
+not_run=77
+
+# needs VERSION COMMAND...: a row stands for one version, whatever this machine has.
+needs() {
+    local found
+    found=$("${@:2}" 2>&1 | sed -n 1p)
+    [[ "$found." == *[\ v]"$1".* ]] && return
+    echo "it needs version $1, and '${*:2}' says: $found"
+    exit $not_run
+}
+
+# telephone STORE [WRAPPER]
+telephone() {
+    PALISADE_STORE=$1 "${@:2}" "$PALISADE_TESTS" servers::telephone:: --nocapture 2>&1 | tee "$TMPDIR/test.log" || return 1
+    grep -q '^test result: ok. [1-9]' "$TMPDIR/test.log" || return 1
+    ! grep '^NOT RUN' "$TMPDIR/test.log" || return $not_run
+}
+
+row() {
+    case $1 in
+    btrfs-6.2)
+        needs 6.2 btrfs --version
+        telephone btrfs
+        ;;
+    btrfs-6.14)
+        PATH=$tools/btrfs-progs-6.14/bin:$tools/btrfs-progs-6.14/sbin:$PATH
+        needs 6.14 btrfs --version
+        telephone btrfs
+        ;;
+    zfs-fuse)
+        [ ! -e /sys/module/zfs ] || { echo "this kernel has OpenZFS, which the test would use"; return $not_run; }
+        PALISADE_PATIENCE=3 telephone zfs
+        ;;
+    openzfs)
+        tests/systems/run.py telephone --palisade "$PALISADE_BINARY" --hosts "$PALISADE_TESTS"
+        ;;
+    qemu-7.2)
+        needs 7.2 qemu-system-x86_64 --version
+        PALISADE_PATIENCE=3 telephone qcow2
+        ;;
+    qemu-10)
+        needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
+        PALISADE_PATIENCE=3 telephone qcow2 scripts/with-qemu-10.sh
+        ;;
+    esac
+}
+
+for name in "$@"; do
+    [[ " ${rows[*]} " == *" $name "* ]] || { echo "'$name' is no row; there are ${rows[*]}" >&2; exit 2; }
+done
+[ $# -gt 0 ] || set -- "${rows[@]}"
+[ "$(id -u)" -eq 0 ] || { echo "no row can run without root" >&2; exit 1; }
+
+if [ -z "${PALISADE_BINARY:-}" ]; then
+    make --no-print-directory fast || exit
+    PALISADE_BINARY=$PWD/target/fast/palisade
+fi
+if [ -z "${PALISADE_TESTS:-}" ]; then
+    PALISADE_TESTS=$(PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 \
+        scripts/cargo.sh test --locked --workspace --test hosts --no-run --message-format=json-render-diagnostics |
+        sed -n 's/.*"executable":"\([^"]*\/hosts-[^"]*\)".*/\1/p') || exit
+fi
+TMPDIR=$(mktemp -d -t hosting-XXXXXX) && chmod 1777 "$TMPDIR" || exit
+trap 'rm -rf --one-file-system "$TMPDIR"' EXIT
+export TMPDIR PALISADE_BINARY
+
+results=() passed=0 failed=0 left=0
+for name in "$@"; do
+    printf '\n== %s\n' "$name"
+    started=$SECONDS
+    row "$name" 2>&1 | tee "$TMPDIR/row.log"
+    case $? in
+    0) result="passed in $((SECONDS - started)) s" passed=$((passed + 1)) ;;
+    "$not_run") result="NOT RUN: $(tail -n 1 "$TMPDIR/row.log")" left=$((left + 1)) ;;
+    *) result="FAILED after $((SECONDS - started)) s" failed=$((failed + 1)) ;;
+    esac
+    results+=("$name" "$result")
+done
+echo
+printf '%-11s %s\n' "${results[@]}"
+printf '\n%d passed, %d failed, %d not run\n' $passed $failed $left
+[ $passed -eq $# ]
