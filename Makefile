@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package test-systems check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -15,6 +15,7 @@ help:
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
 	@echo 'make test-hosting  copies, moves and restores a telephone system on every store (as root)'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
+	@echo 'make test-systems  Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot (as root)'
 	@echo 'make check    formatting, linters and advisories, without any test'
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
 	@echo 'make chaos    70 pauses, partitions and losses;  make powercuts    20 machines without power, in QEMU;  make diskfull    3 full disks'
@@ -65,6 +66,11 @@ test-hosting: setup-test
 test-package: release
 	scripts/packages.sh mmdebstrap debian-archive-keyring python3 procps openssl
 	tests/package/run.py --dist target/dist $(TEST_PACKAGE)
+
+# Needs root. TEST_SYSTEMS='stores --only zfs' chooses steps; `tests/systems/run.py --help` lists them.
+test-systems: setup-test fast
+	scripts/packages.sh mmdebstrap debian-archive-keyring e2fsprogs
+	tests/systems/run.py $(TEST_SYSTEMS)
 
 # In its own profile-independent folder, so that the demo starts what was built from this tree.
 demo: console

@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+"""Tests Palisade on Debian 13 with cgroup v2, AppArmor, LXC 6 and OpenZFS, in an emulated machine. Needs root.
+
+steps, which run in this order:
+  stores, conformance  these tests of src/engines
+  telephone            three hosts replicate, move and restore the reference guest on OpenZFS
+  guest                the packaged units; the reference guest is backed up and restored on btrfs and OpenZFS
+  reboot               after `guest`: pools and servers come back
+"""
+
+import argparse
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from contextlib import nullcontext
+from pathlib import Path
+
+import host
+import machine
+import suites
+
+USUAL = ["stores", "conformance", "guest", "reboot"]
+
+
+def options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("steps", nargs="*", default=USUAL, metavar="STEP", help=f"default: {' '.join(USUAL)}")
+    parser.add_argument("--palisade", type=Path, default=machine.SOURCE / "target/fast/palisade", help="the program")
+    parser.add_argument("--guest", type=Path, default=machine.SOURCE / "target/tools/reference-guest", help="its image")
+    parser.add_argument("--hosts", type=Path, help="the test program `hosts`, if it is built already")
+    parser.add_argument("--only", action="append", default=[], metavar="WORD", help="only tests with this word")
+    parser.add_argument("--keep", action="store_true", help="keep the machine running afterwards, until Ctrl-C")
+    parser.add_argument("--attach", action="store_true", help="use the machine that --keep keeps")
+    parser.add_argument("--sh", metavar="SCRIPT", help="only run this in the machine that --keep keeps")
+    return parser.parse_args()
+
+
+def check_system() -> None:
+    """Prints the versions, and fails unless the machine is what the test stands for."""
+    print(machine.sh("""
+        [ "$(stat -fc %T /sys/fs/cgroup)" = cgroup2fs ]
+        grep -q lxc /sys/kernel/security/apparmor/profiles
+        modprobe zfs
+        echo "Linux $(uname -r), OpenZFS $(cat /sys/module/zfs/version), LXC $(lxc-start --version), $(btrfs --version | sed 1q)"
+    """), flush=True)
+
+
+def has_passed(name: str, step: Callable[[], None]) -> bool:
+    start = time.monotonic()
+    try:
+        step()
+    except machine.Failure as failure:
+        log = machine.attempt("journalctl --boot --lines 30 --no-pager --unit 'palisade*' --quiet")[1]
+        print(f"{name}: FAILED: {failure}\n{log}", flush=True)
+        return False
+    print(f"{name}: passed in {time.monotonic() - start:.0f} s", flush=True)
+    return True
+
+
+def main() -> int:
+    given = options()
+    if given.sh:
+        code, output = machine.attempt(given.sh, way="visitor")
+        print(output, end="")
+        return code
+    steps: dict[str, Callable[[], None]] = {
+        "stores": lambda: suites.engines("stores", given.only),
+        "conformance": lambda: suites.engines("conformance", given.only),
+        "telephone": lambda: suites.telephone(given.palisade, given.guest, given.hosts),
+        "guest": lambda: host.guest(given.palisade, given.guest),
+        "reboot": host.reboot,
+    }
+    for name in set(given.steps) - set(steps):
+        sys.exit(f"'{name}' is not a step; use {', '.join(steps)}")
+    if "reboot" in given.steps and "guest" not in given.steps and not given.attach:
+        sys.exit("the step reboot needs the servers of the step guest; name both")
+    subprocess.run([machine.HERE / "build.sh", machine.BUILT], check=True)
+    with nullcontext() if given.attach else machine.booted():
+        results = [has_passed("system", check_system)]
+        results += [has_passed(name, step) for name, step in steps.items() if name in given.steps]
+        if given.keep:
+            print("the machine runs on; use --attach or --sh, and end it with Ctrl-C", flush=True)
+            signal.pause()
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
