@@ -116,7 +116,8 @@ impl VpsEngine for Lxc {
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
             return store.snapshot(place.vps, point, None, work);
         };
-        // Most of a snapshot's time goes into writing what is cached, and calls can go on meanwhile.
+        // Most of a snapshot's time goes into writing what is cached, and calls can go on
+        // meanwhile.
         if let Some(volume) = store.volume(place.vps)? {
             File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
         }

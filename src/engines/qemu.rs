@@ -69,11 +69,14 @@ impl VpsEngine for Qemu {
     ) -> Result<Box<dyn Guest>, Problem> {
         let mut command = command(place, definition, volume)?;
         self.clean_up(place);
-        if let Some(Card { bridge: Some(bridge), .. }) = &definition.card {
+        let bridge = definition.card.as_ref().and_then(|card| card.bridge.as_deref());
+        if let Some(bridge) = bridge {
             // Plugged in before the start, so that a killed service leaves no machine without it.
             make_port(place, bridge).inspect_err(|_| self.clean_up(place))?;
         }
         program::run(&mut command, &Work::default()).inspect_err(|_| self.clean_up(place))?;
+        // udev may have given the new port an address of its own choice meanwhile.
+        let _shown_as_impaired = bridge.map(|bridge| plug(place, bridge));
         self.find(place).ok_or_else(|| failed("QEMU ended at once"))
     }
 
@@ -114,6 +117,10 @@ fn tap(place: &Place) -> String {
 fn make_port(place: &Place, bridge: &str) -> Result<(), Problem> {
     std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
     network::ip(&format!("tuntap add dev {} mode tap", tap(place)))?;
+    plug(place, bridge)
+}
+
+fn plug(place: &Place, bridge: &str) -> Result<(), Problem> {
     let links = netlink::links().doing("look for the machine's port")?;
     let port = ports::named(&links, &tap(place)).ok_or_else(|| failed("the machine's port has gone"))?;
     ports::plug(&links, port, bridge)

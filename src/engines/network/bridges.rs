@@ -1,5 +1,5 @@
-//! The host's bridges. Only a bridge that Palisade made is ever changed: on any other, the gateway's
-//! address belongs to a router.
+//! The host's bridges. Only a bridge that Palisade made is ever changed: on any other, the
+//! gateway's address belongs to a router.
 
 use std::io;
 use std::net::IpAddr;

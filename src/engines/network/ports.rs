@@ -44,8 +44,8 @@ pub(crate) fn is_plugged(links: &[Link], port: &Link, bridge: Option<&str>) -> b
     port.is_up && master.is_some_and(|master| master.is_up && bridge.is_none_or(|name| master.name == name))
 }
 
-/// Puts a port into a bridge. A bridge takes the lowest MTU and the lowest MAC address of its ports,
-/// so the port first gets the bridge's MTU and an address above those of real cards.
+/// Puts a port into a bridge. A bridge takes the lowest MTU and the lowest MAC address of its
+/// ports, so the port first gets the bridge's MTU and an address above those of real cards.
 pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
     let gone = || missing(format!("the server waits for the bridge {}, which has just gone", quoted(bridge)));
     let mut settings = format!("mtu {}", named(links, bridge).ok_or_else(gone)?.mtu);

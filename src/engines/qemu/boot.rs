@@ -18,7 +18,8 @@ const ACTIVE: u8 = 0x80;
 /// The type of an EFI system partition in an MBR, and in a GPT.
 const MBR_EFI: u8 = 0xef;
 const GPT_EFI: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b";
-/// Pieces of the code that parted and Windows write to any disk. It only starts an active partition.
+/// Pieces of the code that parted and Windows write to any disk. It only starts an active
+/// partition.
 const CHAIN_LOADERS: [&[u8]; 2] = [b"\xfa\xb8\x00\x10\x8e\xd0\xbc\x00\xb0", b"Invalid partition table"];
 
 /// The disk of the draft is known to name no other file.

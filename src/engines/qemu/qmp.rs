@@ -55,8 +55,8 @@ impl Qmp {
         Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
     }
 
-    /// Closes all files that QEMU was handed. Since version 9.1 it keeps them until it ends, and with
-    /// them their room in the pool. A disk that is in use has a descriptor of its own.
+    /// Closes all files that QEMU was handed. Since version 9.1 it keeps them until it ends, and
+    /// with them their room in the pool. A disk that is in use has a descriptor of its own.
     pub(super) fn take_back_files(&mut self) -> Result<(), Problem> {
         let sets = self.ask("query-fdsets", json!({}))?;
         for set in sets.as_array().into_iter().flatten().filter(|set| set.pointer("/fds/0").is_some()) {

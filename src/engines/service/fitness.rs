@@ -99,7 +99,8 @@ fn check_memory(need: u64) -> Result<(), Problem> {
     let zfs = fs::read_to_string("/proc/spl/kstat/zfs/arcstats").unwrap_or_default();
     match available_bytes(&meminfo, &zfs) {
         Some(available) if available < need => Err(missing(format!(
-            "the server has {} of memory, and only {} are available; stop another server, or give this one less",
+            "the server has {} of memory, and only {} are available; \
+             stop another server, or give this one less",
             bytes_in_words(need),
             bytes_in_words(available)
         ))),

@@ -15,8 +15,8 @@ use crate::problem::{Doing, failed, quoted};
 use crate::records;
 use crate::stores::SPARE_BYTES;
 
-/// This file names the bridge of a running server. It is empty if there is none, and during a start.
-/// A server that an earlier version started has no such file.
+/// This file names the bridge of a running server. It is empty if there is none, and during a
+/// start. A server that an earlier version started has no such file.
 const BRIDGE: &str = "bridge";
 
 pub(super) fn note_bridge(place: &Place, card: Option<&Card>) -> Result<(), Problem> {

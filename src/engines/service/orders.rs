@@ -94,7 +94,8 @@ impl Service {
                 return Ok(());
             }
             return Err(invalid(format!(
-                "{vps} has a volume here already, of an earlier epoch or in another pool: {}",
+                "{vps} has a volume here already, of an earlier epoch or in another pool; \
+                 remove {} if it is not needed",
                 folder.display()
             )));
         }

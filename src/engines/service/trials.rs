@@ -100,8 +100,8 @@ fn watch(place: &Place, guest: &dyn Guest, definition: &Definition, work: &Work)
     }
 }
 
-/// How long a server that is known to answer SIP is waited for. On a busy host it starts slowly, and
-/// a good backup must not fail for that.
+/// How long a server that is known to answer SIP is waited for. On a busy host it starts slowly,
+/// and a good backup must not fail for that.
 struct Patience {
     step: Duration,
     steps: u32,

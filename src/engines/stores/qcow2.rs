@@ -75,7 +75,8 @@ impl Qcow2 {
         }
         let (free, need) = (bytes_in_words(free), bytes_in_words(need));
         let detail = format!(
-            "the pool has {free} free, and a snapshot of this disk needs about {need} while it is taken; make room in the pool"
+            "the pool has {free} free, and a snapshot of this disk needs about {need} while it is taken; \
+             make room in the pool"
         );
         Err(Problem::new(ProblemCode::NoSpace, detail))
     }
