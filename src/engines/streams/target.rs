@@ -19,6 +19,10 @@ const ACK_BYTES: u64 = 1 << 20;
 const ACK_TIME: Duration = Duration::from_millis(100);
 /// The spool is read in pieces of this size.
 const PIECE_BYTES: usize = 256 << 10;
+/// After so many bytes, the buffers on the way no longer hide the speed of the link.
+const SAMPLE_BYTES: u64 = 32 << 20;
+/// A link above this speed, a little over 1 Gbit/s, brings bytes again as fast as they are resumed.
+const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
@@ -47,6 +51,8 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
             Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
         }
         result => {
+            // Its pages are freed when it is closed, and the source need not wait for that.
+            let _open = File::open(&spool);
             let _ = fs::remove_file(spool);
             result.and_then(|()| part.line.say(&Message::Committed))
         }
@@ -77,6 +83,7 @@ fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<
         to_replay: hasher.count(),
         // Half of what is left stays for the running servers.
         to_spool: spare / 2,
+        fetched: (0, Duration::ZERO),
         hasher,
         piece: Vec::new(),
         taken: 0,
@@ -113,6 +120,12 @@ fn spare_bytes(part: &Part<'_>, cargo: &Cargo, estimate: u64) -> Result<u64, Pro
     })
 }
 
+/// Whether a spool saves no time. It writes every byte a second time, and to resume, the source
+/// reads all of them again and the store takes all of them again.
+fn is_fast((bytes, waited): (u64, Duration)) -> bool {
+    SAMPLE_BYTES <= bytes && waited.as_secs_f64() < bytes as f64 / FAST_BYTES_A_SECOND as f64
+}
+
 /// The stream as the store reads it: first the spool, then the connection.
 struct Inflow<'a> {
     part: &'a Part<'a>,
@@ -121,6 +134,8 @@ struct Inflow<'a> {
     to_replay: u64,
     /// When this is used up, the spool stays a prefix.
     to_spool: u64,
+    /// The bytes from the connection, and the time spent waiting for them.
+    fetched: (u64, Duration),
     hasher: blake3::Hasher,
     piece: Vec<u8>,
     taken: usize,
@@ -147,7 +162,12 @@ impl Inflow<'_> {
         if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_TIME <= at.elapsed()) {
             self.ack()?;
         }
-        match self.part.line.read(&mut self.piece)? {
+        let (asked, frame) = (Instant::now(), self.part.line.read(&mut self.piece)?);
+        self.fetched = (self.fetched.0 + self.piece.len() as u64, self.fetched.1 + asked.elapsed());
+        if is_fast(self.fetched) {
+            self.to_spool = 0;
+        }
+        match frame {
             (head, None) if self.hasher.update(&self.piece).finalize() == head.hash => {
                 let left = self.to_spool.checked_sub(self.piece.len() as u64);
                 self.to_spool = left.filter(|_| self.spool.write_all(&self.piece).is_ok()).unwrap_or(0);
@@ -200,5 +220,17 @@ impl Incoming for Inflow<'_> {
             return Err(bad_stream("it goes on after its snapshot"));
         }
         self.part.check()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_link_that_has_proved_faster_than_a_gigabit_gets_no_spool() {
+        for (mib, millis, expected) in [(4, 0, false), (64, 5_400, false), (64, 540, false), (64, 54, true)] {
+            assert_eq!(is_fast((mib << 20, Duration::from_millis(millis))), expected, "{mib} in {millis}");
+        }
     }
 }
