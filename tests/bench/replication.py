@@ -1,12 +1,19 @@
 #!/usr/bin/env python3
 """Measures a full copy of a virtual server beside `btrfs send | nc`, and the time of a takeover.
 
-    tests/bench/replication.py --palisade target/release/palisade [--mib 1024] [--rounds 5] [--link 1gbit] [--dir target]
+    tests/bench/replication.py --palisade target/release/palisade [--mib 1024] [--guest LAYOUT] [--rounds 5]
+                               [--link 1gbit] [--dir target]
 
-Needs root. Two hosts run on loopback in namespaces of their own, each with a pool in a loop file. Both
-programs copy the same snapshot between the same pools, in turns. Palisade's time is that of its
-task, which ends when the copy is on the disk; so `nc` is timed with a `sync` of the target, and
-also without. A takeover is timed from its command to the first answer of the registrar. Prints JSON.
+Needs root. Two hosts run on loopback in namespaces of their own, each with a pool in a loop file. One
+server has a large file of random data; with `--guest`, a second one has the many small files of that
+OCI image. Both programs copy each server between the same pools, in turns, and swap their order in
+every round. Each copy reads a new snapshot, of which nothing is cached, and starts when the target
+is empty and both pools are at rest.
+
+Palisade's time is that of its task, which includes the snapshot and ends when the copy is on the
+disk; so `nc` is timed with a `sync` of the target, and also without. The command takes longer than its
+task, since it asks at intervals. A takeover is timed from its command to the first answer of the
+registrar. Prints JSON, with medians, and with the lowest and highest ratio of a round.
 
 With `--link`, all of it is repeated with the hosts at the two ends of a veth pair of that speed, and
 reported beside the figures of loopback. Processor time is that of the whole machine.
@@ -20,8 +27,10 @@ import subprocess
 import sys
 import tempfile
 import time
+from functools import partial
 from pathlib import Path
 from statistics import median
+from typing import Any
 
 from failover import WAIT, Cluster, fail, until
 
@@ -32,8 +41,11 @@ INSIDE = "PALISADE_BENCH_INSIDE"
 PROBE = 0.001
 
 
-def run(*words):
-    return subprocess.run([str(word) for word in words], check=True, capture_output=True, text=True).stdout
+def run(*words, given=""):
+    ended = subprocess.run([str(word) for word in words], input=given, capture_output=True, text=True)
+    if ended.returncode:
+        fail(f"`{' '.join(ended.args)}` has failed: {ended.stderr}")
+    return ended.stdout
 
 
 def timed(work):
@@ -84,8 +96,8 @@ class Hosts(Cluster):
         for folder in self.folders.values():
             run(self.program, "engines", "--stop-servers", "--directory", folder / "data-engines")
 
-    def palisade(self, line, host=1):
-        return run(self.program, *line.split(), "--config", self.folders[host] / "palisade.toml")
+    def palisade(self, line, host=1, given=""):
+        return run(self.program, *line.split(), "--config", self.folders[host] / "palisade.toml", given=given)
 
     def pool(self, host):
         return self.folders[host] / "data-engines/pools/btrfs/mount"
@@ -96,19 +108,47 @@ class Hosts(Cluster):
 
         until("the tasks have ended", is_over, WAIT)
         for host in self.folders:
-            run("btrfs", "subvolume", "sync", self.pool(host))
+            until("the pool is clean", partial(self.is_clean, host), WAIT)
+        os.sync()
 
-    def replicate(self):
-        self.palisade("replication run copy")
+    def is_clean(self, host: int) -> bool:
+        # This wakes the cleaner of deleted subvolumes, which would sleep for up to 30 s.
+        run("btrfs", "filesystem", "sync", self.pool(host))
+        return not run("btrfs", "subvolume", "list", "-d", self.pool(host))
+
+    def volume(self, server: str) -> Path:
+        return Path(self.pool(1), "palisade/volumes", self.ask(1, "GET", f"/vps/{server}")[1]["id"])
+
+    def last_task(self) -> Any:
         return self.ask(1, "GET", "/vps-tasks")[1]["items"][0]
 
+    def forget(self, server: str) -> None:
+        """Removes the job and all copies of a server."""
+        self.palisade("replication remove copy")
+        for point in self.ask(1, "GET", f"/vps/{server}/points")[1]["items"]:
+            self.ask(1, "DELETE", f"/points/{point['id']}")
+        until("the copies are gone", lambda: not any(any(self.pool(n).glob("palisade/points/*")) for n in self.folders), WAIT)
 
-def netcat(hosts, snapshot):
-    """Seconds until the receiver has ended, until its data is on the disk, and of the processor."""
-    target, end = hosts.pool(2), f"127.0.0.2 {PORT + 2}"
+
+def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
+    """One full copy, which is then removed."""
+    hosts.palisade(f"replication add copy --vps {server} --to h2 --every 24h --no-measure")
+    hosts.settle()
+    started, busy = time.monotonic(), busy_seconds()
+    hosts.palisade("replication run copy")
+    command, busy = time.monotonic() - started, busy_seconds() - busy
+    task = hosts.last_task()
+    hosts.forget(server)
+    return {"task": task["duration_ms"] / 1000, "command": command, "busy": busy, "bytes": task["rate"]["bytes"]}
+
+
+def with_netcat(hosts: Hosts, volume: Path) -> dict[str, float]:
+    """The same: seconds until the receiver has ended, until its data is on the disk, and of the processor."""
+    snapshot, target, end = hosts.pool(1) / "plain", hosts.pool(2), f"127.0.0.2 {PORT + 2}"
+    run("btrfs", "subvolume", "snapshot", "-r", volume, snapshot)
     receiver = subprocess.Popen([*hosts.far, "sh", "-c", f"nc -dl {end} | btrfs -q receive {target}"])
     until("nc listens", lambda: run(*hosts.far, "ss", "-Hltn", f"sport = {PORT + 2}"), WAIT)
-    os.sync()
+    hosts.settle()
     started, busy = time.monotonic(), busy_seconds()
     subprocess.run(f"btrfs -q send {snapshot} | nc -N {end}", shell=True, check=True)
     if receiver.wait():
@@ -116,8 +156,28 @@ def netcat(hosts, snapshot):
     received = time.monotonic() - started
     run("sync", "--file-system", target)
     synced, busy = time.monotonic() - started, busy_seconds() - busy
-    run("btrfs", "subvolume", "delete", target / snapshot.name)
-    return received, synced, busy
+    run("btrfs", "subvolume", "delete", snapshot, target / snapshot.name)
+    return {"nc": received, "nc_and_sync": synced, "their_busy": busy}
+
+
+def compare(hosts: Hosts, server: str, rounds: int) -> dict[str, object]:
+    volume = hosts.volume(server)
+    turns = [lambda: with_palisade(hosts, server), lambda: with_netcat(hosts, volume)]
+    rows = []
+    for _ in range(rounds):
+        rows.append(turns[0]() | turns[1]())
+        turns.reverse()
+    middle = {name: median(row[name] for row in rows) for name in rows[0]}
+    ratios = [row["nc_and_sync"] / row["task"] for row in rows]
+    return {
+        "bytes": middle["bytes"],
+        "files": sum(len(names) for _, _, names in os.walk(volume)),
+        "seconds": {name: middle[name] for name in ("task", "command", "nc", "nc_and_sync")},
+        "processor_seconds": {"palisade": middle["busy"], "nc_and_sync": middle["their_busy"]},
+        "speed_of_nc": middle["nc"] / middle["task"],
+        "speed_of_nc_and_sync": middle["nc_and_sync"] / middle["task"],
+        "speed_of_nc_and_sync_range": [min(ratios), max(ratios)],
+    }
 
 
 def first_answer(within=WAIT):
@@ -138,39 +198,30 @@ def first_answer(within=WAIT):
         until("the registrar answers", is_answered, within, pause=0)
 
 
-def measure(hosts, mib, rounds):
-    for host in hosts.folders:
-        hosts.palisade(f"storage init --loop {4 * mib + 1024}M", host)
-    hosts.palisade("network add LAN 10.9.0.0/24")
-    hosts.palisade("vps create pbx --template registrar")
-    volume = next((hosts.pool(1) / "palisade/volumes").iterdir())
-    run("dd", "if=/dev/urandom", f"of={volume}/rootfs/data", "bs=1M", f"count={mib}")
-    ours, theirs, takeovers = [], [], []
+def take_over(hosts: Hosts, rounds: int) -> dict[str, float]:
+    hosts.palisade("replication add copy --vps pbx --to h2 --every 24h --no-measure")
+    hosts.palisade("replication run copy")
+    hosts.palisade("replication run copy")
+    idle, takeovers = hosts.last_task()["rate"]["bytes"], []
     for _ in range(rounds):
-        hosts.palisade("replication add copy --to h2 --every 24h --no-measure")
-        os.sync()
-        busy = busy_seconds()
-        task = hosts.replicate()
-        ours.append((task["duration_ms"] / 1000, busy_seconds() - busy))
-        theirs.append(netcat(hosts, next((hosts.pool(1) / "palisade/points").iterdir())))
-        idle = hosts.replicate()["rate"]["bytes"]
         hosts.palisade("vps stop pbx")
         takeovers.append(timed(lambda: (hosts.palisade("vps takeover pbx --to h2"), first_answer())))
         hosts.palisade("vps failback pbx")
-        hosts.palisade("replication remove copy")
-        for point in hosts.ask(1, "GET", "/vps/pbx/points")[1]["items"]:
-            hosts.ask(1, "DELETE", f"/points/{point['id']}")
-        hosts.settle()
-    (ours, our_busy), (received, synced, their_busy) = map(median, zip(*ours)), map(median, zip(*theirs))
-    return {
-        "bytes": task["rate"]["bytes"],
-        "seconds": {"palisade": ours, "nc": received, "nc_and_sync": synced},
-        "processor_seconds": {"palisade": our_busy, "nc_and_sync": their_busy},
-        "speed_of_nc": received / ours,
-        "speed_of_nc_and_sync": synced / ours,
-        "idle_incremental_bytes": idle,
-        "takeover_seconds": median(takeovers),
-    }
+        hosts.palisade("replication run copy")
+    return {"idle_incremental_bytes": idle, "takeover_seconds": median(takeovers)}
+
+
+def measure(hosts: Hosts, options: argparse.Namespace) -> dict[str, object]:
+    for host in hosts.folders:
+        hosts.palisade(f"storage init --loop {4 * options.mib + 4096}M", host)
+    hosts.palisade("network add LAN 10.9.0.0/24")
+    hosts.palisade("vps create pbx --template registrar")
+    run("dd", "if=/dev/urandom", f"of={hosts.volume('pbx')}/rootfs/data", "bs=1M", f"count={options.mib}")
+    figures: dict[str, object] = {"large_file": compare(hosts, "pbx", options.rounds)}
+    if options.guest:
+        hosts.palisade(f"vps create guest --image {options.guest.resolve()} --no-start --root-password-stdin", given="only a bench")
+        figures["guest"] = compare(hosts, "guest", options.rounds)
+    return figures | take_over(hosts, options.rounds)
 
 
 def alone(parent, *more):
@@ -185,6 +236,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--mib", type=int, default=1024, help="random data in the server")
+    parser.add_argument("--guest", type=Path, help="also copy a server made of this OCI layout")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--link", default="", help="also measure over a link of this speed, such as 1gbit")
     parser.add_argument("--dir", type=Path, default=Path("target"))
@@ -199,7 +251,7 @@ def main():
     hosts = Hosts(options.palisade.resolve(), folder / "hosts", 2, shape(folder, options.link) if options.link else [])
     try:
         hosts.leader()
-        print(json.dumps(measure(hosts, options.mib, options.rounds)))
+        print(json.dumps(measure(hosts, options)))
     finally:
         hosts.end()
 
