@@ -3,15 +3,17 @@
 mod cache;
 mod nested;
 mod stream;
+mod survey;
 
 use std::fs::File;
-use std::io::{self, BufReader, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
+use self::survey::Survey;
 use super::files::{self, failed};
 use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
@@ -21,6 +23,8 @@ use super::{Cargo, CopyDisk, Guid, Inbox, Incoming, Pause, Room, Snapshot, Volum
 const MAGIC: u32 = 0x9123_683e;
 /// Receives into the subvolume `$1`, and reaches nothing else: not by a path, a link or a device.
 const CONFINED: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
+/// The fields of `btrfs subvolume show` lie within so many bytes.
+const SHOWN_BYTES: u64 = 16 << 10;
 /// Actions of `find`.
 const UNLOCK: [&str; 10] = ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
 const DELETE: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
@@ -124,10 +128,14 @@ impl VolumeStore for Btrfs {
         }
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         self.tree.quarantine((vps, point), |folder| {
-            let mut parts = Vec::new();
+            // A running guest can make this walk fail. It is then repeated in the freeze.
+            let (mut survey, mut parts) = (Survey::of(&volume, work).unwrap_or_default(), Vec::new());
             pause(&mut || {
-                parts = nested::capture(&volume, folder, work)?;
-                if parts.is_empty() { freeze(&volume, &path, work) } else { Ok(()) }
+                let paths = std::mem::take(&mut survey).confirm(&volume, work)?;
+                if paths.is_empty() {
+                    return freeze(&volume, &path, work);
+                }
+                nested::capture(&volume, paths, folder, work).map(|captured| parts = captured)
             })?;
             if parts.is_empty() {
                 return Ok(());
@@ -253,7 +261,14 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
 }
 
 fn show(path: &Path) -> Result<Subvolume, Problem> {
-    let text = run(subvolume("show").arg(path), &Work::default())?;
+    // After the fields it looks at all subvolumes of the pool, and fails if a guest has one at a very
+    // long path.
+    let mut output = Vec::new();
+    let ended = program::read_from(subvolume("show").arg(path), &Work::default(), |pipe| {
+        pipe.take(SHOWN_BYTES).read_to_end(&mut output)?;
+        io::copy(pipe, &mut io::sink())
+    });
+    let text = String::from_utf8_lossy(&output);
     let field = |name: &str| text.lines().find_map(|line| line.trim().strip_prefix(name)).map(str::trim);
     let uuid = |name| u128::from_str_radix(&field(name)?.replace('-', ""), 16).ok().map(u128::to_be_bytes);
     let shown = || {
@@ -265,7 +280,9 @@ fn show(path: &Path) -> Result<Subvolume, Problem> {
         })
     };
     shown().ok_or_else(|| {
-        Problem::new(ProblemCode::EngineFailed, format!("btrfs describes no subvolume: {text}"))
+        let unknown =
+            || Problem::new(ProblemCode::EngineFailed, format!("btrfs describes no subvolume: {text}"));
+        ended.err().unwrap_or_else(unknown)
     })
 }
 

@@ -68,17 +68,22 @@ pub(super) fn remove(path: &Path) -> Result<(), Problem> {
 
 /// Fails if something is mounted on a folder or in it: a removal must not reach into that.
 pub(super) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
+    mount_in(folder)?.map_or(Ok(()), |place| {
+        let detail =
+            format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
+        Err(Problem::new(ProblemCode::EngineFailed, detail))
+    })
+}
+
+/// A place at or below a folder on which something is mounted, as the kernel writes it.
+pub(super) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
     let table = read_or_empty(Path::new("/proc/self/mounts"))?;
     let (table, mut own) = (String::from_utf8_lossy(&table), folder.display().to_string());
     for (plain, escaped) in [("\\", r"\134"), (" ", r"\040"), ("\t", r"\011"), ("\n", r"\012")] {
         own = own.replace(plain, escaped);
     }
     let mut places = table.lines().filter_map(|line| line.split(' ').nth(1));
-    places.find(|place| Path::new(place).starts_with(&own)).map_or(Ok(()), |place| {
-        let detail =
-            format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
-        Err(Problem::new(ProblemCode::EngineFailed, detail))
-    })
+    Ok(places.find(|place| Path::new(place).starts_with(&own)).map(str::to_owned))
 }
 
 /// Renames, and writes the new name to the disk.

@@ -4,14 +4,10 @@
 //! Every path here is a guest's. It is opened without following a link, and programs get the
 //! descriptor as their input.
 
-use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::fs::{File, FileTimes};
 use std::io;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::thread;
 
 use log_format::event::{Problem, ProblemCode};
@@ -21,7 +17,7 @@ use super::subvolume;
 use crate::problem::{self, quoted};
 use crate::stores::Work;
 use crate::stores::files::{self, failed};
-use crate::stores::program::{command, run, run_raw};
+use crate::stores::program::{command, run};
 
 /// Maximum subvolumes in one volume.
 const MAX_NESTED: usize = 1_024;
@@ -36,46 +32,38 @@ const PARTS: &str = "parts";
 
 /// A subvolume of a guest.
 pub(super) struct Part {
-    number: u64,
+    number: usize,
     /// From the volume.
     path: PathBuf,
 }
 
-/// Takes snapshots of a volume and of all subvolumes in it, in a new subvolume `folder`. Parents come
-/// before their children. If there are none, nothing is made.
-pub(super) fn capture(volume: &Path, folder: &Path, work: &Work) -> Result<Vec<Part>, Problem> {
-    let top = File::open(volume).map_err(failed("open the volume"))?;
-    let (mut waiting, mut parts) = (children(&top, work)?, Vec::new());
-    if waiting.is_empty() {
-        return Ok(parts);
+/// Takes snapshots of a frozen volume and of the subvolumes at these paths, in a new subvolume
+/// `folder`.
+pub(super) fn capture(
+    volume: &Path,
+    paths: Vec<PathBuf>,
+    folder: &Path,
+    work: &Work,
+) -> Result<Vec<Part>, Problem> {
+    let parts: Vec<_> = paths.into_iter().enumerate().map(|(number, path)| Part { number, path }).collect();
+    if let Some(part) = parts.get(MAX_NESTED) {
+        return Err(
+            part.blame(&problem::invalid(format!("the server has more than {MAX_NESTED} subvolumes")))
+        );
     }
     run(subvolume("create").arg(folder), work)?;
     files::make_folder(&folder.join(PARTS))?;
     run(subvolume("snapshot").arg(volume).arg(folder.join(WHOLE)), work)?;
-    let own = run(inspect("rootid").arg(volume), work)?;
-    let prefix = locate(own.trim(), volume, work)?;
-    let take = |number: u64| {
-        let path = locate(&number.to_string(), volume, work)?;
-        let path =
-            path.strip_prefix(&prefix).map_err(|_| problem::failed("a subvolume has left the volume"))?;
-        let part = Part { number, path: path.to_owned() };
-        part.capture(&top, folder, work).map_err(|problem| part.blame(&problem)).map(|below| (part, below))
-    };
-    while !waiting.is_empty() {
-        let batch = waiting.split_off(waiting.len().saturating_sub(AT_ONCE));
-        let taken: Vec<_> = thread::scope(|scope| {
-            let threads: Vec<_> = batch.into_iter().map(|number| scope.spawn(move || take(number))).collect();
-            threads.into_iter().map(thread::ScopedJoinHandle::join).collect()
-        });
-        for result in taken {
-            let (part, below) = result.map_err(|_| problem::failed("a snapshot's thread has failed"))??;
-            waiting.extend(below);
-            if MAX_NESTED <= parts.len() + waiting.len() {
-                let detail = format!("the server has more than {MAX_NESTED} subvolumes");
-                return Err(part.blame(&problem::invalid(detail)));
-            }
-            parts.push(part);
-        }
+    let top = &File::open(volume).map_err(failed("open the volume"))?;
+    for batch in parts.chunks(AT_ONCE) {
+        thread::scope(|scope| {
+            let threads: Vec<_> =
+                batch.iter().map(|part| scope.spawn(|| part.capture(top, folder, work))).collect();
+            batch.iter().zip(threads).try_for_each(|(part, thread)| {
+                let taken = thread.join().unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
+                taken.map_err(|problem| part.blame(&problem))
+            })
+        })?;
     }
     Ok(parts)
 }
@@ -112,12 +100,9 @@ impl Part {
         folder.join(PARTS).join(self.number.to_string())
     }
 
-    /// Takes its snapshot, and returns the numbers of its children.
-    fn capture(&self, volume: &File, folder: &Path, work: &Work) -> Result<Vec<u64>, Problem> {
+    fn capture(&self, volume: &File, folder: &Path, work: &Work) -> Result<(), Problem> {
         let open = beneath(volume, &self.path).map_err(failed("open it"))?;
-        let below = children(&open, work)?;
-        run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), work)?;
-        Ok(below)
+        run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), work).map(drop)
     }
 
     fn graft(&self, whole: &File, folder: &Path, work: &Work) -> Result<(), Problem> {
@@ -162,25 +147,4 @@ fn beneath(folder: &File, path: &Path) -> io::Result<File> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
     Ok(rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?.into())
-}
-
-fn inspect(verb: &str) -> Command {
-    let mut btrfs = command("btrfs");
-    btrfs.args(["inspect-internal", verb]);
-    btrfs
-}
-
-/// The numbers of the subvolumes whose parent is this one. A name with a line break can add a
-/// number to them, but hide none.
-fn children(parent: &File, work: &Work) -> Result<Vec<u64>, Problem> {
-    let input = parent.try_clone().map_err(failed("open a subvolume"))?;
-    let list = run(subvolume("list").args(["-o", INPUT]).stdin(input), work)?;
-    let number = |line: &str| line.strip_prefix("ID ")?.split_once(" gen ")?.0.parse().ok();
-    Ok(list.lines().filter_map(number).collect::<BTreeSet<_>>().into_iter().collect())
-}
-
-/// The path of a subvolume from the top of the file system that holds `volume`.
-fn locate(number: &str, volume: &Path, work: &Work) -> Result<PathBuf, Problem> {
-    let line = run_raw(inspect("subvolid-resolve").arg(number).arg(volume), work)?;
-    Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).into())
 }

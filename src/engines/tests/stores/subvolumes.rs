@@ -1,9 +1,11 @@
 //! Subvolumes that a guest has made in its volume on btrfs.
 
+use std::cell::RefCell;
 use std::path::Path;
 
 use engines::stores::Work;
-use log_format::event::{PoolSite, StoreKind};
+use log_format::event::StoreKind;
+use log_format::ids::VpsId;
 
 use crate::host::{Host, MIB, VPS, point, shipment};
 use crate::machine::{isolated, sh};
@@ -37,10 +39,16 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
         sh("mkdir /mnt/outside");
         inside(SUBVOLUMES);
         for (number, base) in [(1, None), (2, Some(1)), (3, Some(2))] {
-            let expected = describe(&a.volume());
-            // As soon as it runs again, the guest writes, and makes files beside the copies.
+            let expected = RefCell::new(String::new());
             let pause = |instant: &mut dyn FnMut() -> _| {
+                if number == 2 {
+                    inside(
+                        "mv var/lib var/moved; btrfs subvolume create var/moved/db/late; echo 3 > var/moved/db/late/file",
+                    );
+                }
+                expected.replace(describe(&a.volume()));
                 let result = instant();
+                // As soon as it runs again, the guest writes, and makes files beside the copies.
                 inside(&format!(
                     "echo later >> spool/in/a/mail; for n in $(seq 40); do ln -s $n {number}-$n; done"
                 ));
@@ -49,7 +57,7 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
             a.store.snapshot_paused(VPS, point(number), &pause, &Work::default()).unwrap();
             let sent = a.ship(&b, &shipment(number, base)).await.unwrap();
             assert!(sent.fallback.is_none() && (base.is_none() || sent.rate.bytes < MIB as u64), "{sent:?}");
-            assert_eq!(describe(&b.restore(VPS, number)), expected);
+            assert_eq!(describe(&b.restore(VPS, number)), expected.take());
             b.store.wipe(VPS).unwrap();
         }
         let expected = describe(&a.volume());
@@ -63,14 +71,32 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
 }
 
 #[test]
-fn one_that_cannot_be_copied_fails_the_snapshot_by_its_path() {
+fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
     isolated(async {
-        let host = Host::new("a", StoreKind::Btrfs, &PoolSite::Loop(256 << 20));
+        let (host, b) =
+            (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
         host.create(MIB);
-        let volume = host.volume().display().to_string();
-        sh(&format!("cd {volume}; btrfs subvolume create covered; mount -t tmpfs other covered"));
+        let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
+        inside("btrfs subvolume create own; echo kept > own/file; mount -t tmpfs other own");
         let problem = host.store.snapshot(VPS, point(1), None, &Work::default()).unwrap_err();
-        assert!(problem.detail.contains("the subvolume '/covered'"), "{problem}");
-        assert!(!host.contents().contains(&point(1).to_string()), "{}", host.contents());
+        assert!(problem.detail.contains("/own' may hide a subvolume"), "{problem}");
+        inside("umount own");
+
+        // A path of over 4,096 bytes in a neighbour's volume.
+        let neighbour = VpsId::new([0xc1; 16]);
+        let draft = host.store.draft(neighbour, None, &Work::default()).unwrap().display().to_string();
+        sh(&format!(
+            "cd {draft}; half=$(printf '%0250d/' $(seq 9)); mkdir -p deep/$half more/$half
+            btrfs subvolume create more/$half/far; mv more deep/$half"
+        ));
+        for (number, base) in [(1, None), (3, Some(1))] {
+            host.snapshot(number);
+            assert_eq!(host.ship(&b, &shipment(number, base)).await.unwrap().base, base.map(point));
+        }
+        assert_eq!(sh(&format!("cat {}/own/file", b.restore(VPS, 3).display())), "kept");
+        host.store.finish(neighbour).unwrap();
+        let problem = host.store.snapshot(neighbour, point(2), None, &Work::default()).unwrap_err();
+        assert!(problem.detail.contains("the subvolume '/deep/000"), "{problem}");
+        assert!(!host.contents().contains(&point(2).to_string()));
     });
 }

@@ -1,0 +1,82 @@
+//! Finds the subvolumes that a guest has made in its volume.
+//!
+//! A walk gives their exact paths, but takes long, so it is done before the freeze. The list of btrfs
+//! is quick, and only tells whether that walk is needed and still true: any guest of the pool can add
+//! lines to it by a name with a line break, or make it fail by a very long path. None can hide a line.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use log_format::event::Problem;
+
+use super::{find_subvolumes, subvolume};
+use crate::problem::{invalid, quoted};
+use crate::stores::program::{command, run, run_raw};
+use crate::stores::{Work, files};
+
+/// The subvolumes in a volume at one time.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// From the volume. Parents come before their children.
+    paths: Vec<PathBuf>,
+    /// Their lines in the list, from before the walk.
+    lines: Option<Vec<Line>>,
+}
+
+/// A line of `btrfs subvolume list`.
+#[derive(PartialEq)]
+struct Line {
+    number: u64,
+    parent: u64,
+    path: String,
+}
+
+impl Survey {
+    pub(super) fn of(volume: &Path, work: &Work) -> Result<Self, Problem> {
+        if run(subvolume("list").arg("-o").arg(volume), work).is_ok_and(|children| children.is_empty()) {
+            return Ok(Self::default());
+        }
+        if let Some(place) = files::mount_in(volume)? {
+            let place = quoted(place);
+            return Err(invalid(format!("what is mounted on {place} may hide a subvolume; unmount it")));
+        }
+        let lines = lines(volume, work);
+        let mut find = find_subvolumes(volume, &["-mindepth", "1", "-ignore_readdir_race"]);
+        let found = run_raw(find.args(["-printf", r"%P\0"]), work)?;
+        let paths = found.rsplit(|byte| *byte == 0).filter(|path| !path.is_empty());
+        Ok(Self { paths: paths.map(|path| OsStr::from_bytes(path).into()).collect(), lines })
+    }
+
+    /// The paths that the subvolumes have now, when the guest is frozen.
+    pub(super) fn confirm(self, volume: &Path, work: &Work) -> Result<Vec<PathBuf>, Problem> {
+        let is_whole = self.lines.as_ref().is_some_and(|lines| lines.len() == self.paths.len());
+        if is_whole && self.lines == lines(volume, work) {
+            return Ok(self.paths);
+        }
+        Self::of(volume, work).map(|survey| survey.paths)
+    }
+}
+
+/// The lines of all subvolumes below this one.
+fn lines(volume: &Path, work: &Work) -> Option<Vec<Line>> {
+    let own = run(command("btrfs").args(["inspect-internal", "rootid"]).arg(volume), work).ok()?;
+    let list = run(subvolume("list").arg(volume), work).ok()?;
+    let (mut others, mut found): (Vec<_>, _) = (list.lines().filter_map(Line::parse).collect(), Vec::new());
+    let mut parents = BTreeSet::from([own.trim().parse().ok()?]);
+    while !parents.is_empty() {
+        let children: Vec<_> = others.extract_if(.., |line| parents.contains(&line.parent)).collect();
+        parents = children.iter().map(|line| line.number).collect();
+        found.extend(children);
+    }
+    Some(found)
+}
+
+impl Line {
+    fn parse(line: &str) -> Option<Self> {
+        let (number, rest) = line.strip_prefix("ID ")?.split_once(" gen ")?;
+        let (parent, path) = rest.split_once(" top level ")?.1.split_once(" path ")?;
+        Some(Self { number: number.parse().ok()?, parent: parent.parse().ok()?, path: path.to_owned() })
+    }
+}
