@@ -42,7 +42,7 @@ PROBE = 0.001
 
 
 def run(*words, given=""):
-    ended = subprocess.run([str(word) for word in words], input=given, capture_output=True, text=True)
+    ended = subprocess.run([str(word) for word in words], input=given, capture_output=True, text=True, check=False)
     if ended.returncode:
         fail(f"`{' '.join(ended.args)}` has failed: {ended.stderr}")
     return ended.stdout
@@ -228,7 +228,7 @@ def alone(parent, *more):
     """Runs this script again, with namespaces and a folder of its own, and returns its figures."""
     with tempfile.TemporaryDirectory(dir=parent) as folder:
         command = ["unshare", "--net", "--mount", sys.executable, *sys.argv, *more]
-        ended = subprocess.run(command, env={**os.environ, INSIDE: str(Path(folder).resolve())}, stdout=subprocess.PIPE)
+        ended = subprocess.run(command, env={**os.environ, INSIDE: str(Path(folder).resolve())}, stdout=subprocess.PIPE, check=False)
     return json.loads(ended.stdout) if ended.returncode == 0 else sys.exit(ended.returncode)
 
 

@@ -261,8 +261,8 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
 }
 
 fn show(path: &Path) -> Result<Subvolume, Problem> {
-    // After the fields it looks at all subvolumes of the pool, and fails if a guest has one at a very
-    // long path.
+    // After the fields it looks at all subvolumes of the pool, and fails if a guest has one at a
+    // very long path.
     let mut output = Vec::new();
     let ended = program::read_from(subvolume("show").arg(path), &Work::default(), |pipe| {
         pipe.take(SHOWN_BYTES).read_to_end(&mut output)?;

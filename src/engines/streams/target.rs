@@ -93,8 +93,8 @@ fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<
     part.store.receive(cargo, &mut inflow, part.work).map_err(|problem| refusal(part, cargo, problem))
 }
 
-/// A source of an earlier version does not turn to a full stream by itself. But it tries again after
-/// a corrupt stream, and is then offered no base.
+/// A source of an earlier version does not turn to a full stream by itself. But it tries again
+/// after a corrupt stream, and is then offered no base.
 fn refusal(part: &Part<'_>, cargo: &Cargo, problem: Problem) -> io::Error {
     if cargo.base.is_none() || part.work.check().is_err() || !retreat::is_of_store(&problem) {
         return io::Error::other(problem);

@@ -80,8 +80,8 @@ pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &Work) -
 }
 
 /// `btrfs send` takes two files for the same if they have one inode number and were made in one
-/// transaction. The snapshot goes on with the same numbers as the volume, so a copy could pass for a
-/// file that the guest makes at that moment. Therefore the volume first uses up the next `count`
+/// transaction. The snapshot goes on with the same numbers as the volume, so a copy could pass for
+/// a file that the guest makes at that moment. Therefore the volume first uses up the next `count`
 /// numbers, and its transaction is ended.
 fn pass_inodes(volume: &Path, whole: &File, count: u64, work: &Work) -> io::Result<()> {
     let next = |folder: &File| {

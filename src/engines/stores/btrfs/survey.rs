@@ -1,8 +1,9 @@
 //! Finds the subvolumes that a guest has made in its volume.
 //!
-//! A walk gives their exact paths, but takes long, so it is done before the freeze. The list of btrfs
-//! is quick, and only tells whether that walk is needed and still true: any guest of the pool can add
-//! lines to it by a name with a line break, or make it fail by a very long path. None can hide a line.
+//! A walk gives their exact paths, but takes long, so it is done before the freeze. The list of
+//! btrfs is quick, and only tells whether that walk is needed and still true: any guest of the pool
+//! can add lines to it by a name with a line break, or make it fail by a very long path. None can
+//! hide a line.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;

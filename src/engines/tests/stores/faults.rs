@@ -10,8 +10,8 @@ use projections::plan::orders::{Fence, Order, Shipment};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::host::{Host, MIB, VPS, connection, point, ship, shipment};
-use crate::machine::{isolated, noise};
+use crate::host::{Host, MIB, POOL, VPS, connection, point, ship, shipment};
+use crate::machine::{isolated, noise, sh};
 
 /// How often each fault happens to each store.
 const ROUNDS: &str = "PALISADE_TRANSFER_ROUNDS";
@@ -235,6 +235,9 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
     through_proxy(clients(), &shipment(3, Some(1)), Some(MIB), dropping).await.unwrap_err();
     let dropping = async |_: &mut [u8]| {
         tokio::join!(a.drop_point(1), b.drop_point(1));
+        // The service wipes only a volume that it has noted as its own.
+        let fence = a.client.directory().join(format!("fences/{VPS}.json"));
+        sh(&format!(r#"sed -i 's/null/["{POOL}",1]/' {}"#, fence.display()));
         a.client.order(Order::Wipe(shipment(2, None).fence)).await.unwrap();
         true
     };
