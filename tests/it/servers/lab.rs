@@ -175,13 +175,27 @@ impl Lab {
         output_of(ports.args(["-o", "link", "show", "master", "br0"])).lines().count() - 1
     }
 
-    /// The folder of a host's pool of btrfs, as its engine service sees it.
-    pub(super) fn pool(&self, place: Place) -> PathBuf {
+    /// The process of a host's engine service, and where it has mounted its pool of btrfs.
+    fn mount(&self, place: Place) -> (u32, String) {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
         let mounts = fs::read_to_string(format!("/proc/{}/mountinfo", service.id())).unwrap();
         let mount =
             mounts.lines().find(|line| line.contains(" - btrfs ") && line.split(' ').nth(3) == Some("/"));
-        format!("/proc/{}/root{}", service.id(), mount.unwrap().split(' ').nth(4).unwrap()).into()
+        (service.id(), mount.unwrap().split(' ').nth(4).unwrap().to_owned())
+    }
+
+    /// The folder of that pool, as the service sees it.
+    fn pool(&self, place: Place) -> PathBuf {
+        let (service, mount) = self.mount(place);
+        format!("/proc/{service}/root{mount}").into()
+    }
+
+    /// Deletes the subvolume with this id in its name, as an administrator who needs room would.
+    pub(super) fn delete_subvolume(&self, place: Place, id: &str) {
+        let (service, mount) = self.mount(place);
+        let path = self.subvolumes(place).into_iter().find(|path| path.contains(id)).unwrap();
+        let line = format!("--target {service} --mount btrfs subvolume delete {mount}/{path}");
+        output_of(Command::new("nsenter").args(line.split(' ')));
     }
 
     /// The paths of all subvolumes in a host's pool.

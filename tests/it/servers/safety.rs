@@ -1,7 +1,6 @@
 //! What goes wrong around a copy or a move costs no data and no service, and is said.
 
 use std::fs;
-use std::process::Command;
 
 use serde_json::Value;
 use traffic::namespaces::Place::{self, Host1, Host2};
@@ -82,8 +81,7 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     };
     let delete_newest = || {
         let newest = replicas().remove(0);
-        let path = lab.subvolumes(Host2).into_iter().find(|path| path.contains(&newest)).unwrap();
-        output_of(Command::new("btrfs").args(["subvolume", "delete"]).arg(lab.pool(Host2).join(path)));
+        lab.delete_subvolume(Host2, &newest);
         newest
     };
     (0..2).for_each(|_| drop(lab.run("replication run offsite")));

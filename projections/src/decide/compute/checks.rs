@@ -57,7 +57,9 @@ impl Rules<'_> {
         let verdict = match ending {
             Ending::Completed => Some(None),
             // A point that has passed stays good when a later check cannot even start it.
-            Ending::Failed(problem) if self.compute.has_passed(point) && !is_about_the_copy(job, problem) => {
+            Ending::Failed(problem)
+                if self.compute.has_passed(point) == Some(true) && !is_about_the_copy(job, problem) =>
+            {
                 None
             }
             Ending::Failed(problem) => Some(Some(problem.clone())),
@@ -66,7 +68,7 @@ impl Rules<'_> {
         let all: Vec<&Point> = self.compute.peers_of(point).collect();
         if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
             let has_passed = |peer: &Point| match &verdict {
-                Some(problem) if peer.id == point.id => problem.is_none(),
+                Some(problem) if peer.id == point.id => Some(problem.is_none()),
                 Some(_) | None => self.compute.has_passed(peer),
             };
             leftovers.extend(self.surplus_backups(dataset, &all, has_passed));

@@ -201,17 +201,18 @@ impl Rules<'_> {
     }
 
     /// Those of a server's backups, the newest first, that their dataset does not keep. The newest
-    /// one that has passed its check stays in any case.
+    /// one that has passed its check stays in any case, or else the newest one that has not failed.
     pub(super) fn surplus_backups(
         &self,
         dataset: &Dataset,
         all: &[&Point],
-        has_passed: impl Fn(&Point) -> bool,
+        has_passed: impl Fn(&Point) -> Option<bool>,
     ) -> Vec<Leftover> {
         let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
         let mut kept =
             retention::kept(&times, dataset.retention, Calendar::of(&self.model.mail.notifications));
-        kept.extend(all.iter().position(|point| has_passed(point)));
+        let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
+        kept.extend(newest(Some(true)).or_else(|| newest(None)));
         self.surplus(all, &kept)
     }
 

@@ -52,8 +52,9 @@ impl Compute {
         self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, Keeper::Base(_)))
     }
 
-    pub(super) fn has_passed(&self, point: &Point) -> bool {
-        self.check_of(point).is_some_and(|check| check.problem.is_none())
+    /// Whether a point has passed its last check; `None`: it had none.
+    pub(super) fn has_passed(&self, point: &Point) -> Option<bool> {
+        self.check_of(point).map(|check| check.problem.is_none())
     }
 
     /// Whether a point is being started in isolation.

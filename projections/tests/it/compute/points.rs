@@ -96,6 +96,16 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
 }
 
 #[test]
+fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
+    let mut cluster = Cluster::checking(1);
+    cluster.run("nightly");
+    cluster.grant(Wish::Cancel(cluster.job().id));
+    let unchecked = cluster.points(THREE)[0];
+    (0..2).for_each(|_| drop(cluster.back_up(false, trouble(ProblemCode::EngineFailed))));
+    assert_eq!((cluster.points(THREE)[0], cluster.marks()), (unchecked, vec![false]));
+}
+
+#[test]
 fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     let mut cluster = Cluster::mailing();
     cluster.grant(Wish::ChangeSchedule(geo(2)));
