@@ -15,7 +15,7 @@ lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/p
 
 # A monitor whose container did not start ends a moment later, and leaves its cgroups behind.
 for _ in $(seq 100); do
-    find /sys/fs/cgroup -maxdepth 2 -depth -type d -name "lxc.monitor.$name" -delete 2>/dev/null && break
+    find /sys/fs/cgroup -depth -type d -name "lxc.monitor.$name" -delete 2>/dev/null && break
     sleep 0.1
 done
 exit 1
