@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use log_format::event::{EngineKind, Mac, Problem, Survey};
+use log_format::event::{EngineKind, Mac, Problem, ProblemCode, Survey};
 use log_format::ids::PointId;
 use projections::plan::orders::{Answer, Card, Contents, Definition, Fence, Order, Running};
 
@@ -14,7 +14,7 @@ use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
 use crate::engine::{Filling, Guest};
 use crate::images::catalogue;
 use crate::network::bridges;
-use crate::problem::{Doing, invalid, missing, quoted};
+use crate::problem::{Doing, failed, invalid, missing, quoted};
 use crate::stores::{Pools, Work};
 use crate::{records, virtualization};
 
@@ -207,10 +207,19 @@ impl Service {
         self.fences.note_volume(fence, None).and(self.leases.forget_if_expired(vps))
     }
 
+    /// After a takeover, the host wipes a volume whose snapshot is answered with `Missing`. So that
+    /// code is only for a volume that a readable pool lacks, never for a pool that is not mounted.
     fn snapshot(&self, fence: Fence, point: PointId, work: &Work) -> Result<(), Problem> {
         let _turn = self.turn(fence, Lane::Volume, work)?;
-        let found = self.pools.find_volume(fence.vps)?;
+        let unproven =
+            |problem: Problem| if problem.code == ProblemCode::Missing { failed(problem) } else { problem };
+        if let Some((pool, _)) = self.fences.admit(fence)?.volume {
+            self.free_bytes(&pool).map_err(unproven)?;
+        }
+        let found = self.pools.find_volume(fence.vps).map_err(unproven)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        engine(store.kind().engine()).snapshot(&self.places.of(fence.vps), store.as_ref(), point, work)
+        engine(store.kind().engine())
+            .snapshot(&self.places.of(fence.vps), store.as_ref(), point, work)
+            .map_err(unproven)
     }
 }

@@ -45,7 +45,11 @@ impl Compute {
     pub fn bridge_trouble(&self, network: &VpsNetwork, host: HostId) -> Option<String> {
         let VpsNetwork { name, bridge, range, .. } = network;
         match (self.bridge_state(network, host)?, self.is_own(network)) {
-            (BridgeState::Own | BridgeState::Other, _) | (BridgeState::Missing, Some(true) | None) => None,
+            (BridgeState::Other, _) | (BridgeState::Own | BridgeState::Missing, Some(true) | None) => None,
+            (BridgeState::Own, Some(false)) => Some(format!(
+                "has only a bridge {bridge} that Palisade made, which does not lead to the network {name}; \
+                 delete it there, and set the real one up"
+            )),
             (BridgeState::NotABridge, _) => Some(format!(
                 "has an interface {bridge} that is not a bridge; the network {name} needs a bridge of that name"
             )),

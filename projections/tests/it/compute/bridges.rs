@@ -78,6 +78,8 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
     cluster.complete(Wish::Drill(cluster.pbx, TWO));
+    cluster.see(&[Other, Own, Other]);
+    cluster.refuse(cluster.takeover(false), "bridge_missing", "that Palisade made");
     cluster.see(&[Other; 3]);
     assert_eq!(cluster.exposure("pbx"), None);
     cluster.grant(cluster.takeover(false));

@@ -40,6 +40,7 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         } else {
             host.beside_service("umount pools/main/mount");
         }
+        host.refuses(Order::Snapshot(fence(1), point(9)), ProblemCode::EngineFailed, "'main'");
         for order in [points(1), check(&host, |needs| needs.point = None), Order::Wipe(fence(1))] {
             host.refuses(order, ProblemCode::Missing, "'main'");
         }

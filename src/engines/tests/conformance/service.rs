@@ -247,8 +247,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
     host.start(1);
     close_gate(&host, "snapshot");
     let _copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
-    let states =
-        "cat lxc.payload.$0/cgroup.events */lxc.payload.$0/cgroup.events */lxc.payload.$0/freezer.state";
+    let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
     let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
     wait_until("it is frozen", is_frozen);
     let program = wait_at_gate(&host);
