@@ -174,6 +174,13 @@ impl Client {
         self.clone().with("content-type", "application/json").send(Method::PUT, path, &body.to_string()).await
     }
 
+    pub(super) async fn patch(&self, path: &str, body: &Value) -> Answer {
+        self.clone()
+            .with("content-type", "application/json")
+            .send(Method::PATCH, path, &body.to_string())
+            .await
+    }
+
     pub(super) async fn send(&self, method: Method, path: &str, body: &str) -> Answer {
         let response = self.open(method, path, body).await;
         let (status, headers) = (response.status(), response.headers().clone());
