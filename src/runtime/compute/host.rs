@@ -175,7 +175,7 @@ impl EngineHost {
         } else {
             // From the first recovery point on, another host can take the server over.
             self.renew_leases().await?;
-            streams::send(&self.client, self.stream_to(shipment.to_host).await?, shipment, report).await
+            streams::ship(&self.client, || self.stream_to(shipment.to_host), shipment, report).await
         };
         // The engine services know hosts only by their numbers.
         sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
