@@ -176,8 +176,8 @@ bench-console: console measured setup-test
 	tests/bench/console.sh $(MEASURED)
 
 # Needs root. A full copy of a virtual server beside `btrfs send | nc`, on loopback and over 1 Gbit/s, and the time of a takeover.
-bench-replication: measured
-	scripts/packages.sh lxc busybox-static btrfs-progs netcat-openbsd
+bench-replication: measured setup-test
+	scripts/packages.sh netcat-openbsd
 	tests/bench/replication.py --palisade $(MEASURED) --link 1gbit --guest target/tools/reference-guest
 
 # Needs root. The start of a virtual server beside a bare `lxc-start`.
