@@ -132,7 +132,8 @@ def wait_for_boot(other_than: str) -> None:
             code, boot = attempt("cat /proc/sys/kernel/random/boot_id", patience=5)
             if code == 0 and boot.strip() != other_than:
                 return
-        except (TimeoutError, FileNotFoundError, ConnectionRefusedError):
+        except OSError:
+            # QEMU takes no new connection while the machine leaves an earlier line unread.
             pass
         time.sleep(5)
     raise Failure(f"the machine does not boot; see {WORK / 'console.log'}")
