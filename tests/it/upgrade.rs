@@ -72,6 +72,14 @@ fn a_data_directory_of_format_6_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_7_opens_completely() {
+    opens_completely(
+        "format-7.tar.gz",
+        &["BridgeObserved", "NetworkClassified", "PointLost", "PointMeasured", "PointChecked", "SlotsReset"],
+    );
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");

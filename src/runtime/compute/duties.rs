@@ -199,8 +199,8 @@ async fn give(
     answer
 }
 
-/// Whether the log has this problem of a server already: one that waits for its bridge is tried every
-/// few seconds.
+/// Whether the log has this problem of a server already: one that waits for its bridge is tried
+/// every few seconds.
 fn is_known(engines: &EngineHost, duty: &Duty, problem: &Problem) -> bool {
     let Name::Power(vps) = duty.name else { return false };
     let views = engines.host.views();

@@ -49,7 +49,8 @@ enum Victim {
 fn saga_unpredictable_outcomes_a_job_whose_host_is_killed_ends_done_or_undone() {
     let Some(mut lab) = Lab::start("saga_unpredictable_outcomes") else { return };
     // `make kills` runs all.
-    let rounds = std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| rounds.parse().unwrap());
+    let rounds =
+        std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
     lab.run("vps create pbx1 --grace 5");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     for host in READY {
