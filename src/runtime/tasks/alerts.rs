@@ -36,6 +36,9 @@ const BEFORE_MAIL: &str =
 /// What a host of level 3 holds up.
 const BEFORE_SERVERS: &str =
     "it runs an older version. Until it is upgraded, no host can have virtual servers";
+/// What a host of level 4 holds up.
+const BEFORE_CHECKS: &str = "it runs an older version. Until it is upgraded, moves and takeovers do not check their target, \
+    lost recovery points and failed checks are not marked or mailed, and a host may make a bridge that it lacks";
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -126,6 +129,7 @@ fn held_up_by(host: &HostView) -> Option<&'static str> {
         (Kind::UserCreated, BEFORE_USERS),
         (Kind::MailServerSet, BEFORE_MAIL),
         (Kind::VpsAdded, BEFORE_SERVERS),
+        (Kind::JobPlanned, BEFORE_CHECKS),
     ];
     steps.into_iter().find(|(kind, _)| level < kind.level()).map(|(_, held_up)| held_up)
 }

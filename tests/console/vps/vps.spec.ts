@@ -115,7 +115,8 @@ test('backups list not refreshed when switching datasets', async ({ watch }) => 
   await expect.poll(async () => (await read(page, '/schedules/nightly')).last_run?.state).toBe('completed');
   await page.goto('/backups?dataset=full');
   const list = page.getByRole('region', { name: 'Kept backups' });
-  await expect(list.getByRole('row', { name: /pbx1.*Backup in full/ })).toBeVisible();
+  await expect(list.getByRole('row', { name: /pbx1.*Backup in full.*MiB.*Not checked/ })).toBeVisible();
+  await checkLooks(page, 'backups');
 
   // From here on, answers wait until the test releases them.
   const held = new Map<string | null, () => Promise<void>>();
@@ -138,4 +139,12 @@ test('backups list not refreshed when switching datasets', async ({ watch }) => 
   await held.get('full')?.();
   await page.evaluate(() => new Promise(requestAnimationFrame));
   expect(await list.getByRole('row').count()).toBe(0);
+});
+
+test('a server that has lost its jobs needs attention', async ({ watch }) => {
+  const page = await watch.open('/vps');
+  for (const job of ['offsite', 'nightly']) await write(page, 'DELETE', `/schedules/${job}`, {});
+  await page.goto(`/vps/${(await read(page, '/vps/pbx1')).id}?part=recovery`);
+  await expect(page.getByText('No job copies pbx1 any more.')).toBeVisible();
+  await checkLooks(page, 'unprotected');
 });
