@@ -90,7 +90,12 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
         host.ok(Order::Wipe(fence_in(1, 2)));
     }
     assert_eq!(host.running(), []);
-    host.refuses(Order::Inspect(vps(1)), ProblemCode::Missing, "has no volume");
+    // A slow pool first gets an answer without fresh figures.
+    wait_until("the volume is missed", || {
+        host.order(Order::Inspect(vps(1))).is_err_and(|problem| {
+            problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")
+        })
+    });
     host.ok(make(fence_in(1, 3), first.clone(), None));
     host.ok(Order::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) });
     host.refuses(make(fence(3), first, None), ProblemCode::Missing, "");
