@@ -57,6 +57,8 @@ def select(files: list[str], folders: dict[str, str]) -> tuple[set[str], set[str
             has_console = True
         elif file.startswith("tests/console/"):
             modules.add("browser::")
+        elif file.startswith("tests/guest/"):
+            modules.add("servers::")
         elif file.startswith("tests/it/"):
             modules.add(Path(Path(file).parts[2]).stem + "::")
         elif file.startswith("docs/reference/"):

@@ -50,6 +50,8 @@ row() {
         ;;
     qemu-10)
         needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
+        # Only QEMU 9.1 and newer keep the files of a backup open, which these tests look for.
+        scripts/with-qemu-10.sh scripts/cargo.sh test --locked --workspace --test conformance -- disks:: machines:: || return 1
         PALISADE_PATIENCE=3 telephone qcow2 scripts/with-qemu-10.sh
         ;;
     esac

@@ -64,7 +64,7 @@ make_root() {
     debian "$folder/root" "$packages"
 }
 
-# One build of each part at a time, whoever asks.
+# Runs that overlap build each part only once.
 for part in ${2:-kernel root}; do
     (flock 9; "make_$part") 9>"$folder/$part.lock"
 done
