@@ -64,7 +64,12 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             });
             send(host, "POST", "/networks", form)?;
             println!("added the network {name}, {range}");
-            for added in all_pages(host, "/networks", "")?.iter().filter(|network| network["name"] == *name) {
+            // A role may add networks without being allowed to list them.
+            for added in all_pages(host, "/networks", "")
+                .unwrap_or_default()
+                .iter()
+                .filter(|network| network["name"] == *name)
+            {
                 if added["own"] == true {
                     println!(
                         "each host makes the bridge {} and is the gateway {}",

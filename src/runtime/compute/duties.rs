@@ -140,11 +140,13 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> Duration {
         }
         Action::StartLeased(order) => {
             let is_alone = || !engines.has_leases() && ALONE_AFTER <= engines.host.clocks.now().monotonic;
-            let is_allowed = engines.renew_leases().await.is_ok() || is_alone();
-            if !is_allowed || !may_start(&engines.host.views().compute, order) {
-                return SHORT_REST;
+            match engines.renew_leases().await {
+                // A move must not wait for ever for a target whose engine service is gone.
+                Err(problem) if problem.code == ProblemCode::EnginesUnreachable => duty.report(Err(problem)),
+                Err(_) if !is_alone() => return SHORT_REST,
+                _ if !may_start(&engines.host.views().compute, order) => return SHORT_REST,
+                _ => duty.report(give(&engines, &duty, order.clone(), None).await),
             }
-            duty.report(give(&engines, &duty, order.clone(), None).await)
         }
     };
     let is_power = matches!(duty.name, Name::Power(_));
