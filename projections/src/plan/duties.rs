@@ -224,7 +224,8 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => Order::Check(needs(compute, job, vps()?)?),
         (Step::Stop | Step::StopAtTarget, _) => Order::Stop(own()?, vps()?.profile.grace_seconds),
-        (Step::Start, _) if vps()?.is_on => return Some(start(compute, vps()?)),
+        // Also without a lease: the renewal releases one that is left from an earlier stay here.
+        (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_order(compute, vps()?))),
         (Step::Start, _) => {
             let result = Ok(Output::Done);
             return Some(Action::Tell(Report::Step { job: job.id, step, failures: job.failures, result }));
@@ -258,11 +259,6 @@ fn needs(compute: &Compute, job: &Job, vps: &Vps) -> Option<Needs> {
 
 fn start_order(compute: &Compute, vps: &Vps) -> Order {
     Order::Start(Fence { vps: vps.id, epoch: vps.epoch }, definition(compute, &vps.profile, &vps.place.pool))
-}
-
-fn start(compute: &Compute, vps: &Vps) -> Action {
-    let order = start_order(compute, vps);
-    if compute.is_leased(vps) { Action::StartLeased(order) } else { Action::Order(order, None) }
 }
 
 fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
@@ -326,7 +322,8 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Duty
             return None;
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        (true, None, _) => start(compute, vps),
+        (true, None, _) if compute.is_leased(vps) => Action::StartLeased(start_order(compute, vps)),
+        (true, None, _) => Action::Order(start_order(compute, vps), None),
         (false, None, _) if vps.is_settled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) => Action::Order(Order::Stop(fence, vps.stop_grace), None),
     };

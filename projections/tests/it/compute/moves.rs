@@ -56,7 +56,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     cluster.move_until(Step::Start);
     assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
     cluster.refuse(Wish::Cancel(cluster.job().id), "cannot_cancel", "to its new host");
-    let Action::Order(Order::Start(start, _), _) = cluster.actions(TWO)[0] else { panic!() };
+    let Action::StartLeased(Order::Start(start, _)) = cluster.actions(TWO)[0] else { panic!() };
     cluster.answer(trouble(ProblemCode::EngineFailed));
     let Action::Order(Order::Stop(stop, _), _) = cluster.actions(TWO)[0] else { panic!() };
     assert!(start.epoch < stop.epoch, "a start that is still on its way is fenced");
