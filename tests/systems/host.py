@@ -33,7 +33,7 @@ def first_process(server: str) -> str:
 
 def inside(server: str, script: str) -> str:
     """The command that runs a script as a server's root."""
-    return f"nsenter --target {first_process(server)} --all --root --wd sh -c {shlex.quote(script)}"
+    return f"nsenter --target {first_process(server)} --all --root --wd /bin/sh -c {shlex.quote(script)}"
 
 
 def sql(server: str, statement: str) -> str:
