@@ -164,7 +164,7 @@ test)
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
     # The engines and stores of virtual servers.
-    need_packages lxc busybox-static btrfs-progs zfs-fuse qemu-system-x86 qemu-utils cpio xz-utils
+    need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils cpio xz-utils
     need_packages mmdebstrap debian-archive-keyring
     # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
     { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &
@@ -182,7 +182,6 @@ check)
     need_linters
     ;;
 hosting)
-    need_packages e2fsprogs
     need_btrfs_progs_6_14
     need_qemu_10
     tests/guest/machine.sh

@@ -58,7 +58,7 @@ make_kernel() {
 
 make_root() {
     local packages='systemd systemd-sysv dbus udev kmod apparmor iproute2 procps netbase nftables libpcap0.8t64 curl ca-certificates'
-    packages+=' lxc busybox-static btrfs-progs zfsutils-linux qemu-utils acl attr xz-utils zstd openssl python3-minimal'
+    packages+=' lxc busybox-static btrfs-progs zfsutils-linux e2fsprogs qemu-utils acl attr xz-utils zstd openssl python3-minimal'
     [ ! -d "$folder/root" ] || return 0
     say "making Debian 13 in $folder"
     debian "$folder/root" "$packages"
