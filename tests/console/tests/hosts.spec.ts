@@ -37,8 +37,11 @@ test('a test shows whether the telephone systems of a host are protected', async
   const page = await watch.open('/hosts?open=2');
   await loaded(page);
   const wasTesting = await watchFor(page.getByRole('main'), /Testing…/);
-  await page.getByRole('button', { name: 'Test now' }).click();
-  await expect.poll(wasTesting).toBe(true);
+  // With the keyboard, since the rows above move with each report. Without a leader the button does nothing.
+  await expect(async () => {
+    if (!(await wasTesting())) await page.getByRole('button', { name: /^Test(ing…| now)$/ }).press('Enter');
+    expect(await wasTesting()).toBe(true);
+  }).toPass();
   await expect(page.getByRole('button', { name: 'Test now' })).toBeVisible({ timeout: 60_000 });
   await expect(page.getByRole('list', { name: 'Are its telephone systems protected?' })).toContainText('last passed');
 });
