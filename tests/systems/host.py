@@ -56,6 +56,7 @@ def install(program: Path) -> None:
     send({"/usr/bin/palisade": program, "/root/postinst": SOURCE / "packaging/debian/postinst", **units})
     sh("""
         sh postinst configure
+        (palisade doctor || true) | grep 'fast-path' | tee /dev/stderr | grep '^good'
         palisade cluster init --out new --device lo --host debian13=127.0.0.1:7100
         palisade setup --from new/debian13
         systemctl enable --now palisade

@@ -90,9 +90,11 @@ INLINE u32 closed_for(enum family family, const u8 *header, const u8 *end)
 	}
 	if ((protocol != TCP && protocol != UDP) || at + 4 > end)
 		return 0;
-	u16 port = NET16(*(u16 *)(at + 2));
+	u64 port = NET16(*(u16 *)(at + 2));
 	u8 *closed = look_up(&closed_ports, &only);
-	return closed ? closed[port] : 0;
+	/* The verifier of Linux 6.12 and older forgets the range of a swapped number. This keeps clang from dropping the mask. */
+	__asm__ volatile("" : "+r"(port));
+	return closed ? closed[port & (PORTS - 1)] : 0;
 }
 
 /* The reason for which a packet of a held address is dropped. */
