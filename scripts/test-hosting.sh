@@ -72,6 +72,8 @@ if [ -z "${PALISADE_TESTS:-}" ]; then
         scripts/cargo.sh test --locked --workspace --test hosts --no-run --message-format=json-render-diagnostics |
         sed -n 's/.*"executable":"\([^"]*\/hosts-[^"]*\)".*/\1/p') || exit
 fi
+# Debian 13 keeps /tmp in memory, where a pool would count as memory of the guests that write to it.
+[ "$(stat -fc %T "${TMPDIR:-/tmp}")" != tmpfs ] || export TMPDIR=/var/tmp
 TMPDIR=$(mktemp -d -t hosting-XXXXXX) && chmod 1777 "$TMPDIR" || exit
 trap 'rm -rf --one-file-system "$TMPDIR"' EXIT
 export TMPDIR PALISADE_BINARY

@@ -7,6 +7,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
+# Debian 13 keeps /tmp in memory, where a pool would count as memory of the guests that write to it.
+[ "$(stat -fc %T "${TMPDIR:-/tmp}")" != tmpfs ] || export TMPDIR=/var/tmp
 # Tests, browsers and tools keep their temporary files in one folder, which goes with the run. Some tests act as other users.
 TMPDIR=$(mktemp -d -t tests-XXXXXX) && chmod 1777 "$TMPDIR" || exit 1
 trap 'jobs -p | xargs -rn 1 pkill -P; rm -rf --one-file-system "$TMPDIR"' EXIT

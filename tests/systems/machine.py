@@ -22,6 +22,8 @@ DISKS = {"root": 24, "parcel": 4, "tank": 4}
 # What only costs time under emulation.
 MASKED = ["timers.target", "getty.target", "lxc-net.service", "systemd-firstboot.service", "ldconfig.service"]
 MASKED += ["lxc.service", "systemd-logind.service", "systemd-journal-catalog-update.service"]
+# Pools in a /tmp of tmpfs would count as memory of the guests that write to them.
+MASKED += ["tmp.mount"]
 # Without random addresses QEMU translates the code of a library once, not for each process.
 FOR_EMULATION = ["norandmaps", "mitigations=off", "init_on_alloc=0", "nowatchdog", "systemd.default_timeout_start_sec=900"]
 
@@ -72,7 +74,8 @@ def booted() -> Iterator[None]:
     WORK.mkdir(parents=True)
     make_disks()
     command = ["setpriv", "--pdeathsig", "KILL", "qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-nic", "none"]
-    command += ["-display", "none", "-m", "6G", "-kernel", str(BUILT / "kernel/vmlinuz")]
+    # Three hosts and a working telephone system fill one emulated processor, and leave none for a copy.
+    command += ["-smp", "2", "-display", "none", "-m", "6G", "-kernel", str(BUILT / "kernel/vmlinuz")]
     # The kernel has NVMe and ext4 built in, so it needs no initrd.
     command += ["-append", " ".join(["root=/dev/nvme0n1 rw console=ttyS0 quiet", *FOR_EMULATION])]
     command += ["-serial", "file:console.log", "-serial", "unix:agent.sock,server=on,wait=off"]

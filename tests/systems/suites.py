@@ -7,7 +7,7 @@ from pathlib import Path
 from machine import PATIENCE, SOURCE, Failure, attempt, run, send, sh
 
 # Tests with these words say nothing about this system: they run QEMU, or judge the speed of a link.
-ELSEWHERE = ("machines::", "qemu", "qcow2", "rates::")
+ELSEWHERE = ("machines::", "a_machine_", "disks::", "virtualization::", "qemu", "qcow2", "rates::")
 # The kernel's zpools outlive the namespaces of a test, and their files must be visible outside them.
 ALONE = """
 trap 'for zpool in $(zpool list -Ho name); do zpool destroy -f "$zpool"; done; umount --lazy /mnt' EXIT

@@ -185,27 +185,35 @@ fn lose_the_bridge(kind: StoreKind) {
 }
 
 #[test]
-fn a_server_leaves_the_mtu_and_the_mac_address_of_its_bridge_alone() {
+fn a_container_leaves_the_mtu_and_the_mac_address_of_its_bridge_alone() {
     need_root!();
-    for kind in [StoreKind::Qcow2, StoreKind::Btrfs] {
-        let host = host_with(kind, 1);
-        let make_bridge = "link add br9 up type bridge; link set lan master br9 up";
-        ip(&host, "link add lan address fc:ff:00:00:00:01 mtu 9000 type veth peer name wire");
-        let is_as_its_card = || {
-            let shown = host.run("ip link show br9");
-            assert!(shown.contains("mtu 9000") && shown.contains("ether fc:ff:00:00:00:01"), "{shown}");
-        };
-        for _started_then_plugged_in_again in 0..2 {
-            ip(&host, make_bridge);
-            host.ok(awaiting(&host, 1));
-            is_as_its_card();
-            // As the port of a machine that an earlier version has started.
-            let port = port_of(&host, "br9");
-            ip(&host, &format!("link delete br9; link set {port} address 02:00:00:00:00:01 mtu 1500"));
-        }
+    leave_the_bridge_alone(StoreKind::Btrfs);
+}
+
+#[test]
+fn a_machine_leaves_the_mtu_and_the_mac_address_of_its_bridge_alone() {
+    need_root!();
+    leave_the_bridge_alone(StoreKind::Qcow2);
+}
+
+fn leave_the_bridge_alone(kind: StoreKind) {
+    let host = host_with(kind, 1);
+    let make_bridge = "link add br9 up type bridge; link set lan master br9 up";
+    ip(&host, "link add lan address fc:ff:00:00:00:01 mtu 9000 type veth peer name wire");
+    let is_as_its_card = || {
+        let shown = host.run("ip link show br9");
+        assert!(shown.contains("mtu 9000") && shown.contains("ether fc:ff:00:00:00:01"), "{shown}");
+    };
+    for _started_then_plugged_in_again in 0..2 {
         ip(&host, make_bridge);
         host.ok(awaiting(&host, 1));
-        host.stop(1, 0);
         is_as_its_card();
+        // As the port of a machine that an earlier version has started.
+        let port = port_of(&host, "br9");
+        ip(&host, &format!("link delete br9; link set {port} address 02:00:00:00:00:01 mtu 1500"));
     }
+    ip(&host, make_bridge);
+    host.ok(awaiting(&host, 1));
+    host.stop(1, 0);
+    is_as_its_card();
 }

@@ -32,11 +32,9 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         host.refuses(measure(2), ProblemCode::Missing, "no recovery point");
 
         if kind == StoreKind::Zfs {
-            // zfs-fuse is busy for a moment after an unmount.
-            let export = ["-c", "zpool export -f $(zpool list -H -o name)"];
-            wait_until("it is exported", || {
-                host.command("sh").args(export).output().unwrap().status.success()
-            });
+            // OpenZFS unmounts only in the caller's namespace. zfs-fuse is busy for a moment after an unmount.
+            let export = "zpool export -f $(zpool list -H -o name) || echo busy";
+            wait_until("it is exported", || host.beside_service(export).is_empty());
         } else {
             host.beside_service("umount pools/main/mount");
         }
