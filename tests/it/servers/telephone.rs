@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `PALISADE_STORE` | `btrfs` (the default), `zfs`, or `qcow2` for a virtual machine |
 //! | `PALISADE_GUEST` | the image, if it is not in `target/tools` |
-//! | `PALISADE_PATIENCE` | multiplies the limit of each wait and the lease, for an emulated host |
+//! | `PALISADE_PATIENCE` | multiplies the limit of each wait, the lease and the pauses of the customer, for an emulated host |
 
 mod call;
 mod customer;

@@ -13,7 +13,7 @@ use traffic::namespaces::Place::Office;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
-use super::{PBX, wait};
+use super::{PBX, patience, wait};
 
 const ECHO: &str = "600";
 /// A request is repeated after this silence.
@@ -88,7 +88,7 @@ impl Drop for Call {
 impl Sound {
     fn speak(&self, media: &UdpSocket) {
         let mut heard = [0; 2_048];
-        for number in (0..u32::MAX / SAMPLES).take_while(|_| !self.stop.wait(FRAME)) {
+        for number in (0..u32::MAX / SAMPLES).take_while(|_| !self.stop.wait(FRAME * patience())) {
             // Version 2, PCMU, the sequence number, the time, and a source.
             let header =
                 [[0x80, 0, (number >> 8) as u8, number as u8], (number * SAMPLES).to_be_bytes(), *b"echo"];

@@ -13,7 +13,7 @@ use traffic::stop::Stop;
 
 use super::call::Call;
 use super::database::{self, Database};
-use super::{PBX, wait};
+use super::{PBX, patience, wait};
 
 /// The first of them makes the long calls, the second the short ones.
 const ACCOUNTS: [u32; 3] = [100, 101, 102];
@@ -161,7 +161,7 @@ fn phone(account: u32) -> OfficeOptions {
         first_account: account,
         domain: PBX.to_string(),
         registrar: SocketAddr::new(PBX, 5060),
-        interval: Duration::from_secs(1),
+        interval: Duration::from_secs(patience().into()),
         keep_alive: None,
         spread: Duration::ZERO,
     }

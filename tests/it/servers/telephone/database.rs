@@ -35,7 +35,7 @@ fn filling(id: &str) -> String {
 /// Writes numbered rows until it is stopped, and names each one that the database has acknowledged.
 pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
     let mut connection = None;
-    for id in (1..u32::MAX).map(|id| id.to_string()).take_while(|_| !stop.wait(BETWEEN_ROWS)) {
+    for id in (1..u32::MAX).map(|id| id.to_string()).take_while(|_| !stop.wait(BETWEEN_ROWS * patience())) {
         connection = connection.or_else(|| Database::connect(WRITER_SILENCE * patience()).ok());
         let insert = format!("INSERT INTO ledger VALUES ({id}, {})", filling(&id));
         match connection.as_mut().map(|database| database.query(&insert)) {
