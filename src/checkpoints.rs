@@ -33,6 +33,9 @@ const DISCARDED: &str = "projections.discarded";
 const MARK: &str = "projections.opening";
 /// Size of sled's cache: small, because checkpoints are written and read once.
 const CACHE_BYTES: u64 = 32 << 20;
+/// How often sled tidies up. Each time it flushes the disk's cache, even if nothing was written, and
+/// all writers on that disk wait. A checkpoint is flushed when it is written.
+const TIDY_EVERY_MILLIS: u64 = 30_000;
 /// Maximum size of a value. A state is split into values that sled handles well.
 const CHUNK_BYTES: usize = 1 << 20;
 /// How often a locked database is tried again: for a second in all, far longer than the start of a
@@ -234,7 +237,8 @@ fn tree_of(name: &str, version: u32) -> String {
 /// Opens a database; `None` if that fails. A database that this process has just closed may stay
 /// locked for a moment: a child process inherits open files until it runs its program.
 fn open_database(path: &Path) -> Option<sled::Db> {
-    let config = sled::Config::new().path(path).cache_capacity(CACHE_BYTES);
+    let config =
+        sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(Some(TIDY_EVERY_MILLIS));
     let open = || {
         let mut opened = config.open();
         for _ in 0..LOCK_TRIES {
