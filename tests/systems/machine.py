@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 import tarfile
+import threading
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import chdir, contextmanager
@@ -67,15 +68,24 @@ def make_disks() -> None:
     shutil.rmtree(root)
 
 
+def end_at_panic(qemu: subprocess.Popen[bytes]) -> None:
+    """A kernel that has panicked answers nothing, and each command would wait for an hour."""
+    console = WORK / "console.log"
+    while qemu.poll() is None:
+        time.sleep(5)
+        if console.exists() and b"end Kernel panic" in console.read_bytes():
+            print(f"the machine's kernel has panicked; see {console}", flush=True)
+            qemu.kill()
+
+
 @contextmanager
-def booted() -> Iterator[None]:
+def booted(processors: int) -> Iterator[None]:
     """A new machine, which ends with this process. Its console stays in WORK."""
     shutil.rmtree(WORK, ignore_errors=True)
     WORK.mkdir(parents=True)
     make_disks()
     command = ["setpriv", "--pdeathsig", "KILL", "qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-nic", "none"]
-    # Three hosts and a working telephone system fill one emulated processor, and leave none for a copy.
-    command += ["-smp", "2", "-display", "none", "-m", "6G", "-kernel", str(BUILT / "kernel/vmlinuz")]
+    command += ["-smp", str(processors), "-display", "none", "-m", "6G", "-kernel", str(BUILT / "kernel/vmlinuz")]
     # The kernel has NVMe and ext4 built in, so it needs no initrd.
     command += ["-append", " ".join(["root=/dev/nvme0n1 rw console=ttyS0 quiet", *FOR_EMULATION])]
     command += ["-serial", "file:console.log", "-serial", "unix:agent.sock,server=on,wait=off"]
@@ -86,6 +96,7 @@ def booted() -> Iterator[None]:
     for name in ("parcel", "tank"):
         command += ["-device", f"virtio-blk-pci,drive={name},serial={name}"]
     qemu = subprocess.Popen(command, cwd=WORK, stdin=subprocess.DEVNULL)
+    threading.Thread(target=end_at_panic, args=(qemu,), daemon=True).start()
     try:
         wait_for_boot(other_than="")
         yield

@@ -77,7 +77,10 @@ def main() -> int:
     if "reboot" in given.steps and "guest" not in given.steps and not given.attach:
         sys.exit("the step reboot needs the servers of the step guest; name both")
     subprocess.run([machine.HERE / "build.sh", machine.BUILT], check=True)
-    with nullcontext() if given.attach else machine.booted():
+    # Three hosts and a working telephone system fill one emulated processor. But with two, QEMU 7.2 can crash
+    # a kernel that patches its own code, so no other step gets them.
+    processors = 2 if "telephone" in given.steps else 1
+    with nullcontext() if given.attach else machine.booted(processors):
         results = [has_passed("system", check_system)]
         results += [has_passed(name, step) for name, step in steps.items() if name in given.steps]
         if given.keep:
