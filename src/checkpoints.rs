@@ -33,8 +33,8 @@ const DISCARDED: &str = "projections.discarded";
 const MARK: &str = "projections.opening";
 /// Size of sled's cache: small, because checkpoints are written and read once.
 const CACHE_BYTES: u64 = 32 << 20;
-/// How often sled tidies up. Each time it flushes the disk's cache, even if nothing was written, and
-/// all writers on that disk wait. A checkpoint is flushed when it is written.
+/// How often sled tidies up. Each time it flushes the disk's cache, even if nothing was written,
+/// and all writers on that disk wait. A checkpoint is flushed when it is written.
 const TIDY_EVERY_MILLIS: u64 = 30_000;
 /// Maximum size of a value. A state is split into values that sled handles well.
 const CHUNK_BYTES: usize = 1 << 20;

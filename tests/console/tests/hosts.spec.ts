@@ -37,7 +37,8 @@ test('a test shows whether the telephone systems of a host are protected', async
   const page = await watch.open('/hosts?open=2');
   await loaded(page);
   const wasTesting = await watchFor(page.getByRole('main'), /Testing…/);
-  // With the keyboard, since the rows above move with each report. Without a leader the button does nothing.
+  // With the keyboard, since the rows above move with each report.
+  // Without a leader the button does nothing.
   await expect(async () => {
     if (!(await wasTesting())) await page.getByRole('button', { name: /^Test(ing…| now)$/ }).press('Enter');
     expect(await wasTesting()).toBe(true);
