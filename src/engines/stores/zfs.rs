@@ -35,7 +35,7 @@ const MAX_CHORES: usize = 1_000;
 /// So much of a stream is kept to repeat it. It is more than a pipe holds, so ZFS has accepted the
 /// stream before the rest is read.
 const START_BYTES: u64 = 2 << 20;
-/// How often a stream is offered to a busy dataset, and the pause between two offers.
+/// How often a busy dataset is offered a stream or mounted, and the pause between two tries.
 const MAX_TRIES: usize = 150;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// How ZFS refuses a stream for a line that was written to after the base.
@@ -159,6 +159,23 @@ impl Zfs {
             zfs(&["inherit", ROLE, &line.name])?;
         }
         Ok(())
+    }
+
+    /// Mounts the volume after a rename that has left it unmounted. The problem stands if the
+    /// snapshot still has its name.
+    fn mount_again(&self, vps: VpsId, point: PointId, problem: Problem) -> Result<(), Problem> {
+        let family = self.family(vps)?;
+        if family.mark(point).is_some() {
+            return Err(problem);
+        }
+        let Some(line) = family.lines.iter().find(|line| line.is_writable()) else { return Ok(()) };
+        for _ in 1..MAX_TRIES {
+            if mount(&line.name, &self.folder(vps)).is_ok() {
+                return Ok(());
+            }
+            std::thread::sleep(BUSY_PAUSE);
+        }
+        mount(&line.name, &self.folder(vps))
     }
 
     /// The arguments of `zfs send` that name the snapshots.
@@ -447,7 +464,13 @@ impl VolumeStore for Zfs {
             if mark.is_held {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
-            zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, gone(mark.guid))]).map(drop)
+            match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, gone(mark.guid))]) {
+                // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
+                Err(problem) if problem.detail.contains("cannot mount") => {
+                    self.mount_again(vps, point, problem)
+                }
+                renamed => renamed.map(drop),
+            }
         })?;
         self.collect(vps);
         Ok(())
