@@ -31,10 +31,17 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         assert!(matches!(host.ok(measure(1)), Answer::Bytes(500_000..20_000_000)));
         host.refuses(measure(2), ProblemCode::Missing, "no recovery point");
 
-        if kind == StoreKind::Zfs {
-            // OpenZFS unmounts only in the caller's namespace. zfs-fuse is busy for a moment after an unmount.
-            let export = "zpool export -f $(zpool list -H -o name) || echo busy";
-            wait_until("it is exported", || host.beside_service(export).is_empty());
+        let export = "zpool export -f $(zpool list -H -o name)";
+        if kind == StoreKind::Zfs && std::env::var_os("PALISADE_OPENZFS").is_some() {
+            // OpenZFS has mounted the datasets in the service's namespace.
+            wait_until("it is exported", || {
+                host.beside_service(&format!("{export} || echo busy")).is_empty()
+            });
+        } else if kind == StoreKind::Zfs {
+            // zfs-fuse is busy for a moment after an unmount.
+            wait_until("it is exported", || {
+                host.command("sh").args(["-c", export]).output().unwrap().status.success()
+            });
         } else {
             host.beside_service("umount pools/main/mount");
         }
