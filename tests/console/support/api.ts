@@ -7,7 +7,7 @@ import { expect } from './test.ts';
  * A host closes a connection that is idle for five seconds. A browser repeats a request that meets
  * this moment, but Playwright's client fails, so it uses each connection once.
  */
-const ONCE = { connection: 'close' };
+export const ONCE = { connection: 'close' };
 
 export function get(client: APIRequestContext, url: string, headers: Record<string, string> = {}): Promise<APIResponse> {
   return client.get(url, { headers: { ...headers, ...ONCE } });

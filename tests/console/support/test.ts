@@ -87,7 +87,8 @@ export async function loaded(page: Page): Promise<void> {
   const busy = () =>
     page.evaluate(async () => {
       await new Promise(requestAnimationFrame);
-      return Array.from(document.querySelectorAll('[aria-busy=true]'), (part) => part.outerHTML);
+      // The console fetches its texts before it draws anything, also after the event `load`.
+      return Array.from(document.querySelectorAll('#console:empty, [aria-busy=true]'), (part) => part.outerHTML);
     });
   // An answer can lead to the next request, so look before and after a frame.
   await expect.poll(async () => [...requests(), ...(await busy()), ...requests()], { intervals: [50] }).toEqual([]);

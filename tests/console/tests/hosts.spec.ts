@@ -36,7 +36,7 @@ test('a test shows whether the telephone systems of a host are protected', async
   watch.expectError(/status of 409/);
   const page = await watch.open('/hosts?open=2');
   await loaded(page);
-  const wasTesting = await watchFor(page.getByRole('main'), /Testing…/);
+  const wasTesting = await watchFor(page.locator('body'), /Testing…/);
   // With the keyboard, since the rows above move with each report.
   // Without a leader the button does nothing.
   await expect(async () => {

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { APIRequestContext, Locator, Page } from '@playwright/test';
+import { get, ONCE } from '../support/api.ts';
 import { SESSION_FILE } from '../support/environment.ts';
 import { checkLooks } from '../support/looks.ts';
 import { expect, test } from '../support/test.ts';
@@ -20,7 +21,7 @@ test.beforeEach(async ({ request }) => {
 });
 
 test.afterEach(async ({ request }) => {
-  const headers = { 'x-csrf-token': (await read(request, '/session')).csrf_token };
+  const headers = { ...ONCE, 'x-csrf-token': (await read(request, '/session')).csrf_token };
   await expect(await request.delete('/api/v1/mail/server', { headers })).toBeOK();
   await expect(await request.put('/api/v1/notifications', { headers, data: found })).toBeOK();
 });
@@ -140,7 +141,7 @@ test('the link in a summary shows its day after signing in', async ({ watch, req
 });
 
 const press = (within: Page | Locator, name: string) => within.getByRole('button', { name, exact: true }).click();
-const read = async (request: APIRequestContext, path: string) => (await request.get(`/api/v1${path}`)).json();
+const read = async (request: APIRequestContext, path: string) => (await get(request, `/api/v1${path}`)).json();
 
 async function fill(within: Page | Locator, fields: Record<string, string>): Promise<void> {
   for (const [label, text] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(text);
