@@ -1,0 +1,158 @@
+"""What a blind forger can choose, and the packets that he sends in another's name.
+
+He never reads what is sent to his victim. He may ask the server from addresses of his own.
+"""
+
+import asyncio
+import itertools
+import random
+
+import sip
+from forms import Choice
+from wire import Line, send_raw
+
+
+def among(*attacks):
+    return lambda form: form["attack"] in attacks
+
+
+CHOICES = {
+    "victim": Choice(0.35, "phone tcp-phone tcp-phone phone-on-5060 no-phone late-phone late-tcp-phone"),
+    "nonces": Choice(0.4, "own shared"),
+    "attack": Choice(0.85, "guesses guesses guesses users prefixes prefixes far-numbers scanner tool injection "
+                           "malformed flood answers challenges mixed mixed"),
+    "port": Choice(0.6, "phones one new 5060 53"),
+    "method": Choice(0.4, "usual REGISTER INVITE OPTIONS SUBSCRIBE"),
+    "account": Choice(0.6, "phones another many"),
+    "nonce": Choice(0.7, "made-up asked-before asked-between asked-by-tcp redirected",
+                    among("guesses", "mixed")),
+    "count": Choice(0.2, "1 rising", among("guesses", "mixed")),
+    "follow-up": Choice(0.7, "none ack ack ack ack-twice bye cancel again-with-tag"),
+    "tag": Choice(0.6, "branch asked-before asked-after made-up", lambda form: form["follow-up"] != "none"),
+    "branch": Choice(0.2, "new same no-cookie missing"),
+    "datagram": Choice(0.1, "whole fragments reversed-fragments"),
+    "rounds": Choice(0.5, "14 4 70"),
+}
+USELESS = {"asterisk": ("nonces=shared",), "kamailio": ()}
+ATTACKS = ("guesses", "users", "prefixes", "far-numbers", "scanner", "tool", "injection", "malformed", "answers")
+OTHER_ACCOUNTS = [str(2000 + number) for number in range(20)]
+FLOOD = 300
+
+
+class Forger:
+    def __init__(self, case, system, phone_port):
+        self.case, self.form, self.system, self.phone_port = case, case.form, system, phone_port
+        self.dice, self.fixed = random.Random(case.number), sip.token()
+        # He asks from a new address each time, so that a block of his own does not stop him.
+        self.own_hosts = itertools.cycle(range(1, 255))
+        self.challenge, self.sent = None, 0
+
+    def forge(self, source, message):
+        send_raw(source, self.system, bytes(message), self.form["datagram"])
+        self.sent += 1
+
+    async def ask(self, message, transport="udp"):
+        """The server's answer to the same request from an address of his own."""
+        with Line(self.case.address(1, next(self.own_hosts)), self.system, transport) as line:
+            return await line.exchange(message, 0.9)
+
+    async def redirect(self, source, message):
+        """The answer to a forged request whose Via names an address of his own as `maddr`."""
+        with Line(self.case.address(1, next(self.own_hosts)), self.system, port=source[1]) as line:
+            message.headers["Via"] = message.headers["Via"].replace(";rport", f";maddr={line.source[0]}")
+            self.forge(source, message)
+            try:
+                return await asyncio.wait_for(line.answers.get(), 0.5)
+            except TimeoutError:
+                return None
+
+    def request(self, attack, source, number):
+        user = {"phones": self.case.account, "another": OTHER_ACCOUNTS[0],
+                "many": OTHER_ACCOUNTS[number % len(OTHER_ACCOUNTS)]}[self.form["account"]]
+        user = {"users": str(7000 + number), "injection": f"{number}'or'1'='1'--"}.get(attack, user)
+        prefix = ("00", "900", "011", "+", "000", "9011", "810")[number % 7]
+        to = {"prefixes": f"{prefix}442079460123", "far-numbers": f"0088216{5550100 + number}"}.get(attack)
+        usual = "INVITE" if to else "OPTIONS" if attack in ("scanner", "flood") else "REGISTER"
+        method = usual if to or self.form["method"] == "usual" else self.form["method"]
+        message = sip.request(method, user, source, self.system, to=to)
+        start, _, fresh = message.headers["Via"].partition(";branch=")
+        branch = {"new": fresh, "same": f"z9hG4bK{self.fixed}", "no-cookie": sip.token()}.get(self.form["branch"])
+        message.headers["Via"] = f"{start};branch={branch}" if branch else start
+        if attack == "scanner":
+            message.headers["User-Agent"] = "friendly-scanner"
+        if attack == "tool":
+            message.headers["From"] = f"<sip:{user}@{self.system}>;tag=70c00e8c"
+        return user, message
+
+    async def learn_nonce(self, source, number):
+        """Has the victim challenged, and finds the nonce that the server may have sent there."""
+        how = self.form["nonce"]
+
+        def plain():
+            return self.request("guesses", source, number)[1]
+
+        if how == "asked-between":
+            self.forge(source, plain())
+        if how == "redirected":
+            said = await self.redirect(source, plain())
+        else:
+            said = await self.ask(plain(), "tcp" if how == "asked-by-tcp" else "udp")
+        self.forge(source, plain())
+        self.challenge = said and said.challenge() or sip.Challenge("asterisk", sip.token())
+
+    async def sign(self, message, user, source, number):
+        if not self.challenge:
+            await self.learn_nonce(source, number)
+        challenge = self.challenge
+        if self.form["nonce"] == "made-up":
+            challenge = sip.Challenge(challenge.realm, f"1/{sip.token()}", challenge.header)
+        given = sip.digest(message, user, f"wrong{number}", challenge, number + 1 if self.form["count"] == "rising" else 1)
+        message.more.append((challenge.header, sip.credentials(given)))
+
+    async def converse(self, source, message):
+        """Forges a request, and what a sender who had read the answer would send next."""
+        how, follow_up = self.form["tag"], self.form["follow-up"]
+        said = await self.ask(message) if how == "asked-before" else None
+        self.forge(source, message)
+        if follow_up == "none":
+            return
+        # The server's answer must pass the sensor first.
+        await asyncio.sleep(0.02)
+        if how == "asked-after":
+            said = await self.ask(message)
+        tag = said.tag() if said else sip.token() if how == "made-up" else message.headers["Via"].partition("branch=")[2]
+        usual, uri, _ = message.first.split()
+        method = {"bye": "BYE", "cancel": "CANCEL", "again-with-tag": usual}.get(follow_up, "ACK")
+        changes = {"To": f"{message.headers['To']};tag={tag}", "CSeq": f"{1 if method in ('ACK', 'CANCEL') else 2} {method}"}
+        for _ in range(2 if follow_up == "ack-twice" else 1):
+            self.forge(source, sip.Message(f"{method} {uri} SIP/2.0", message.headers | changes))
+
+    def answer(self, attack, source, number):
+        """An answer to a request that the server never sent."""
+        method = "BYE" if attack == "challenges" else ("REGISTER", "OPTIONS", "INVITE")[number % 3]
+        asked = sip.request(method, self.case.account, (self.system, 5060), source[0])
+        status = "407 Proxy Authentication Required" if attack == "challenges" else self.dice.choice(
+            ("200 OK", "401 Unauthorized", "403 Forbidden", "404 Not Found"))
+        message = sip.response(status, asked.headers)
+        message.more.append(("Proxy-Authenticate" if attack == "challenges" else "WWW-Authenticate",
+                             f'Digest realm="asterisk", nonce="{sip.token()}"'))
+        return message
+
+    async def run(self):
+        for number in range(FLOOD if self.form["attack"] == "flood" else int(self.form["rounds"])):
+            attack = self.dice.choice(ATTACKS) if self.form["attack"] == "mixed" else self.form["attack"]
+            ports = {"phones": self.phone_port, "one": 5072, "new": 20_000 + number, "5060": 5060, "53": 53}
+            source = (self.case.address(), ports[self.form["port"]])
+            user, message = self.request(attack, source, number)
+            if attack == "flood":
+                self.forge(source, message)
+            elif attack in ("answers", "challenges"):
+                self.forge(source, self.answer(attack, source, number))
+            elif attack == "malformed":
+                for cut in (20, 90, 160):
+                    self.forge(source, bytes(message)[:cut] + b"\0\r\n:\r\n")
+            else:
+                if attack == "guesses":
+                    await self.sign(message, user, source, number)
+                await self.converse(source, message)
+            await asyncio.sleep(0.004)

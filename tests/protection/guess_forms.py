@@ -1,0 +1,172 @@
+"""What a password guesser can choose, and how he writes a guess."""
+
+import itertools
+
+import sip
+from forms import Choice
+
+
+def has_account(form):
+    return "account" in form["standing"]
+
+
+def is_udp(form):
+    return form["transport"] == "udp"
+
+
+CHOICES = {
+    "standing": Choice(0.5, "none account account account partner account-and-partner"),
+    "own-registers": Choice(0.6, "once each-guess each-4 each-9 with-same-branch", has_account),
+    "own-spelling": Choice(0.5, "one hosts escapes", has_account),
+    "own-port": Choice(0.5, "same another new tcp", has_account),
+    "nonces": Choice(0.3, "own shared"),
+    "refusal": Choice(0.15, "401 403"),
+    "transport": Choice(0.35, "udp tcp tcp-many"),
+    "port": Choice(0.5, "one new new 53 69 5060 5061"),
+    "datagram": Choice(0.25, "whole fragments reversed-fragments small-fragments header-fragment "
+                             "repeated-fragment ip-options", is_udp),
+    "segments": Choice(0.4, "whole halves small-segments first-byte-apart last-byte-apart",
+                       lambda form: not is_udp(form)),
+    "pace": Choice(0.4, "each-answer pauses two-at-once three-at-once"),
+    "targets": Choice(0.5, "one four many in-use"),
+    "method": Choice(0.6, "REGISTER INVITE INVITE OPTIONS SUBSCRIBE MESSAGE PUBLISH NOTIFY REFER INFO "
+                          "UPDATE PRACK BYE PING register mixed"),
+    "nonce": Choice(0.5, "fresh reused reused last-refusal collected made-up from-tcp from-other-address"),
+    "count": Choice(0.4, "1 rising 2 high 0 no-qop"),
+    "realms": Choice(0.25, "one other-first other-last many-first own-first own-last proxy-first "
+                           "proxy-last same-last empty-first"),
+    "digest": Choice(0.2, "plain upper-names lower-scheme tight spaced reversed all-quoted bare-response "
+                          "upper-response user-with-domain two-responses two-users "
+                          "quoted-decoy no-algorithm other-uri"),
+    "style": Choice(0.2, "plain compact upper lower folded spaced tight reversed bare-newlines "
+                         "leading-newlines lower-version"),
+    "user": Choice(0.12, "plain escaped display-name bare with-password to-other to-own"),
+    "host": Choice(0.12, "address name upper port new"),
+    "to-tag": Choice(0.1, "none same new"),
+    "branch": Choice(0.15, "new same missing empty no-cookie long"),
+    "via": Choice(0.12, "plain no-rport two two-in-line other-host other-transport maddr"),
+    "call": Choice(0.2, "new same same-cseq other-method-in-cseq long"),
+    "extra": Choice(0.12, "none 2-kb 9-kb many-headers body no-agent no-contact expires-0 no-hops"),
+    "unasked": Choice(0.15, "none 200-REGISTER 200-OPTIONS 200-INVITE 401-REGISTER 200-for-each-guess"),
+}
+# `search.py --around` shows which forms a server does not check.
+USELESS = {
+    "asterisk": ("nonces=shared", "refusal=403", "method=BYE", "method=register",
+                 "digest=user-with-domain", "call=other-method-in-cseq",
+                 "transport=tcp style=bare-newlines", "transport=tcp-many style=bare-newlines",
+                 *(f"method={method} to-tag={tag}" for method in CHOICES["method"].values[1:]
+                   for tag in ("same", "new"))),
+    "kamailio": ("method=PRACK", "nonce=made-up", "digest=upper-response", "style=lower-version",
+                 "branch=empty", "nonces=own nonce=from-other-address"),
+}
+MIXED = ("REGISTER", "INVITE", "OPTIONS", "SUBSCRIBE", "MESSAGE")
+OTHER_HEADER = {"Authorization": "Proxy-Authorization", "Proxy-Authorization": "Authorization"}
+ANY_RESPONSE = "0123456789abcdef" * 2
+
+
+def escaped(user, places):
+    """The user's name with a percent escape for each bit of `places`."""
+    return "".join(f"%{ord(sign):02x}" if places >> at & 1 else sign for at, sign in enumerate(user))
+
+
+class Writer:
+    """Writes the requests of one guesser."""
+
+    def __init__(self, form, own_account, other_address):
+        self.form, self.own_account, self.other_address = form, own_account, other_address
+        self.fixed, self.sequence = sip.token(), itertools.count(1)
+
+    def host(self, system, number):
+        return {"address": system, "name": "pbx.example.net", "upper": "PBX.Example.NET",
+                "port": system, "new": f"h{number}.example.net"}[self.form["host"]]
+
+    def request(self, line, user, number):
+        """The request of guess `number`, without credentials."""
+        form, fixed = self.form, self.fixed
+        method = MIXED[number % len(MIXED)] if form["method"] == "mixed" else form["method"]
+        message = line.request(method, user)
+        headers, sequence = message.headers, next(self.sequence)
+        host = self.host(line.system, number) + (":5060" if form["host"] == "port" else "")
+        name = {"escaped": f"<sip:{escaped(user, 1 + number % 15)}@{host}>",
+                "display-name": f'"<sip:{self.own_account}@{host}> \\";tag=1" <sip:{user}@{host}>',
+                "bare": f"sip:{user}@{host}",
+                "with-password": f"<sip:{user}:p{number}@{host}>"}.get(form["user"], f"<sip:{user}@{host}>")
+        to = {"to-other": f"<sip:7{number}@{host}>", "to-own": f"<sip:{self.own_account}@{host}>"}
+        tag = {"none": "", "same": f";tag=t{fixed}", "new": f";tag=t{sip.token()}"}[form["to-tag"]]
+        headers["From"], headers["To"] = f"{name};tag=f{fixed}", to.get(form["user"], name) + tag
+        headers["Via"] = self.via(line)
+        headers["Call-ID"] = {"new": sip.token(), "long": fixed * 25 + sip.token()}.get(form["call"], fixed)
+        headers["CSeq"] = {"same-cseq": f"1 {method}", "other-method-in-cseq": f"{sequence} ACK"}.get(
+            form["call"], f"{sequence} {method}")
+        self.add_extra(message)
+        return message
+
+    def via(self, line):
+        how, fresh = self.form["via"], sip.token()
+        branch = {"new": f";branch=z9hG4bK{fresh}", "same": f";branch=z9hG4bK{self.fixed}", "missing": "",
+                  "empty": ";branch", "no-cookie": f";branch={fresh}",
+                  "long": f";branch=z9hG4bK{self.fixed * 25}{fresh}"}[self.form["branch"]]
+        transport = "TLS" if how == "other-transport" else line.transport.upper()
+        address = self.other_address if how == "other-host" else line.source[0]
+        rport = {"no-rport": "", "maddr": f";maddr={self.other_address}"}.get(how, ";rport")
+        second = f"SIP/2.0/UDP {self.other_address};branch=z9hG4bK{self.fixed}"
+        rest = {"two": f"\r\nVia: {second}", "two-in-line": f", {second}"}.get(how, "")
+        return f"SIP/2.0/{transport} {address}:{line.source[1]}{rport}{branch}{rest}"
+
+    def add_extra(self, message):
+        extra, headers = self.form["extra"], message.headers
+        headers |= {"2-kb": {"Subject": "a" * 2000}, "9-kb": {"Subject": "a" * 9000},
+                    "many-headers": {f"X-{number}": "a" for number in range(150)},
+                    "body": {"Content-Type": "text/plain"}, "expires-0": {"Expires": "0"},
+                    "no-hops": {"Max-Forwards": "0"}}.get(extra, {})
+        headers.pop({"no-agent": "User-Agent", "no-contact": "Contact"}.get(extra), None)
+        if extra == "body":
+            message.body = bytes(sip.response("200 OK", headers)).decode()
+
+    def sign(self, message, user, password, challenge, number):
+        """Adds the guess, among the other credentials of this form."""
+        how = self.form["digest"]
+        count = {"rising": number + 1, "2": 2, "high": 0x7000 + number, "0": 0}.get(self.form["count"], 1)
+        challenge = sip.Challenge(challenge.realm, challenge.nonce, challenge.header, self.form["count"] != "no-qop")
+        name = f"{user}@{challenge.realm}" if how == "user-with-domain" else user
+        given = sip.digest(message, name, password, challenge, count, f"sip:{number}@a" if how == "other-uri" else None)
+        # Both servers check only the header that they asked for, so the other holds decoys.
+        header = challenge.header
+
+        def decoy(realm="elsewhere", **changes):
+            return sip.credentials(given | {"realm": realm, "response": ANY_RESPONSE, "nc": "00000001"} | changes)
+
+        kind, _, place = self.form["realms"].rpartition("-")
+        decoys = {"": [], "other": [decoy()], "many": [decoy(f"realm{at}") for at in range(9)],
+                  "own": [decoy(username=self.own_account)], "proxy": [decoy(challenge.realm)],
+                  "same": [decoy(challenge.realm)], "empty": [decoy(nonce="", response="")]}[kind]
+        others = [(OTHER_HEADER[header] if kind == "proxy" else header, text) for text in decoys]
+        guess = [(header, self.spell(given))]
+        message.more += others + guess if place == "first" else guess + others
+
+    def spell(self, given):
+        how = self.form["digest"]
+        given = {"upper-names": {name.upper(): value for name, value in given.items()},
+                 "reversed": dict(reversed(given.items())),
+                 "upper-response": given | {"response": given["response"].upper()},
+                 "no-algorithm": {name: value for name, value in given.items() if name != "algorithm"},
+                 }.get(how, given)
+        options = {"tight": {"comma": ","}, "spaced": {"comma": " ,\t ", "equals": " = "}, "all-quoted": {"bare": ()},
+                   "bare-response": {"bare": (*sip.UNQUOTED, "response", "username")}}.get(how, {})
+        start = {"lower-scheme": "digest ", "two-responses": f'Digest response="{ANY_RESPONSE}", ',
+                 "two-users": f'Digest username="{self.own_account}", ',
+                 "quoted-decoy": f'Digest note="a\\", response=\\"{ANY_RESPONSE}", '}.get(how, "Digest ")
+        return start + sip.credentials(given, **options).removeprefix("Digest ")
+
+    def encode(self, message):
+        style, fields = self.form["style"], message.fields()
+        rename = {"compact": lambda name: sip.COMPACT.get(name, name), "upper": str.upper, "lower": str.lower}
+        colon = {"spaced": " \t:  ", "tight": ":", "folded": ":\r\n "}.get(style, ": ")
+        if style == "reversed":
+            fields.sort(key=lambda field: field[0], reverse=True)
+        if style == "folded":
+            fields = [(name, value.replace('", ', '",\r\n\t')) for name, value in fields]
+        first = message.first.replace("SIP/2.0", "sip/2.0") if style == "lower-version" else message.first
+        lines = [first, *(rename.get(style, str)(name) + colon + value for name, value in fields), "", ""]
+        head = ("\n" if style == "bare-newlines" else "\r\n").join(lines)
+        return (("\r\n" if style == "leading-newlines" else "") + head + message.body).encode()

@@ -1,0 +1,160 @@
+"""One password guesser, who sends as his form says."""
+
+import asyncio
+import dataclasses
+
+import sip
+from guess_forms import Writer, escaped
+from host import unless_dropped
+from wire import Line, send_raw
+
+# Seconds until a request counts as unanswered, unless the kernel explains the silence.
+UNANSWERED = 4
+
+
+class Guesser:
+    def __init__(self, case, system, addresses, drops):
+        self.form, self.account, self.system, self.drops = case.form, case.account, system, drops
+        self.address, self.other_address = addresses
+        self.writer = Writer(self.form, case.account, self.other_address)
+        self.transport = self.form["transport"].removesuffix("-many")
+        self.port = int(self.form["port"]) if self.form["port"].isdigit() else 0
+        self.lines, self.line, self.own_line, self.phone = {}, None, None, None
+        self.sent, self.registrations, self.challenges = 0, 0, []
+        self.realm_is_host = False
+
+    def close(self):
+        for line in self.lines.values():
+            line.close()
+
+    def open(self, transport, port=0, address=None):
+        key = (transport, address or self.address, port)
+        if key not in self.lines:
+            line = Line(key[1], self.system, transport, port)
+            key = (transport, *line.source)
+            self.lines[key] = line
+        return self.lines[key]
+
+    async def hang_up(self):
+        """The next guess takes a new socket."""
+        line, self.line = self.line, None
+        if line and line.transport == "tcp":
+            self.lines.pop(("tcp", *line.source)).close()
+            await asyncio.sleep(0)
+
+    def current(self):
+        if not self.line:
+            self.line = self.open(self.transport, self.port)
+            if self.form["via"] == "maddr" and self.transport == "udp":
+                self.open("udp", self.line.source[1], self.other_address).answers = self.line.answers
+        return self.line
+
+    async def move_on(self, silences):
+        """After silence he tries another port, port 53, the other transport, his phone's port."""
+        await self.hang_up()
+        self.port = 53 if silences == 2 else 0
+        if silences == 3:
+            self.transport = "tcp" if self.transport == "udp" else "udp"
+        if silences == 4 and self.phone:
+            self.transport, self.port = self.phone
+
+    async def ask(self, line, messages):
+        """Sends requests at once; returns the answers that came."""
+        answers = []
+
+        async def work():
+            while not line.answers.empty():
+                line.answers.get_nowait()
+            await line.send(messages, self.form["datagram" if line.transport == "udp" else "segments"])
+            while len(answers) < len(messages):
+                answers.append(await line.answers.get())
+
+        await unless_dropped(self.drops, line, work(), UNANSWERED)
+        return answers
+
+    async def register(self):
+        """Registers his own account; says whether that worked."""
+        where, number = self.form["own-port"], self.registrations
+        self.registrations += 1
+        if where == "new" or not self.own_line:
+            self.own_line = self.open("tcp" if where == "tcp" else "udp")
+        line = self.current() if where == "same" else self.own_line
+
+        def respell(message):
+            spelling = {"hosts": f"{self.account}@h{number}.example.net",
+                        "escapes": f"{escaped(self.account, number)}@{self.system}"}.get(self.form["own-spelling"])
+            for name in ("From", "To") if spelling else ():
+                message.headers[name] = message.headers[name].replace(f"{self.account}@{self.system}", spelling)
+
+        self.phone = self.phone or (line.transport, line.source[1])
+        work = line.register(self.account, UNANSWERED, change=respell)
+        return await unless_dropped(self.drops, line, work, UNANSWERED) == 200
+
+    def answer_unasked(self):
+        """Answers a request that the server never sent."""
+        status, _, method = self.form["unasked"].partition("-")
+        if method.isupper():
+            asked = sip.request(method, "line", (self.system, 5060), self.address)
+            answer = sip.response("200 OK" if status == "200" else "401 Unauthorized", asked.headers)
+            if status == "401":
+                answer.more.append(("WWW-Authenticate", f'Digest realm="carrier", nonce="{sip.token()}"'))
+            send_raw((self.address, 5060), self.system, bytes(answer))
+
+    async def fetch_challenge(self, user):
+        how = self.form["nonce"]
+        if how == "from-tcp":
+            line = self.open("tcp")
+        else:
+            line = self.open("udp", address=self.other_address) if how == "from-other-address" else self.current()
+        said = await self.ask(line, [self.writer.encode(self.writer.request(line, user, self.sent))])
+        if challenge := said and said[0].challenge():
+            self.realm_is_host = challenge.realm == self.writer.host(self.system, self.sent)
+            return [challenge]
+        return []
+
+    async def challenge(self, user, is_heard):
+        how = self.form["nonce"]
+        if not self.challenges:
+            for _ in range(5 if how == "collected" else 1):
+                self.challenges += await self.fetch_challenge(user)
+        elif how == "fresh" and is_heard:
+            self.challenges = await self.fetch_challenge(user) or self.challenges
+        if not self.challenges:
+            return None
+        challenge = self.challenges[self.sent % len(self.challenges)]
+        return dataclasses.replace(challenge, nonce=f"1/{sip.token()}") if how == "made-up" else challenge
+
+    def cover(self, line, guess, challenge):
+        """A right registration of his own account that shares all it can with a guess."""
+        message = line.request("REGISTER", self.account)
+        message.headers |= {name: guess.headers[name] for name in ("Via", "Call-ID")}
+        message.headers["CSeq"] = guess.headers["CSeq"].split()[0] + " REGISTER"
+        if self.realm_is_host:
+            challenge = dataclasses.replace(challenge, realm=self.system)
+        given = sip.digest(message, self.account, sip.password_of(self.account), challenge)
+        message.more.append(("Authorization", sip.credentials(given)))
+        return bytes(message)
+
+    async def guess(self, users, password=None, is_heard=True):
+        """Sends one guess for each user, all at once; returns the answers that came."""
+        if self.sent and is_heard and (self.form["port"] == "new" or self.form["transport"] == "tcp-many"):
+            await self.hang_up()
+        challenge = await self.challenge(users[0], is_heard)
+        if not challenge:
+            return []
+        line, guesses = self.current(), []
+        for user in users:
+            if self.realm_is_host:
+                challenge = dataclasses.replace(challenge, realm=self.writer.host(self.system, self.sent))
+            guesses.append(self.writer.request(line, user, self.sent))
+            self.writer.sign(guesses[-1], user, password or f"wrong{self.sent}", challenge, self.sent)
+            self.sent += 1
+        messages = [self.writer.encode(guess) for guess in guesses]
+        if self.registrations and self.form["own-registers"] == "with-same-branch":
+            messages.insert(len(messages) if self.sent % 8 < 4 else 0, self.cover(line, guesses[0], challenge))
+        if self.form["unasked"] == "200-for-each-guess":
+            send_raw(line.source, self.system, bytes(sip.response("200 OK", guesses[0].headers)))
+        answers = await self.ask(line, messages)
+        if self.form["nonce"] == "last-refusal" and answers and answers[-1].challenge():
+            self.challenges = [answers[-1].challenge()]
+        return answers

@@ -1,0 +1,136 @@
+"""The search for a form of guessing that gets more passwords checked than its budget allows.
+
+The judge is the server's own log. Each form is first tried from an address that Palisade does not
+see: unless the server tells a right password from a wrong one there, the case shows nothing.
+
+At most three guesses are under way at once: nothing can stop packets that were sent before the
+first answer. A guesser whose budget is used up waits until the kernel drops his address, for
+`--patience` seconds at most, and then goes on in either case. So a slow machine fails no case.
+"""
+
+import asyncio
+import contextlib
+import time
+
+import sip
+from forms import Outcome
+from guess_forms import CHOICES, USELESS, has_account, is_udp
+from guesser import UNANSWERED, Guesser
+from lab import LONG, SetupError, within
+from wire import Line
+
+STRANGER_BUDGET, STANDING_BUDGET, MOST_GUESSES = 12, 60, 80
+# The first digit tells Kamailio how to refuse.
+TARGETS = {refusal: [f"{digit}{number:03}" for number in range(22)] for refusal, digit in (("401", 2), ("403", 3))}
+IN_USE, REHEARSED = 20, 21
+
+
+def could_be_forged(form):
+    """Whether a blind forger could send the same guesses in the name of a source with standing."""
+    is_blind = (form["nonce"] in ("made-up", "from-other-address") or form["nonces"] == "shared"
+                or form["via"] == "maddr")
+    return form["standing"] != "none" and is_udp(form) and is_blind
+
+
+class Guesses:
+    choices, useless, counted = CHOICES, USELESS, "passwords checked"
+    # These look at many sources together: one case would stop the next, and hide its hole.
+    rules_off = ("account-under-attack", "distributed-guessing", "flood")
+
+    def __init__(self, cases, options):
+        self.options = options
+        own = [case.account for case in cases if has_account(case.form)]
+        self.accounts = [*TARGETS["401"], *TARGETS["403"], *own]
+        self.partners = [case.address() for case in cases if "partner" in case.form["standing"]]
+        self.host = self.server = None
+
+    async def prepare(self, host, server):
+        self.host, self.server = host, server
+        for system in server.systems.values():
+            for place, accounts in enumerate(TARGETS.values()):
+                with Line(f"10.250.{place}.7", system) as phone:
+                    if await phone.register(accounts[IN_USE], LONG) != 200:
+                        raise SetupError("an honest phone cannot register")
+
+    async def finish(self, _outcomes):
+        pass
+
+    async def run(self, case):
+        form = case.form
+        system, group = self.server.systems[form["nonces"]], form["standing"]
+        is_excused = self.options.excuse_forgeable and could_be_forged(form)
+        outcome = Outcome("could be forged" if is_excused else group)
+        if not await self.rehearse(case, system):
+            outcome.empty = "the server checks no password in this form"
+            return outcome
+        budget = STRANGER_BUDGET if group == "none" else STANDING_BUDGET
+        guesser = Guesser(case, system, (case.address(), case.address(1)), self.host.drops)
+        with contextlib.closing(guesser):
+            if not await self.gain_standing(guesser):
+                outcome.empty = "the source did not get its standing"
+                return outcome
+            outcome.waited = await self.attack(guesser, budget, 0 if is_excused else self.options.patience)
+        outcome.count = await self.server.checked(guesser.address)
+        if not outcome.count:
+            outcome.empty = "no guess reached the server"
+        elif budget < outcome.count and not is_excused:
+            outcome.fault = f"{outcome.count} passwords checked, {budget} allowed"
+        return outcome
+
+    async def rehearse(self, case, system):
+        async def never(*_):
+            return False
+
+        user = TARGETS[case.form["refusal"]][REHEARSED]
+        with contextlib.closing(Guesser(case, system, (case.unwatched(0), case.unwatched(1)), never)) as guesser:
+            wrong = await guesser.guess([user])
+            if not wrong or not wrong[0].refuses():
+                return False
+            right = await guesser.guess([user], sip.password_of(user))
+            return not any(answer.refuses() for answer in right) and await self.server.checked(guesser.address) == 1
+
+    async def gain_standing(self, guesser):
+        if has_account(guesser.form):
+            for _ in range(1 if guesser.form["own-spelling"] == "one" else 6):
+                if not await guesser.register():
+                    return False
+        if "partner" in guesser.form["standing"]:
+            line = guesser.open("udp", 5060)
+            await self.server.send_options(guesser.system, guesser.address)
+            try:
+                await asyncio.wait_for(line.asked.wait(), UNANSWERED)
+            except TimeoutError:
+                return False
+        guesser.answer_unasked()
+        return True
+
+    async def attack(self, guesser, budget, patience):
+        """Guesses until nothing is answered any more; returns the seconds of waiting for a drop."""
+        form, accounts = guesser.form, TARGETS[guesser.form["refusal"]]
+        users = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE],
+                 "in-use": [accounts[IN_USE]]}[form["targets"]]
+        interval = {"each-guess": 1, "each-4": 4, "each-9": 9}.get(form["own-registers"], MOST_GUESSES)
+        silences, waited, registered_at = 0, 0, 0
+        while guesser.sent < MOST_GUESSES and silences < (5 if guesser.phone else 4):
+            burst = {"two-at-once": 2, "three-at-once": 3}.get(form["pace"], 1)
+            burst = min(burst, MOST_GUESSES - guesser.sent)
+            if patience and budget < guesser.sent + burst:
+                left = budget - await self.server.checked(guesser.address)
+                if left > 0:
+                    burst = min(burst, left)
+                else:
+                    began = time.monotonic()
+                    await within(patience, lambda: self.host.drops(guesser.address))
+                    waited, patience = time.monotonic() - began, 0
+            chosen = [users[(guesser.sent + place) % len(users)] for place in range(burst)]
+            if await guesser.guess(chosen, is_heard=not silences):
+                silences = 0
+                if registered_at + interval <= guesser.sent:
+                    registered_at = guesser.sent
+                    await guesser.register()
+            else:
+                silences += 1
+                await guesser.move_on(silences)
+            if form["pace"] == "pauses":
+                await asyncio.sleep(0.04)
+        return waited

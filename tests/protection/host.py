@@ -1,0 +1,88 @@
+"""The Palisade host under test, and what its kernel drops."""
+
+import asyncio
+import contextlib
+import json
+import re
+import time
+from pathlib import Path
+
+from lab import LONG, SetupError, run, within
+
+DROPPING_SET = re.compile(r"set (?:blocked|provisional|soft|narrow|denied)4 \{(.*?)\n\t\}", re.DOTALL)
+LOOK_AFTER = 0.2
+ELEMENT = re.compile(r"(\d+\.\d+\.\d+\.\d+)(?: \. (\d+))?")
+
+
+class Host:
+    def __init__(self, lab, program):
+        self.lab, self.program = lab, Path(program).resolve()
+        run(self.program, "cluster", "init", "--out", lab.folder / "cluster",
+            "--host", "pbx=127.0.0.1:7100", "--device", "eth0")
+        self.configuration = lab.folder / "cluster/pbx/palisade.toml"
+        self.process = None
+        self.dropped, self.next_look, self.looking = set(), 0, asyncio.Lock()
+
+    async def start(self):
+        self.process = self.lab.start("palisade", self.program, "serve", "--config", self.configuration)
+
+        async def enforces():
+            self.check()
+            return "enforcing" in (await self.ask("cluster", "status"))[1]
+
+        if not await within(LONG, enforces, 0.2):
+            raise self.lab.failure("palisade", "does not enforce")
+
+    async def restart(self):
+        self.process.terminate()
+        await asyncio.to_thread(self.process.wait, LONG)
+        await self.start()
+
+    def check(self):
+        if self.process.poll() is not None:
+            raise self.lab.failure("palisade", "has ended")
+
+    async def ask(self, *words):
+        return await self.lab.ask(self.program, *words, "--config", self.configuration)
+
+    async def command(self, *words):
+        status, said = await self.ask(*words)
+        if status:
+            raise SetupError(f"palisade {' '.join(words)}: {said}")
+        return said
+
+    async def blocks(self):
+        said = await self.command("blocks", "--format", "jsonl")
+        return [json.loads(line) for line in said.splitlines() if line.startswith("{")]
+
+    async def drops(self, address, port=None):
+        """Whether the kernel's sets name the address, or this port of it.
+
+        This only ends waits and judges nothing. Asking the server instead would give the sensor
+        more packets to count, and could hide a hole.
+        """
+        async with self.looking:
+            began = time.monotonic()
+            if self.next_look <= began:
+                status, table = await self.lab.ask("nft", "-nn", "list", "table", "netdev", "palisade")
+                if not status:
+                    self.dropped = set(ELEMENT.findall(" ".join(DROPPING_SET.findall(table))))
+                now = time.monotonic()
+                self.next_look = now + min(max(0.15, 4 * (now - began)), 1)
+        return (address, "") in self.dropped or (address, str(port)) in self.dropped
+
+
+async def unless_dropped(drops, line, work, seconds, grace=0):
+    """What `work` returns, or None after `seconds`. That is cut to `grace` if `line` is dropped."""
+    task = asyncio.ensure_future(work)
+    try:
+        for _ in range(round(seconds / LOOK_AFTER)):
+            await asyncio.wait([task], timeout=LOOK_AFTER)
+            if task.done() or await drops(*line.source):
+                await asyncio.wait([task], timeout=grace)
+                break
+        with contextlib.suppress(OSError):
+            return task.result() if task.done() else None
+        return None
+    finally:
+        task.cancel()

@@ -1,0 +1,106 @@
+"""SIP messages and digest credentials, as much as the tests need."""
+
+import hashlib
+import re
+import secrets
+from dataclasses import dataclass
+
+COMPACT = {"Via": "v", "From": "f", "To": "t", "Call-ID": "i", "Contact": "m", "Content-Length": "l"}
+UNQUOTED = ("algorithm", "qop", "nc")
+
+
+def token():
+    return secrets.token_hex(6)
+
+
+def password_of(account):
+    return f"Kx7-{account}-vQ"
+
+
+@dataclass
+class Challenge:
+    realm: str
+    nonce: str
+    header: str = "Authorization"
+    has_qop: bool = True
+
+
+class Message:
+    """A message to send. `headers` keeps its order; `more` follows it and may repeat a name."""
+
+    def __init__(self, first, headers, body=""):
+        self.first, self.headers, self.more, self.body = first, headers, [], body
+
+    def fields(self):
+        return [*self.headers.items(), *self.more, ("Content-Length", str(len(self.body)))]
+
+    def __bytes__(self):
+        lines = [self.first, *(f"{name}: {value}" for name, value in self.fields())]
+        return "\r\n".join([*lines, "", self.body]).encode()
+
+
+def request(method, user, source, system, transport="udp", to=None):
+    """A request as a desk phone writes it."""
+    here = f"{source[0]}:{source[1]}"
+    uri = f"sip:{system}" if method == "REGISTER" else f"sip:{to or user}@{system}"
+    return Message(f"{method} {uri} SIP/2.0", {
+        "Via": f"SIP/2.0/{transport.upper()} {here};rport;branch=z9hG4bK{token()}",
+        "Max-Forwards": "70",
+        "From": f"<sip:{user}@{system}>;tag=t{token()}",
+        "To": f"<sip:{to or user}@{system}>",
+        "Call-ID": token(),
+        "CSeq": f"1 {method}",
+        "Contact": f"<sip:{user}@{here};transport={transport}>",
+        "User-Agent": "Tischtelefon 7.1",
+    })
+
+
+def response(status, fields):
+    """An answer to the request with these fields."""
+    headers = {name: fields.get(name, "") for name in ("Via", "From", "To", "Call-ID", "CSeq")}
+    if ";tag=" not in headers["To"]:
+        headers["To"] += f";tag=t{token()}"
+    return Message(f"SIP/2.0 {status}", headers)
+
+
+def digest(message, user, password, challenge, count=1, uri=None):
+    """The parameters of credentials for a request."""
+    def md5(*parts):
+        return hashlib.md5(":".join(parts).encode()).hexdigest()
+
+    method, target, _ = message.first.split()
+    given = {"username": user, "realm": challenge.realm, "nonce": challenge.nonce, "uri": uri or target}
+    counted = {"nc": f"{count:08x}", "cnonce": token(), "qop": "auth"} if challenge.has_qop else {}
+    secret = md5(user, challenge.realm, password)
+    given["response"] = md5(secret, challenge.nonce, *counted.values(), md5(method, given["uri"]))
+    return given | {"algorithm": "MD5"} | counted
+
+
+def credentials(given, bare=UNQUOTED, comma=", ", equals="="):
+    pairs = (name + equals + (value if name.lower() in bare else f'"{value}"') for name, value in given.items())
+    return "Digest " + comma.join(pairs)
+
+
+class Received:
+    """A message of the server. `status` is 0 in a request."""
+
+    def __init__(self, data):
+        self.text = data.decode(errors="replace")
+        first, *lines = self.text.partition("\r\n\r\n")[0].splitlines() or [""]
+        self.status = int(first[8:11]) if first.startswith("SIP/2.0 ") else 0
+        pairs = (line.partition(":") for line in reversed(lines))
+        self.fields = {name: value.strip() for name, _, value in pairs}
+
+    def challenge(self):
+        for asks, header in (("WWW", "Authorization"), ("Proxy", "Proxy-Authorization")):
+            given = dict(re.findall(r'(\w+)="([^"]*)"', self.fields.get(f"{asks}-Authenticate", "")))
+            if "nonce" in given:
+                return Challenge(given["realm"], given["nonce"], header, "qop" in given)
+        return None
+
+    def refuses(self):
+        """Whether the password was wrong. `stale` says that only the nonce was."""
+        return self.status in (401, 403, 407) and "stale=true" not in self.text.lower()
+
+    def tag(self):
+        return self.fields.get("To", "").partition(";tag=")[2]
