@@ -4,6 +4,8 @@ The judges are the phone's next registration and the host's list of blocks.
 """
 
 import asyncio
+import time
+from collections import defaultdict
 
 import sip
 from forger import CHOICES, OTHER_ACCOUNTS, USELESS, Forger
@@ -14,6 +16,9 @@ from wire import Line, send_raw
 
 # The sensor gives a challenge three seconds before it counts as unanswered.
 SETTLING = 3.5
+# A short block must not end unseen in a long run.
+LIST_EVERY = 60
+TRIES = 8
 SCANNERS = ("10.250.8.7", "10.250.9.7")
 
 
@@ -31,53 +36,83 @@ class Forgeries:
         self.cases, self.partners = cases, []
         self.accounts = [*OTHER_ACCOUNTS, *(case.account for case in cases)]
         self.host = self.server = None
-        self.ports = {}
+        self.silent, self.blocks, self.listed_at = set(), defaultdict(set), time.monotonic()
 
     async def prepare(self, host, server):
         self.host, self.server = host, server
 
-    def phone(self, case, port):
-        transport = "tcp" if "tcp" in case.form["victim"] else "udp"
-        return Line(case.address(), self.server.systems[case.form["nonces"]], transport, port)
+    def line(self, case):
+        """The phone's line, which has the same port each time."""
+        victim = case.form["victim"]
+        port = 5060 if victim == "phone-on-5060" else 30_000 + case.number
+        return Line(case.address(), self.server.systems[case.form["nonces"]], "tcp" if "tcp" in victim else "udp", port)
+
+    async def register(self, case):
+        """The open line of the phone once it has registered, or None."""
+        # A phone that was not registered may be kept out for minutes, so it is not waited for.
+        grace = 3 if is_registered(case) else 0
+        # A busy Asterisk loses new connections now and then.
+        for _ in range(TRIES):
+            phone = self.line(case)
+            if await unless_dropped(self.host.drops, phone, phone.register(case.account, LONG), 4, grace) == 200:
+                return phone
+            phone.close()
+            await asyncio.sleep(0)
+            if await self.host.drops(*phone.source):
+                break
+        return None
 
     async def run(self, case):
         outcome = Outcome("registered phone" if is_registered(case) else "no registered phone")
-        with self.phone(case, 5060 if case.form["victim"] == "phone-on-5060" else 0) as phone:
-            self.ports[case.number] = phone.source[1]
-            if is_registered(case) and await phone.register(case.account, LONG) != 200:
-                outcome.empty = "the phone could not register before the forgery"
-                return outcome
+        phone = await self.register(case) if is_registered(case) else self.line(case)
+        if not phone:
+            outcome.empty = "the phone could not register before the forgery"
+            return outcome
+        with phone:
             forger = Forger(case, phone.system, phone.source[1])
             await forger.run()
         outcome.count = forger.sent
+        await asyncio.sleep(SETTLING)
+        await self.register_again(case)
+        if self.listed_at + LIST_EVERY < time.monotonic():
+            await self.list_blocks()
         return outcome
 
+    async def register_again(self, case):
+        if case.form["victim"] == "no-phone" or case.number in self.silent:
+            return
+        if phone := await self.register(case):
+            phone.close()
+        elif is_registered(case):
+            self.silent.add(case.number)
+
+    async def list_blocks(self):
+        self.listed_at = time.monotonic()
+        for block in await self.host.blocks():
+            self.blocks[block["address"]].add((block["rule"], block["evidence"], block["scope"]))
+
     async def finish(self, outcomes):
+        """Each phone registers once more, now that the host has surely decided.
+
+        Besides, its last packets may have supplied the proof that the forged ones lacked.
+        """
         tried = [(case, outcome) for case, outcome in zip(self.cases, outcomes, strict=True) if not outcome.empty]
-        room, silent = asyncio.Semaphore(100), set()
+        room = asyncio.Semaphore(50)
 
         async def register(case):
             async with room:
-                if not await self.registers(case) and is_registered(case):
-                    silent.add(case.number)
+                await self.register_again(case)
 
-        await asyncio.sleep(SETTLING)
-        # Twice, because the phone's own packets may supply the proof that the forged ones lacked.
-        for scanner in SCANNERS:
-            await self.await_host(scanner)
-            await asyncio.gather(*(
-                register(case) for case, _ in tried
-                if case.form["victim"] != "no-phone" and case.number not in silent))
-        blocks = {}
-        for block in await self.host.blocks():
-            blocks.setdefault(block["address"], []).append(block)
+        await self.await_host(SCANNERS[0])
+        await asyncio.gather(*(register(case) for case, _ in tried))
+        await self.await_host(SCANNERS[1])
         for case, outcome in tried:
-            found = blocks.get(case.address(), [])
-            faults = ["a proven block"] if any(block["evidence"] != "unproven" for block in found) else []
-            if case.number in silent:
+            found = self.blocks[case.address()]
+            faults = ["a proven block"] if any(evidence != "unproven" for _, evidence, _ in found) else []
+            if case.number in self.silent:
                 faults.append("the phone cannot register")
             if faults:
-                named = "; ".join(f"{block['rule']}, {block['evidence']}, {block['scope']}" for block in found)
+                named = "; ".join(", ".join(map(str, block)) for block in found)
                 outcome.fault = f"{' and '.join(faults)} ({named or 'no block is listed'})"
 
     async def await_host(self, scanner):
@@ -86,14 +121,8 @@ class Forgeries:
             scan = sip.request("OPTIONS", "100", (scanner, 5060), SYSTEM)
             scan.headers["User-Agent"] = "friendly-scanner"
             send_raw((scanner, 5060), SYSTEM, bytes(scan))
-            return any(block["address"] == scanner for block in await self.host.blocks())
+            await self.list_blocks()
+            return bool(self.blocks[scanner])
 
         if not await within(LONG, is_blocked):
             raise SetupError("the host does not block a scanner")
-
-    async def registers(self, case):
-        with self.phone(case, self.ports[case.number]) as phone:
-            # A phone that was not registered may be kept out for minutes, so it is not waited for.
-            grace = 3 if is_registered(case) else 0
-            work = phone.register(case.account, LONG)
-            return await unless_dropped(self.host.drops, phone, work, LONG / 2, grace) == 200

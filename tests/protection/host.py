@@ -55,6 +55,11 @@ class Host:
         said = await self.command("blocks", "--format", "jsonl")
         return [json.loads(line) for line in said.splitlines() if line.startswith("{")]
 
+    async def rationed(self):
+        """The packets that the kernel dropped because a system counts as flooded."""
+        _, said = await self.lab.ask("nft", "list", "counter", "netdev", "palisade", "strangers4")
+        return sum(map(int, re.findall(r"packets (\d+)", said)))
+
     async def drops(self, address, port=None):
         """Whether the kernel's sets name the address, or this port of it.
 

@@ -34,7 +34,7 @@ def read_options():
     add("--case", type=int, metavar="K", help="run only this case of the seed")
     add("--form", action="append", metavar="WORDS", help="run this form instead, such as 'port=53 count=2'")
     add("--around", action="store_true", help="also run each form that differs from --form in one choice")
-    add("--at-once", type=int, default=60, metavar="N", help="cases that run at the same time")
+    add("--at-once", type=int, default=100, metavar="N", help="cases that run at the same time")
     add("--patience", type=float, default=15, metavar="SECONDS",
         help="how long a guesser at the end of his budget waits for the drop; with 0 speed counts")
     add("--excuse-forgeable", action="store_true",
@@ -111,6 +111,8 @@ async def search(place, options, forms, cases):
     outcomes = await asyncio.gather(*map(run, cases))
     await kind.finish(outcomes)
     host.check()
+    if packets := await host.rationed():
+        print(f"the cases disturbed each other: {packets} packets were rationed, though the rule flood is off")
     return report(options, forms, cases, outcomes)
 
 
