@@ -67,6 +67,7 @@ use tokio::runtime::Runtime;
 pub(crate) use self::firewall::layout::{layout as firewall_layout, suited_to_bridges};
 use self::hangups::{Hangup, Hangups};
 use self::reload::Reloader;
+pub(crate) use self::sensing::coverage::no_report;
 use self::start::Host;
 use self::storage::data_dir::{DataDirectory, LOCAL_TOKEN};
 use self::urgent::Urgent;

@@ -2,7 +2,7 @@
 //! API share these types.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use log_format::event::{Country, FileDigest, TestOutcome};
@@ -22,6 +22,8 @@ pub struct HostStatus {
     pub firewall: FirewallStatus,
     /// Its sensor.
     pub sensor: SensorStatus,
+    /// Reports of telephone systems; `None`: it takes none, or its version does not count them.
+    pub reports: Option<ReportsStatus>,
     /// How soon it drops attackers that it sees itself; `None`: it has not dropped any since its start.
     pub drop_delay: Option<DropDelay>,
     /// Its country database.
@@ -103,6 +105,24 @@ pub struct SensorStatus {
     pub malformed: u64,
     /// Packets and observations dropped for overload.
     pub dropped: u64,
+}
+
+/// The reports that telephone systems have sent to a host over HEP since its start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReportsStatus {
+    /// Where it receives them.
+    pub listen: SocketAddr,
+    /// Reports that it accepted.
+    pub received: u64,
+    /// When the last one came.
+    pub last_at: Option<Timestamp>,
+    /// Systems with recent reports of requests over a connection. Another host may see their wire.
+    pub systems: Vec<IpAddr>,
+}
+
+impl ReportsStatus {
+    /// Maximum number of systems that a host lists.
+    pub const MAX_SYSTEMS: usize = 256;
 }
 
 /// From the packet that tripped a rule until the kernel dropped its source: upper bounds.

@@ -209,6 +209,11 @@ fn is_promiscuous(device: &str) -> bool {
 
 /// Protocols that can carry any port: IP in IP and GRE. The kernel's filter cannot look inside.
 const TUNNELS: [u8; 3] = [4, 41, 47];
+/// A payload that starts with "SIP/": a response, on any port. libpcap's `udp[]` and `tcp[]` read
+/// IPv4 only. It comes last in the filter, since a read beyond a packet's end rejects the packet.
+const RESPONSES: &str = "(udp[8:4] = 0x5349502f) or (tcp[(tcp[12] & 0xf0) >> 2:4] = 0x5349502f) \
+    or (ip6[6] = 17 and ip6[48:4] = 0x5349502f) \
+    or (ip6[6] = 6 and ip6[40 + ((ip6[52] & 0xf0) >> 2):4] = 0x5349502f)";
 
 /// Builds the kernel's filter: these ports over UDP and TCP, fragments (which have no ports), and
 /// whole tunnels and PPPoE sessions; on Ethernet also inside one or two VLAN tags. `vlan` moves
@@ -227,6 +232,7 @@ pub fn filter(link: LinkType, ports: &[PortRange]) -> String {
     // Acknowledgements (four bytes) and errors between the ports of a TFTP transfer.
     let transfers = "(udp[4:2] = 12 and udp[8:2] = 4) or (udp[8:2] = 5)";
     let wanted = if has_tftp { format!("{wanted} or {transfers}") } else { wanted };
+    let wanted = format!("{wanted} or {RESPONSES}");
     match link {
         LinkType::Ethernet => {
             let wanted = format!("{wanted} or (ether proto 0x8864)");

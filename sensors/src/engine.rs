@@ -10,6 +10,7 @@
 mod answer;
 mod blocked;
 mod charge;
+pub(crate) mod coverage;
 mod delayed_checks;
 mod request;
 mod setting;
@@ -100,6 +101,7 @@ pub struct Engine {
     counted: HashSet<Subject, Key>,
     statistics: Statistics,
     has_suspect: bool,
+    clues: coverage::Clues,
 }
 
 /// A message and the way it came.
@@ -175,6 +177,7 @@ impl Engine {
             counted: HashSet::with_hasher(key),
             statistics: Statistics::default(),
             has_suspect: false,
+            clues: coverage::Clues::default(),
             setting: Setting::new(policy),
         }
     }
@@ -385,6 +388,7 @@ impl Engine {
             self.sources.prefetch(if is_response { datagram.destination } else { datagram.source });
             return self.message(datagram, Origin::Datagram, seen, findings);
         }
+        self.cover_datagram(datagram, seen);
         match (datagram.source_port, datagram.destination_port) {
             (DNS, _) | (_, DNS) => self.dns(datagram, seen, findings),
             _ => self.tftp(datagram, seen, findings),
@@ -395,7 +399,7 @@ impl Engine {
         let Segment { source, source_port, destination, destination_port, .. } = *segment;
         let ports = &self.setting.watched_tcp;
         if !ports.has(destination_port) && !ports.has(source_port) {
-            return;
+            return self.cover_segment(segment, seen);
         }
         self.statistics.tcp_segments += 1;
         // The stream reader returns whole messages only.
@@ -424,6 +428,7 @@ impl Engine {
                 StreamItem::TlsEnded(ended) => self.tls_ended(&ended, seen, findings),
             }
         }
+        self.cover_segment(segment, seen);
     }
 
     /// Handles a message that a telephone system reports over HEP, received at `at` by this host's
@@ -440,6 +445,7 @@ impl Engine {
             destination_port: report.destination_port,
             payload: report.payload,
         };
+        self.cover_report(report);
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
         let seen = Seen { now, at, packet: self.statistics.packets, is_tunnelled: false, is_cut: true };
@@ -507,6 +513,8 @@ impl Engine {
                 if is_from_sip && status >= 200 {
                     let sighting = sighting(datagram.path_back(), datagram.destination_port);
                     self.answer(&sighting, status, findings);
+                } else if !is_from_sip && origin == Origin::Datagram {
+                    self.cover_datagram(datagram, seen);
                 }
             }
         }

@@ -46,6 +46,7 @@ pub use capture::{LiveCapture, OpenCapture, filter};
 pub use countries::sample::database as sample_countries;
 pub use countries::{Countries, CountriesError, MAX_COUNTRIES_BYTES, Networks, Unfit};
 pub use engine::Engine;
+pub use engine::coverage::{Coverage, Vicinity};
 pub use frame::{Frame, LinkType};
 pub use observation::{Finding, Note, Verdict};
 pub use pcap_file::{PcapFile, ReadCapture};

@@ -9,6 +9,7 @@ use log_format::event::{PortRange, Rule, Text};
 use serde::{Deserialize, Serialize};
 
 pub use crate::detect::meter::Rate;
+use crate::engine::coverage::Vicinity;
 
 /// Port of TFTP requests (RFC 1350, 4).
 pub(crate) const TFTP: u16 = 69;
@@ -108,6 +109,8 @@ pub struct Policy {
     pub partners: Vec<IpAddr>,
     /// The protected systems with rules of their own.
     pub systems: BTreeMap<IpAddr, SystemRules>,
+    /// Where this machine is. No rule uses it, only the search for unprotected traffic.
+    pub vicinity: Vicinity,
 }
 
 /// What differs for attacks on one protected system.
@@ -236,6 +239,7 @@ impl Default for Policy {
             protected: Vec::new(),
             partners: Vec::new(),
             systems: BTreeMap::new(),
+            vicinity: Vicinity::default(),
         }
     }
 }

@@ -243,6 +243,13 @@ impl Streams {
         item
     }
 
+    /// Whether the sender is proven, and has sent data in a TLS session.
+    pub(crate) fn has_tls_data(&mut self, direction: &Direction) -> bool {
+        let (ends, side) = ends_of(direction);
+        let half = self.connection_mut(&ends).map(|connection| connection.half_mut(side));
+        half.is_some_and(|half| half.is_proven && half.cutter.tls().is_some_and(|records| records.has_data()))
+    }
+
     /// The next message of a stream, or the line that is not SIP. Skips everything else.
     #[cfg(test)]
     pub(crate) fn next_message(&mut self, direction: &Direction) -> Option<StreamMessage> {

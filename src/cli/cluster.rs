@@ -220,7 +220,7 @@ pub(super) fn unknown_since(host: &Value) -> Option<String> {
 }
 
 /// In the largest unit that fits.
-fn span(time: Duration) -> String {
+pub(super) fn span(time: Duration) -> String {
     match time.as_secs() {
         seconds @ ..60 => format!("{seconds} s"),
         seconds @ 60..3_600 => format!("{} min", seconds / 60),

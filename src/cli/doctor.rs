@@ -9,6 +9,7 @@
 mod privileges;
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Instant, SystemTime};
 
@@ -16,13 +17,15 @@ use actuators::firewall::{self, Capability, DeviceName, Enforcement, Preview, Us
 use actuators::xdp::{FastPath, FastPathState};
 use anyhow::Context;
 use clap::Args;
+use log_format::time::Timestamp;
 use serde_json::Value;
 
+use super::cluster::span;
 use super::finding::{Finding, Health, report};
-use super::print::text;
+use super::print::{counted, text};
 use super::{Client, Failure, Format, block_on, check, checked, selftest};
 use crate::config::{self, Config, FirewallConfig};
-use crate::runtime::{firewall_layout, suited_to_bridges};
+use crate::runtime::{firewall_layout, no_report, suited_to_bridges, system};
 use crate::secret_files::SecretFiles;
 
 /// The start of 2026: no correct clock is before it.
@@ -69,12 +72,19 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     findings.extend(this.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
     findings.extend(config.as_ref().and_then(keys_finding));
-    for kind in ["twin", "version", "webhook"] {
+    for kind in ["tls", "ports", "twin", "version", "webhook"] {
         findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
     }
     findings.extend(config.as_ref().and_then(webhook_finding));
     findings.extend(config.as_ref().and_then(mail_finding));
-    findings.extend(config.iter().flat_map(check::findings));
+    let listen = config.as_ref().and_then(|config| Some(config.hep.as_ref()?.listen));
+    // `check` only knows that reports can be received.
+    findings.extend(config.iter().flat_map(check::findings).map(|finding| match (&finding, listen) {
+        (Finding { subject: "reports", health: Health::Good, .. }, Some(listen)) => {
+            reports_finding(listen, this, system::now())
+        }
+        _ => finding,
+    }));
     report(&findings, arguments.format)
 }
 
@@ -95,6 +105,24 @@ fn alert(host: &Value, subject: &'static str) -> Option<Finding> {
     let alert = host["alerts"].as_array()?.iter().find(|alert| alert["kind"] == subject)?;
     let detail = format!("{}: {}", text(&host["name"]), text(&alert["detail"]));
     Some(Finding { subject, health: Health::Limited, detail })
+}
+
+/// Whether reports of telephone systems reach the running host.
+fn reports_finding(listen: SocketAddr, this: Option<&Value>, now: Timestamp) -> Finding {
+    let subject = "reports";
+    let limited = |detail| Finding { subject, health: Health::Limited, detail };
+    let Some(host) = this.filter(|host| host["reports"].is_object()) else {
+        return limited(format!("no report has come on {listen} that is known: start or restart the host"));
+    };
+    let (reports, listen) = (&host["reports"], text(&host["reports"]["listen"]));
+    match Timestamp::parse(text(&reports["last_at"])) {
+        Some(last) if alert(host, "no-reports").is_none() => {
+            let count = counted(reports["received"].as_u64().unwrap_or_default(), "report", "reports");
+            let detail = format!("{count} received on {listen}, the last {} ago", span(now.since(last)));
+            Finding { subject, health: Health::Good, detail }
+        }
+        last => limited(no_report(listen, last)),
+    }
 }
 
 fn console_finding() -> Finding {
@@ -253,7 +281,7 @@ fn capture_finding() -> Finding {
 
 fn kernel_finding() -> Finding {
     let subject = "kernel";
-    let release = crate::runtime::system::kernel_release();
+    let release = system::kernel_release();
     let mut numbers =
         release.split(|c: char| !c.is_ascii_digit()).map(|part| part.parse::<u32>().unwrap_or(0));
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
@@ -275,11 +303,7 @@ fn clock_finding(this: Option<&Value>) -> Finding {
     if let Some(behind_the_log) = this.and_then(|host| alert(host, subject)) {
         return behind_the_log;
     }
-    Finding {
-        subject,
-        health: Health::Good,
-        detail: log_format::time::Timestamp::from_seconds(seconds).to_string(),
-    }
+    Finding { subject, health: Health::Good, detail: Timestamp::from_seconds(seconds).to_string() }
 }
 
 fn space_finding(data: &Path) -> Finding {
@@ -368,6 +392,26 @@ mod tests {
         check(FirewallConfig { fast_path: UseFastPath::Off, ..config.clone() }, Some("firewall.fast_path"));
         check(FirewallConfig { devices: Vec::new(), ..config.clone() }, Some("firewall.devices"));
         check(FirewallConfig { enabled: false, ..config }, Some("firewall.enabled"));
+    }
+
+    #[test]
+    fn reports_are_good_only_while_they_come() {
+        let line = |host: Option<Value>| {
+            let now = Timestamp::parse("2026-01-02T10:02:00Z").unwrap();
+            let finding = reports_finding(([127, 0, 0, 1], 9060).into(), host.as_ref(), now);
+            (finding.health, finding.detail)
+        };
+        let host = |last: Option<&str>, kind: &str| {
+            let reports = json!({ "listen": "127.0.0.1:9060", "received": 7, "last_at": last });
+            Some(json!({ "reports": reports, "alerts": [{ "kind": kind }] }))
+        };
+        let last = Some("2026-01-02T10:00:00Z");
+        let good = "7 reports received on 127.0.0.1:9060, the last 2 min ago".to_owned();
+        assert_eq!(line(host(last, "clock")), (Health::Good, good));
+        for host in [None, Some(json!({})), host(None, "clock"), host(last, "no-reports")] {
+            let (health, detail) = line(host);
+            assert!(health == Health::Limited && detail.starts_with("no report has come on 127"), "{detail}");
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Sensors: the processes that watch packets and reports, and the policy that they follow.
 
+pub(crate) mod coverage;
 pub(crate) mod hep;
 mod messages;
 pub(crate) mod partners;

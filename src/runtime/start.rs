@@ -432,9 +432,11 @@ impl Startup<'_> {
             protected: self.config.selftest.protected(),
             surroundings: self.config.surroundings.clone(),
             servers: Servers::default(),
+            vicinity: Default::default(),
         });
         self.start_task(StatusReporter {
             host: host(),
+            reports: self.config.hep.as_ref().map(|hep| hep.listen),
             sensors: Arc::clone(sensors),
             firewall: status,
             orders,
@@ -451,6 +453,7 @@ impl Startup<'_> {
             host: host(),
             secrets: SecretFiles::of(self.config),
             reports: self.config.hep.as_ref().map(|hep| hep.listen),
+            sensors: Arc::clone(sensors),
             fetcher: self.fetcher(),
             logged: BTreeSet::new(),
         });

@@ -4,7 +4,8 @@
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and threads")]
 
-use std::net::{Ipv4Addr, UdpSocket};
+use std::io::Write;
+use std::net::{IpAddr, Ipv4Addr, TcpListener, TcpStream, UdpSocket};
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -126,6 +127,8 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         SYSTEMS.iter().all(|system| says(&status, "host1: ", &format!("{system} is protected, tested 20")))
     });
 
+    check_unprotected_traffic(&cluster);
+
     output_of(&mut cluster.palisade(Place::Host2, &["cluster", "exclude", "host1", "--note", "repairs"]));
     let watches = || cluster.status(Place::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
     wait_until("the host is excluded", watches);
@@ -160,6 +163,45 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     let (code, said) = selftest(&cluster, Place::Host1, &[]);
     let is_open = says(&said, SYSTEMS[0], "NOT protected") && said.contains("firewall.devices");
     assert!(code == Some(1) && is_open, "{said}");
+}
+
+/// The guest answers on another port, and has a phone that uses TLS. Another host names both.
+fn check_unprotected_traffic(cluster: &WireCluster) {
+    // The machine of host 2 is the phone. Its first address is the cluster's own.
+    let phone = IpAddr::from([10, 77, 0, 120]);
+    cluster.network.add_addresses(Place::Host2, [phone]).unwrap();
+    let serve = move || {
+        let socket = UdpSocket::bind("10.77.0.20:5160").unwrap();
+        socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", (phone, 40_000)).unwrap();
+        TcpListener::bind("10.77.0.20:5061").unwrap()
+    };
+    let _listener = thread_in(&cluster.network, Place::Office, serve).join().unwrap();
+    let call = move || {
+        let mut socket = TcpStream::connect("10.77.0.20:5061").unwrap();
+        // The sensor reads only the headers of records: a ClientHello, its Finished, and data.
+        let record = |kind| [&[kind, 3, 3, 0, 80, 1][..], &[7; 79]].concat();
+        socket.write_all(&[22, 23, 23].map(record).concat()).unwrap();
+    };
+    let route = |verb| {
+        let mut ip = Command::new("ip");
+        ip.args(["-n", &cluster.network.name(Place::Host2), "route", verb]);
+        output_of(ip.args("10.77.0.20 dev eth0 src 10.77.0.120".split(' ')))
+    };
+    route("add");
+    thread_in(&cluster.network, Place::Host2, call).join().unwrap();
+    route("delete");
+
+    let said = |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
+    let (tls, port) = ("TLS is not seen at 10.77.0.20:5061", "not seen at 10.77.0.20:5160");
+    wait_until("another host names both ports", || {
+        let status = said(Place::Host3, "status");
+        says(&status, "- host1: ", tls) && says(&status, "- host1: ", port)
+    });
+    let doctor = said(Place::Host1, "doctor");
+    assert!(says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port), "{doctor}");
+    assert!(doctor.contains("`palisade settings set sip_ports 5060,5160`"), "{doctor}");
+    output_of(&mut cluster.palisade(Place::Host1, &["settings", "set", "sip_ports", "5060,5160"]));
+    wait_until("the port is watched", || !said(Place::Host1, "status").contains(port));
 }
 
 #[test]

@@ -214,6 +214,19 @@ fn check_other_sensors(cluster: &mut WireCluster) {
         wait_until("the sensor runs", || find().is_some());
         check_when_confined(job, find().unwrap(), 0, 2);
     }
+
+    let doctor = || String::from_utf8(cluster.palisade(HOST, &["doctor"]).output().unwrap().stdout).unwrap();
+    assert!(doctor().contains("limited  reports    no report has come on 127.0.0.1:9060"));
+    let chunk = |kind: u8, value: &[u8]| [&[0, 0, 0, kind, 0, 6 + value.len() as u8][..], value].concat();
+    let ends =
+        [chunk(3, &[10, 77, 0, 101]), chunk(4, &[10, 77, 0, 11]), chunk(7, &[9, 9]), chunk(8, &[19, 197])];
+    let chunks =
+        [chunk(1, &[2]), chunk(2, &[6]), ends.concat(), chunk(11, &[1]), chunk(15, b"\r\n")].concat();
+    let report = [&b"HEP3\0"[..], &[6 + chunks.len() as u8], &chunks].concat();
+    let send = move || UdpSocket::bind("127.0.0.1:0").unwrap().send_to(&report, "127.0.0.1:9060").unwrap();
+    thread_in(&cluster.network, HOST, send).join().unwrap();
+    let good = "good     reports    1 report received on 127.0.0.1:9060, the last ";
+    wait_until("the doctor counts the report", || doctor().contains(good));
 }
 
 /// The test takes the host's place. The socket has no room for a worker's first message, so each

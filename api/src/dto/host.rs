@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use log_format::ids::{HostId, LogIndex};
 use projections::decide::Exclusion;
-use projections::host_status::{self, FirewallStatus, GeoStatus, HostStatus, SensorStatus};
+use projections::host_status::{self, FirewallStatus, GeoStatus, HostStatus, ReportsStatus, SensorStatus};
 use projections::read::SystemTest;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,7 @@ pub(crate) struct Host {
     /// The order that excludes it from protection.
     pub(crate) excluded: Option<Excluded>,
     pub(crate) sensor: Option<Sensor>,
+    pub(crate) reports: Option<Reports>,
     pub(crate) drop_delay: Option<DropDelay>,
     pub(crate) version: String,
     pub(crate) kernel: String,
@@ -111,6 +112,14 @@ pub(crate) struct Sensor {
     pub(crate) dropped: u64,
 }
 
+/// Reports of telephone systems since a host's start.
+#[derive(Debug, Serialize)]
+pub(crate) struct Reports {
+    listen: String,
+    received: u64,
+    last_at: Option<String>,
+}
+
 /// Where a host's countries come from.
 #[derive(Debug, Serialize)]
 pub(crate) struct Geo {
@@ -187,6 +196,12 @@ impl From<SensorStatus> for Sensor {
     }
 }
 
+impl From<ReportsStatus> for Reports {
+    fn from(ReportsStatus { listen, received, last_at, systems: _ }: ReportsStatus) -> Self {
+        Self { listen: listen.to_string(), received, last_at: last_at.map(|at| at.to_string()) }
+    }
+}
+
 impl From<host_status::DropDelay> for DropDelay {
     fn from(host_status::DropDelay { p50, p99 }: host_status::DropDelay) -> Self {
         let [p50_us, p99_us] = [p50, p99].map(|delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX));
@@ -249,6 +264,7 @@ fn convert(host: HostView, this: HostId, committed: LogIndex, alerts: &[host_sta
         enforced,
         firewall,
         sensor,
+        reports,
         drop_delay,
         geo,
         notified: _,
@@ -275,6 +291,7 @@ fn convert(host: HostView, this: HostId, committed: LogIndex, alerts: &[host_sta
         },
         excluded: exclusion.as_ref().map(Excluded::new),
         sensor: has_reported.then(|| sensor.into()),
+        reports: reports.map(Reports::from),
         drop_delay: drop_delay.map(DropDelay::from),
         version,
         kernel,

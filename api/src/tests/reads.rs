@@ -257,6 +257,7 @@ async fn hosts_and_cluster_show_reported_state() {
             "last_heard_ms": 120, "unknown_since": null, "applied": 2, "commit": 2, "lag": 0, "enforced": 0,
             "firewall": { "mode": "enforcing", "reason": "" }, "excluded": null, "alerts": [],
             "sensor": { "source": "eth0", "packets": 12, "sip_messages": 11, "malformed": 1, "dropped": 0 },
+            "reports": { "listen": "127.0.0.1:9060", "received": 3, "last_at": "2026-01-15T00:00:00.000000Z" },
             "drop_delay": { "p50_us": 500, "p99_us": 2_000 },
             "version": "0.1.0", "kernel": "6.1.0", "clock_offset_ms": -2, "authority": "01".repeat(32), "this": true,
             "geo": { "digest": "03".repeat(32), "built_at": "2026-01-15T00:00:00.000000Z", "problem": "" },

@@ -582,6 +582,12 @@ fn host(
                 malformed: 1,
                 dropped: 0,
             },
+            reports: Some(projections::host_status::ReportsStatus {
+                listen: ([127, 0, 0, 1], 9060).into(),
+                received: 3,
+                last_at: Some(Timestamp::from_seconds(1_768_435_200)),
+                systems: Vec::new(),
+            }),
             drop_delay: Some(DropDelay { p50: Duration::from_micros(500), p99: Duration::from_millis(2) }),
             geo: GeoStatus {
                 database: Some((FileDigest::new([3; 32]), Timestamp::from_seconds(1_768_435_200))),

@@ -16,6 +16,8 @@ mod corpora;
 #[cfg(test)]
 mod corpus;
 #[cfg(test)]
+mod coverage;
+#[cfg(test)]
 mod evasion;
 #[cfg(test)]
 mod generator;

@@ -1,12 +1,14 @@
 //! What a host reports about itself with every ping.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use log_format::event::{Country, FileDigest};
 use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
 use projections::host_status::{
-    Alert, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, SensorStatus,
+    Alert, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, ReportsStatus,
+    SensorStatus,
 };
 use protobuf::Message;
 
@@ -33,6 +35,7 @@ impl Ping {
             enforced,
             firewall: FirewallStatus { mode, reason, provisional },
             sensor: SensorStatus { source, packets, sip_messages, malformed, dropped },
+            reports,
             drop_delay,
             geo: GeoStatus { database, problem, registered },
             notified,
@@ -60,6 +63,12 @@ impl Ping {
         message.set_sip_messages(sip_messages);
         message.set_malformed(malformed);
         message.set_dropped(dropped);
+        if let Some(ReportsStatus { listen, received, last_at, systems }) = reports {
+            message.set_reports_listen(listen.to_string());
+            message.set_reports_received(received);
+            message.set_last_report_at(last_at.map_or(0, Timestamp::nanos));
+            message.set_reported_systems(systems.into_iter().map(octets).collect());
+        }
         if let Some(DropDelay { p50, p99 }) = drop_delay {
             message.set_drop_delay_p50(microseconds(p50));
             message.set_drop_delay_p99(microseconds(p99));
@@ -103,6 +112,7 @@ impl Ping {
                 malformed: message.get_malformed(),
                 dropped: message.get_dropped(),
             },
+            reports: reports(&message),
             drop_delay: drop_delay(&message),
             geo: geo(&mut message),
             notified: LogIndex::new(message.get_told()),
@@ -125,6 +135,27 @@ fn alert(message: proto::Alert) -> Alert {
     const LONGEST: usize = 1_000;
     let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
     Alert { host: HostId::new(message.host), kind: plain(&message.kind), detail: plain(&message.detail) }
+}
+
+fn octets(address: IpAddr) -> Vec<u8> {
+    match address {
+        IpAddr::V4(v4) => v4.octets().to_vec(),
+        IpAddr::V6(v6) => v6.octets().to_vec(),
+    }
+}
+
+fn reports(message: &proto::HostStatus) -> Option<ReportsStatus> {
+    let address = |bytes: &Vec<u8>| {
+        let v4 = <[u8; 4]>::try_from(bytes.as_slice()).map(IpAddr::from);
+        v4.or_else(|_| <[u8; 16]>::try_from(bytes.as_slice()).map(IpAddr::from)).ok()
+    };
+    let systems = message.get_reported_systems().iter().take(ReportsStatus::MAX_SYSTEMS);
+    Some(ReportsStatus {
+        listen: message.get_reports_listen().parse().ok()?,
+        received: message.get_reports_received(),
+        last_at: Some(message.get_last_report_at()).filter(|nanos| *nanos != 0).map(Timestamp::from_nanos),
+        systems: systems.filter_map(address).collect(),
+    })
 }
 
 fn drop_delay(message: &proto::HostStatus) -> Option<DropDelay> {
@@ -172,6 +203,12 @@ mod tests {
                 malformed: 7,
                 dropped: 6,
             },
+            reports: Some(ReportsStatus {
+                listen: ([10, 0, 0, 2], 9060).into(),
+                received: 4,
+                last_at: Some(Timestamp::from_seconds(2)),
+                systems: vec![[192, 0, 2, 1].into(), [1; 16].into()],
+            }),
             drop_delay: Some(DropDelay { p50: Duration::from_micros(5), p99: Duration::from_micros(9) }),
             geo: GeoStatus {
                 database: Some((FileDigest::new([4; 32]), Timestamp::from_seconds(3))),

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::StrikeDelta;
 use log_format::time::Timestamp;
-use sensors::{Finding, Policy};
+use sensors::{Coverage, Finding, Policy};
 use serde::{Deserialize, Serialize};
 
 use crate::runtime::firewall::enforced::BlockUpdate;
@@ -71,4 +71,6 @@ pub(super) struct Counts {
     pub(super) evicted: u64,
     /// Name, entries and capacity of each table.
     pub(super) tables: Vec<(String, usize, usize)>,
+    /// The clues since the last counts.
+    pub(super) coverage: Vec<Coverage>,
 }

@@ -149,6 +149,7 @@ impl Sensor {
             panics: self.panics,
             evicted: statistics.evicted,
             tables: tables.map(|(name, fill)| (name.to_owned(), fill.held, fill.capacity)).collect(),
+            coverage: self.engine.drain_coverage(),
         }))
     }
 

@@ -251,6 +251,8 @@ impl Relay {
             sums.malformed = sums.malformed.saturating_add(new(|counts| counts.malformed));
             sums.dropped = sums.dropped.saturating_add(lost);
         }
+        let reports = if self.job == Job::Reports { new(|counts| counts.packets) } else { 0 };
+        self.tools.shared.note_coverage(&counts.coverage, reports, self.tools.host.clocks.now().wall);
         let measures = &self.tools.host.state.measures;
         measures.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
         let tables = counts.tables.drain(..).take(MAX_TABLES);

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
 use anyhow::bail;
+use log_format::time::Timestamp;
 use projections::host_status::SensorStatus;
-use sensors::Policy;
+use sensors::{Coverage, Policy};
 
+use super::coverage::Clues;
 use crate::config::{Config, SensorConfig};
 use crate::runtime::locks::lock;
 
@@ -22,6 +24,7 @@ pub(crate) struct SensorState {
     counted: Mutex<SensorStatus>,
     /// Active telephone systems, by sensor.
     systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
+    clues: Mutex<Clues>,
 }
 
 impl SensorState {
@@ -31,6 +34,7 @@ impl SensorState {
             stop: AtomicBool::new(false),
             counted: Mutex::default(),
             systems: Mutex::new(BTreeMap::new()),
+            clues: Mutex::default(),
         }
     }
 
@@ -61,12 +65,23 @@ impl SensorState {
         held.insert(sensor.to_owned(), systems);
     }
 
+    /// What the sensors have noticed about traffic that is not protected.
+    pub(crate) fn clues(&self) -> MutexGuard<'_, Clues> {
+        lock(&self.clues)
+    }
+
+    pub(super) fn note_coverage(&self, clues: &[Coverage], reports: u64, now: Timestamp) {
+        let mut held = self.clues();
+        held.note(clues, now);
+        held.count_reports(reports, now);
+    }
+
     pub(super) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 
     /// The policy with its number.
-    pub(super) fn policy(&self) -> (u64, Policy) {
+    pub(crate) fn policy(&self) -> (u64, Policy) {
         lock(&self.policy).clone()
     }
 

@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use actuators::fetch::Fetcher;
-use api::ports::HostView;
+use api::ports::{ClusterView, HostView};
 use log_format::event::Kind;
 use log_format::ids::HostId;
 use projections::decide::Times;
@@ -15,6 +15,8 @@ use projections::host_status::Alert;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::sensing::coverage::silence_warning;
+use crate::runtime::sensing::sensor::SensorState;
 use crate::runtime::system::has_address;
 use crate::secret_files::SecretFiles;
 
@@ -45,6 +47,7 @@ pub(crate) struct AlertTask {
     pub(crate) secrets: SecretFiles,
     /// Where telephone systems report.
     pub(crate) reports: Option<SocketAddr>,
+    pub(crate) sensors: Arc<SensorState>,
     pub(crate) fetcher: Fetcher,
     /// The current alerts that this host's log has already.
     pub(crate) logged: BTreeSet<(HostId, String)>,
@@ -56,7 +59,7 @@ impl Task for AlertTask {
     async fn run_once(&mut self) -> Ran {
         let (this, cluster) = (self.host.identity.host, self.host.cluster());
         let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
-        let own = own.into_iter().chain([("reports", self.reports())]);
+        let own = own.into_iter().chain([("reports", self.reports())]).chain(self.coverage(&cluster));
         let own = own.filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
         let older = cluster
             .hosts
@@ -96,6 +99,23 @@ impl AlertTask {
         Some(format!(
             "reports of telephone systems are off until this machine has the address {address} (sensor.hep)"
         ))
+    }
+
+    /// Traffic that is not protected. A system may report to any host of the cluster.
+    fn coverage(&self, cluster: &ClusterView) -> [(&'static str, Option<String>); 3] {
+        let (now, (_, policy)) = (self.host.clocks.now(), self.sensors.policy());
+        let listen = self.reports.filter(|address| has_address(*address));
+        let others =
+            cluster.hosts.iter().filter(|host| host.id != cluster.this && host.unknown_since.is_none());
+        let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
+        let clues = self.sensors.clues();
+        let own = listen.map(|listen| clues.reports(listen, now.wall));
+        let all: Vec<_> = own.iter().chain(others).collect();
+        [
+            ("tls", clues.tls_warning(&all, now.wall)),
+            ("ports", clues.ports_warning(&policy, now.wall)),
+            ("no-reports", own.as_ref().and_then(|own| silence_warning(own, now.monotonic, now.wall))),
+        ]
     }
 
     fn twins(&self) -> Vec<Alert> {

@@ -2,6 +2,7 @@
 //! to the cluster. It also updates the firewall's exemptions: hostnames change their addresses, and
 //! people sign in.
 
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -32,6 +33,8 @@ pub(crate) struct StatusReporter {
     pub(crate) orders: FirewallHandle,
     /// Where this host's packets come from, for people.
     pub(crate) source: String,
+    /// Where telephone systems report.
+    pub(crate) reports: Option<SocketAddr>,
     pub(crate) kernel: String,
     pub(crate) space: Space,
     pub(crate) geo: Geo,
@@ -58,13 +61,14 @@ impl Task for StatusReporter {
 impl StatusReporter {
     fn status(&self) -> Input {
         let Report { state: mode, detail: reason, provisional, switch } = self.firewall.report();
-        let shared = &self.host.state;
+        let (shared, now) = (&self.host.state, self.host.clocks.now().wall);
         let status = HostStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             kernel: self.kernel.clone(),
             enforced: self.firewall.enforced(),
             firewall: host_status::FirewallStatus { mode, reason, provisional },
             sensor: self.sensors.status(self.source.clone()),
+            reports: self.reports.map(|listen| self.sensors.clues().reports(listen, now)),
             drop_delay: shared.measures.drop_delay(),
             geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
             notified: LogIndex::new(shared.told.load(Ordering::Relaxed)),

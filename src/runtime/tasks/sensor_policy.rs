@@ -5,17 +5,23 @@ use std::net::IpAddr;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use actuators::firewall;
 use ipnet::IpNet;
-use sensors::Policy;
+use sensors::{Policy, Vicinity};
 
 use crate::config::Surroundings;
-use crate::exemptions::networks;
+use crate::exemptions::{connected, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{Next, Ran, Task};
 use crate::runtime::sensing::partners::{LOOK_EVERY, Partners};
 use crate::runtime::sensing::policy::{Servers, policy_of};
 use crate::runtime::sensing::sensor;
+
+/// How often the machine's addresses and routes are read.
+const VICINITY_EVERY: Duration = Duration::from_secs(30);
+/// Maximum number of the machine's addresses that the sensors know; they search the list.
+const MAX_ADDRESSES: usize = 256;
 
 pub(crate) struct SensorPolicy {
     pub(crate) host: Arc<HostHandle>,
@@ -28,6 +34,23 @@ pub(crate) struct SensorPolicy {
     pub(crate) protected: Vec<IpNet>,
     pub(crate) surroundings: Surroundings,
     pub(crate) servers: Servers,
+    /// Where this machine is, and when that is read again.
+    pub(crate) vicinity: (Vicinity, Duration),
+}
+
+impl SensorPolicy {
+    fn vicinity(&mut self) -> Vicinity {
+        let now = self.host.clocks.now().monotonic;
+        if self.vicinity.1 <= now
+            && let Ok(devices) = firewall::devices()
+        {
+            let addresses =
+                devices.into_iter().flat_map(|device| device.addresses).take(MAX_ADDRESSES).collect();
+            let networks = connected().into_iter().collect();
+            self.vicinity = (Vicinity { addresses, networks }, now + VICINITY_EVERY);
+        }
+        self.vicinity.0.clone()
+    }
 }
 
 impl Task for SensorPolicy {
@@ -47,6 +70,7 @@ impl Task for SensorPolicy {
             views.settings.current().clone()
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
+        let policy = Policy { vicinity: self.vicinity(), ..policy };
         let (partners, protected) = (self.partners.known(), self.protected.clone());
         self.sensors.set_policy(Policy { partners, protected, ..policy });
         // Partners are read at most this often, so the last change may still wait.

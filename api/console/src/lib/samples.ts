@@ -73,6 +73,7 @@ export function sampleHost(change: Partial<Host> = {}): Host {
     enforced: 20,
     firewall: { mode: 'enforcing', reason: '' },
     sensor: null,
+    reports: null,
     version: '0.1.0',
     kernel: '6.1.0',
     geo: null,

@@ -1,0 +1,123 @@
+//! Notices traffic of our own telephone systems that the rules cannot judge: TLS, and SIP on ports
+//! that are not watched. The host compares it with the reports that arrive, and warns.
+//!
+//! Only traffic between one of our systems and an outside address counts. A packet that is forged
+//! outside is addressed to us, so it causes no warning.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+use super::{Engine, Seen};
+use crate::hep::Report;
+use crate::packet::Datagram;
+use crate::streams::Segment;
+
+/// The first port that Linux gives to outgoing connections. A system answers requests over those,
+/// too, but does not listen there.
+const EPHEMERAL: u16 = 32_768;
+
+/// A clue about how much of a telephone system's traffic the rules see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Coverage {
+    /// A client sent data in a TLS session to this port of one of our systems.
+    Encrypted(SocketAddr),
+    /// One of our systems sent a SIP response over UDP from this port, which is not watched.
+    UnwatchedUdp(SocketAddr),
+    /// The same over TCP.
+    UnwatchedTcp(SocketAddr),
+    /// A report has a request that reached this address over a connection. The address is
+    /// unspecified if the reporter does not know its own.
+    Reported(IpAddr),
+}
+
+impl Coverage {
+    /// Maximum number of clues between two calls of [`Engine::drain_coverage`]. Traffic repeats, so
+    /// further ones come later.
+    pub const MOST: usize = 256;
+}
+
+/// Where the machine of a sensor is.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Vicinity {
+    /// Its own addresses.
+    pub addresses: Vec<IpAddr>,
+    /// Networks that it reaches without a gateway. A telephone system with several clients there is
+    /// ours; one elsewhere may be a carrier.
+    pub networks: Vec<IpNet>,
+}
+
+/// The clues since the last drain.
+#[derive(Default)]
+pub(super) struct Clues(BTreeSet<Coverage>);
+
+impl Clues {
+    fn note(&mut self, clue: Coverage) {
+        if self.0.len() < Coverage::MOST {
+            self.0.insert(clue);
+        }
+    }
+}
+
+impl Engine {
+    /// The clues since the last call, each once.
+    pub fn drain_coverage(&mut self) -> Vec<Coverage> {
+        std::mem::take(&mut self.clues.0).into_iter().collect()
+    }
+
+    /// Examines a datagram that does not come from a SIP port.
+    #[inline(never)]
+    pub(super) fn cover_datagram(&mut self, datagram: &Datagram<'_>, seen: Seen) {
+        let Datagram { source, source_port, destination, payload, .. } = *datagram;
+        if is_response(payload) && self.is_exposed(source, destination, seen) {
+            self.clues.note(Coverage::UnwatchedUdp((source, source_port).into()));
+        }
+    }
+
+    /// Examines a segment on any port. For TLS, the stream reader must have read it.
+    pub(super) fn cover_segment(&mut self, segment: &Segment<'_>, seen: Seen) {
+        let Segment { source, source_port, destination, destination_port, payload, .. } = *segment;
+        if is_response(payload) {
+            let is_unwatched = source_port < EPHEMERAL && !self.setting.watched_tcp.has(source_port);
+            if is_unwatched && self.is_exposed(source, destination, seen) {
+                self.clues.note(Coverage::UnwatchedTcp((source, source_port).into()));
+            }
+        } else if !payload.is_empty()
+            && self.setting.tls.has(destination_port)
+            && self.streams.has_tls_data(&segment.direction())
+            && self.is_exposed(destination, source, seen)
+        {
+            self.clues.note(Coverage::Encrypted((destination, destination_port).into()));
+        }
+    }
+
+    /// Examines a report. Reporters call TLS "TCP", so any connection counts.
+    pub(super) fn cover_report(&mut self, report: &Report<'_>) {
+        if report.transport.is_connection()
+            && !is_response(report.payload)
+            && self.setting.watched_tcp.has(report.destination_port)
+        {
+            self.clues.note(Coverage::Reported(report.destination.to_canonical()));
+        }
+    }
+
+    /// Whether one of our systems talks to an outside address. A port that only our own proxy uses
+    /// needs no watching.
+    fn is_exposed(&self, system: IpAddr, peer: IpAddr, seen: Seen) -> bool {
+        !seen.is_tunnelled && !system.is_loopback() && self.is_our_system(system) && !self.is_our_system(peer)
+    }
+
+    fn is_our_system(&self, address: IpAddr) -> bool {
+        let Vicinity { addresses, networks } = &self.setting.policy.vicinity;
+        let is_near = || networks.iter().any(|network| network.contains(&address));
+        addresses.contains(&address)
+            || self.setting.is_protected(address)
+            || (is_near() && self.visibility.is_system(address))
+    }
+}
+
+fn is_response(payload: &[u8]) -> bool {
+    payload.starts_with(b"SIP/2.0 ")
+}
