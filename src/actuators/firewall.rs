@@ -3,8 +3,8 @@
 //! It owns one table and touches nothing else. The table and its rules are set up once through
 //! `nft`; every address goes through one persistent netlink socket, without a process. Blocks carry
 //! their end in the kernel, so they end on time on a host that is cut off or whose process has
-//! died. [`Firewall::converge`] reads the kernel back and repairs what differs, so a restart, or an
-//! `nft flush ruleset`, costs at most one period.
+//! died. [`Firewall::converge`] reads the kernel back and repairs what differs; [`Notices`] says
+//! when another program has changed the table, such as with `nft flush ruleset`.
 //!
 //! It knows nothing of rules and reasons. It reads no clock (time is an argument), starts no
 //! thread, and belongs to the network namespace of the thread that opened it.
@@ -19,6 +19,7 @@ mod links;
 mod mirror;
 mod netlink;
 mod nft;
+mod notices;
 mod parse;
 mod privilege;
 mod ranges;
@@ -39,6 +40,7 @@ pub use flows::Flows;
 pub use layout::{DeviceName, Layout, LayoutError, MAX_DEVICES, Shaped, TableName, Traffic, UseFastPath};
 pub use netlink::NetlinkError;
 pub use nft::NftError;
+pub use notices::Notices;
 pub use sets::PROVISIONAL_SIZE;
 pub use transaction::TransactionError;
 
@@ -340,6 +342,15 @@ impl Firewall {
         match &mut self.state {
             State::Watching(_) => Ok(false),
             State::Acting(kernel) => kernel.follow_devices(),
+        }
+    }
+
+    /// Whether the table with its chain, rules and sets is as it should be. Reads no elements, and
+    /// changes nothing.
+    pub fn is_intact(&mut self) -> Result<bool, FirewallError> {
+        match &mut self.state {
+            State::Watching(_) => Ok(true),
+            State::Acting(kernel) => kernel.is_intact(),
         }
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod local_switch;
 pub(crate) mod process;
 pub(crate) mod provisional;
 pub(crate) mod rations;
+mod repairs;
 pub(crate) mod status;
 pub(crate) mod warnings;
 pub(crate) mod worker;

@@ -23,7 +23,8 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use actuators::firewall::{
-    Change, Desired, Enforcement, Firewall, FirewallError, Layout, Refusal, TableState, WatchReason,
+    Change, Desired, Enforcement, Firewall, FirewallError, Layout, Notices, Refusal, TableName, TableState,
+    WatchReason,
 };
 use ipnet::IpNet;
 use log_format::event::PortRange;
@@ -379,7 +380,13 @@ fn converging_repairs_foreign_changes_to_the_table() {
             "add chain netdev palisade foreign",
             "add set netdev palisade foreign { type ipv4_addr; }",
         ] {
+            assert!(firewall.is_intact().unwrap(), "before {disturbance}");
+            let notices = Notices::open(TableName::default()).unwrap();
             output_of(Command::new("nft").arg(disturbance));
+            let waiting = std::thread::spawn(move || notices.wait().unwrap());
+            wait_until("the kernel's notice comes", || waiting.is_finished());
+            waiting.join().unwrap();
+            assert!(!firewall.is_intact().unwrap(), "{disturbance}");
             let drift = firewall.converge(&desired, now()).unwrap();
             assert_eq!(drift.table, TableState::Rebuilt, "{disturbance}");
             let again = firewall.converge(&desired, now()).unwrap();

@@ -124,6 +124,13 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
         });
     }
 
+    // The new process, confined like the first, hears of a flush; the regular convergence does not
+    // write this line.
+    let noticed = || cluster.log(HOST).contains("table was changed from outside");
+    assert!(!noticed(), "the host's own changes need no repair");
+    output_of(cluster.network.run_in(HOST, "/usr/sbin/nft").args(["flush", "ruleset"]));
+    wait_until("the table is back", || noticed() && cluster.kernel_holds(HOST, acknowledged));
+
     cluster.kill(HOST);
     let runs = |id: &u32| fs::read(format!("/proc/{id}/cmdline")).is_ok_and(|line| !line.is_empty());
     wait_until("no worker outlives its host", || !second.values().any(runs));

@@ -11,11 +11,11 @@ use super::sets::SetId;
 use super::wire::{Answer, ElementStep, Encoder, Place, Step, Verb, attribute};
 
 /// `NETLINK_NETFILTER`
-const PROTOCOL: isize = 12;
+pub(super) const PROTOCOL: isize = 12;
 /// Receive buffer to request; the kernel grants less where `net.core.rmem_max` is lower.
 const RECEIVE_BUFFER: i32 = 4 * 1024 * 1024;
 /// Bytes of one datagram: the kernel fills at most 32 KiB at a time.
-const DATAGRAM_BYTES: usize = 64 * 1024;
+pub(super) const DATAGRAM_BYTES: usize = 64 * 1024;
 /// How often a listing is asked for again that changed halfway.
 const MAX_LISTINGS: u32 = 16;
 /// Answers to one request before it is given up: the elements of a full set, one a datagram.
@@ -297,7 +297,7 @@ where {
                 return Err(NetlinkError::Silent);
             }
             for message in Messages(&self.answer) {
-                let Message { sequence: about, body, interrupted, payload: _ } = message?;
+                let Message { sequence: about, body, interrupted, .. } = message?;
                 if about != sequence {
                     continue;
                 }

@@ -27,6 +27,8 @@ pub struct Malformed(&'static str);
 /// One message of the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Message<'a> {
+    /// Its type.
+    pub(super) kind: u16,
     /// The request that it answers.
     pub(super) sequence: u32,
     /// What it says.
@@ -86,7 +88,7 @@ fn split_message(datagram: &[u8]) -> Result<(Message<'_>, &[u8]), Malformed> {
         _ => Body::Thing(Attributes(payload.get(GENERIC_BYTES..).ok_or(CUT)?)),
     };
     let interrupted = flags & DUMP_INTERRUPTED != 0;
-    Ok((Message { sequence, body, interrupted, payload }, rest))
+    Ok((Message { kind, sequence, body, interrupted, payload }, rest))
 }
 
 /// Attributes one after the other. What is cut off is left out.

@@ -72,7 +72,7 @@ pub(super) enum Verb {
 
 impl Verb {
     /// The message type on the wire.
-    const fn number(self) -> u16 {
+    pub(super) const fn number(self) -> u16 {
         (SUBSYSTEM << 8) | self as u16
     }
 }

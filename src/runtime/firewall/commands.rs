@@ -62,6 +62,8 @@ pub(crate) enum FirewallCommand {
         source: SocketAddr,
         reply: SyncSender<Result<(), NotTaken>>,
     },
+    /// The kernel has reported a change of the table.
+    Noticed,
     Stop,
 }
 
@@ -194,6 +196,11 @@ impl FirewallHandle {
         // Not counted as dropped: the plan knows nothing of tests.
         self.sender.try_send(order(reply)).map_err(|_| NotTaken::Silent)?;
         answer.recv_timeout(PATIENCE).unwrap_or(Err(NotTaken::Silent))
+    }
+
+    /// Has the table checked. If the queue is full, the whole plan is compared instead.
+    pub(super) fn noticed(&self) {
+        self.offer(FirewallCommand::Noticed);
     }
 
     /// Ends the thread after all earlier commands.

@@ -1,14 +1,18 @@
 //! The firewall's process, which alone may change nftables and XDP, and the host's handle for it.
-//! It takes typed orders about one table, and answers each before it reads the next.
+//! It takes typed orders about one table, and answers each before it reads the next. On a
+//! second socket it writes a byte whenever the table may have changed.
 
 use std::borrow::Cow;
+use std::io::{Read, Write};
 use std::net::IpAddr;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actuators::firewall::{
-    Applied, Change, Desired, Drift, DropCount, Enforcement, Firewall, FirewallError, Layout, SetFill,
-    TableState,
+    Applied, Change, Desired, Drift, DropCount, Enforcement, Firewall, FirewallError, Layout, Notices,
+    SetFill, TableState,
 };
 use actuators::xdp::FastPathState;
 use anyhow::{Context, anyhow, ensure};
@@ -17,6 +21,7 @@ use projections::feeds::Dropped;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::commands::FirewallHandle;
 use crate::runtime::system;
 use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::job::Job;
@@ -44,6 +49,7 @@ enum Order<'a> {
     SetCountries(Vec<(IpAddr, IpAddr)>),
     StepCountries,
     FollowDevices,
+    IsIntact,
     Count(Timestamp),
     Remove,
 }
@@ -73,9 +79,21 @@ pub(crate) struct FirewallProcess {
 }
 
 impl FirewallProcess {
-    pub(crate) fn open(workers: &Arc<Workers>, layout: &Layout) -> anyhow::Result<Self> {
+    /// Starts the process. Its notices go to `thread` until it ends.
+    pub(crate) fn open(
+        workers: &Arc<Workers>,
+        layout: &Layout,
+        thread: FirewallHandle,
+    ) -> anyhow::Result<Self> {
         let job = Job::Firewall(layout.table().get().to_owned());
-        let mut worker = workers.start(&job, layout, None).context("start the firewall's process")?;
+        let (mut bell, theirs) = UnixStream::pair()?;
+        let started = workers.start(&job, layout, Some(theirs.as_fd()));
+        let mut worker = started.context("start the firewall's process")?;
+        std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
+            while bell.read_exact(&mut [0]).is_ok() {
+                thread.noticed();
+            }
+        })?;
         worker.reports.set_patience(Some(PATIENCE))?;
         let opened: Result<_, String> = worker.reports.receive().context("ask the firewall's process")?;
         Ok(Self { worker, mode: opened.map_err(|why| anyhow!(why))?, feeds: None })
@@ -119,6 +137,10 @@ impl FirewallProcess {
         self.ask(&Order::FollowDevices)
     }
 
+    pub(crate) fn is_intact(&mut self) -> anyhow::Result<bool> {
+        self.ask(&Order::IsIntact)
+    }
+
     pub(crate) fn counts(&mut self, now: Timestamp) -> anyhow::Result<Counts> {
         self.ask(&Order::Count(now))
     }
@@ -149,14 +171,16 @@ struct Server {
 
 /// Carries out orders about this table until the host ends.
 pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
-    let (starting, layout) = Starting::begin::<Layout>(&Job::Firewall(table.to_owned()))?;
+    let (mut starting, layout) = Starting::begin::<Layout>(&Job::Firewall(table.to_owned()))?;
     let check = |layout: &Layout| {
         ensure!(layout.table().get() == table, "this process changes only the table {table}");
         Ok(())
     };
     check(&layout)?;
     system::raise_priority();
+    let bell = starting.file.take().context("the host has passed no socket for notices")?;
     let Link { mut orders, reports: mut host } = starting.confine()?;
+    let watch = Watch::start(&layout, bell.into())?;
     let opened = Firewall::open(layout).map_err(in_words);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
@@ -172,7 +196,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
                 let desired = Desired { feeds: feeds.clone(), ..desired.into_owned() };
                 server.answer(|firewall| firewall.converge(&desired, now))
             }
-            Order::LoadFeeds => server.answer(Firewall::load_feeds),
+            Order::LoadFeeds => server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false)),
             Order::Relayout(layout) => {
                 check(&layout)?;
                 server.answer(|firewall| firewall.relayout(layout))
@@ -181,8 +205,9 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
                 server.firewall.set_countries(ranges.into_iter());
                 server.answer(|_| Ok(()))
             }
-            Order::StepCountries => server.answer(Firewall::step_countries),
+            Order::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
             Order::FollowDevices => server.answer(Firewall::follow_devices),
+            Order::IsIntact => server.answer(Firewall::is_intact),
             Order::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
             Order::Remove => {
                 let outcome = server.firewall.remove().map_err(in_words);
@@ -191,6 +216,45 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
         }?;
     }
     Ok(())
+}
+
+/// Passes the kernel's notices about the table on to the host.
+struct Watch {
+    /// `None` without the privilege; then there is no table either.
+    notices: Option<Notices>,
+    bell: UnixStream,
+}
+
+impl Watch {
+    fn start(layout: &Layout, bell: UnixStream) -> std::io::Result<Arc<Self>> {
+        let watch = Arc::new(Self { notices: Notices::open(layout.table().clone()).ok(), bell });
+        let shared = Arc::clone(&watch);
+        std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
+            while shared.notices.as_ref().is_some_and(|notices| notices.wait().is_ok()) {
+                shared.ring();
+            }
+        })?;
+        Ok(watch)
+    }
+
+    fn ring(&self) {
+        let _ = (&self.bell).write_all(&[0]); // The host has ended.
+    }
+
+    /// Loads a piece of a long list without notices. The last piece returns `last`; then the host
+    /// checks the table, since a notice may have been missed.
+    fn load<T: PartialEq>(
+        &self,
+        piece: impl FnOnce() -> Result<T, FirewallError>,
+        last: &T,
+    ) -> Result<T, FirewallError> {
+        let Some(notices) = &self.notices else { return piece() };
+        let left = notices.muted(piece)?;
+        if left == *last {
+            self.ring();
+        }
+        Ok(left)
+    }
 }
 
 impl Server {

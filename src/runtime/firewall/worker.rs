@@ -1,6 +1,6 @@
 //! The firewall's thread: brings provisional blocks of the sensors and decisions of the log to the
 //! firewall's process, in batches. It compares the kernel with the whole plan at its start, every
-//! 30 s, and after errors or lost commands.
+//! 30 s, after errors or lost commands, and when another program has changed the table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -30,6 +30,7 @@ use super::local_switch::LocalSwitch;
 use super::process::FirewallProcess;
 use super::provisional::ProvisionalBlocks;
 use super::rations::Rations;
+use super::repairs::Repairs;
 use super::status::{FirewallStatus, Report, state_of, why_watching};
 use crate::config::{Config, OnStop};
 use crate::runtime::handle::HostHandle;
@@ -53,6 +54,9 @@ enum Taken {
 
 struct FirewallWorker {
     orders: CommandReceiver,
+    /// For the notices of the firewall's process.
+    own_handle: FirewallHandle,
+    repairs: Repairs,
     host: Arc<HostHandle>,
     workers: Arc<Workers>,
     shared: Arc<FirewallStatus>,
@@ -118,6 +122,8 @@ pub(crate) fn start(
     let layout = suited_to_bridges(layout, config);
     let actuator = FirewallWorker {
         orders,
+        own_handle: sender.clone(),
+        repairs: Repairs::default(),
         host,
         shared: Arc::clone(&shared),
         has_converged: false,
@@ -168,7 +174,7 @@ impl FirewallWorker {
             let until = if has_more {
                 Duration::ZERO
             } else {
-                self.next_converge.min(self.counters.next).min(self.switch.next_look)
+                self.next_converge.min(self.counters.next).min(self.switch.next_look).min(self.repairs.next())
             };
             let wait = until.saturating_sub(self.host.clocks.now().monotonic);
             let first = match self.orders.next(wait) {
@@ -187,6 +193,7 @@ impl FirewallWorker {
                 self.stop();
                 return self.publish();
             }
+            self.check_table();
             self.load_feeds();
             self.ask_for_plan_if_due();
         }
@@ -234,7 +241,7 @@ impl FirewallWorker {
         if !self.may_drop() {
             return;
         }
-        match FirewallProcess::open(&self.workers, &self.layout) {
+        match FirewallProcess::open(&self.workers, &self.layout, self.own_handle.clone()) {
             Ok(firewall) => {
                 match firewall.mode() {
                     mode @ Enforcement::Enforcing { .. } => tracing::info!(%mode, "firewall"),
@@ -308,6 +315,7 @@ impl FirewallWorker {
                     self.apply(&std::mem::take(&mut changes), now);
                     self.converge(&plan, upto, now);
                 }
+                FirewallCommand::Noticed => self.repairs.notice(),
                 FirewallCommand::Stop => is_over = true,
             }
         }
@@ -575,6 +583,21 @@ impl FirewallWorker {
             self.is_plan_asked = true;
         }
         self.next_converge = self.host.clocks.now().monotonic + RETRY_EVERY;
+    }
+
+    /// Checks the table after a notice. Our own changes leave it intact. The repair goes through
+    /// the plan, before which `palisade panic-open` is read: it removes the table on purpose.
+    fn check_table(&mut self) {
+        let now = self.host.clocks.now().monotonic;
+        let is_due = self.repairs.take_due(now);
+        let Some(firewall) = self.firewall.as_mut().filter(|_| is_due) else { return };
+        // An error is no failure yet: the table may change while it is read.
+        if !firewall.is_intact().unwrap_or(false) {
+            if self.repairs.repair(now) {
+                tracing::info!("the firewall's table was changed from outside");
+            }
+            self.ask_for_plan();
+        }
     }
 
     /// Includes new network devices, so that a guest is protected within a second of its start.

@@ -44,6 +44,17 @@ impl Kernel {
         Ok(true)
     }
 
+    /// Whether the table is what the layout asked for when the devices were last looked at.
+    pub(in super::super) fn is_intact(&mut self) -> Result<bool, FirewallError> {
+        let links = links().map_err(FirewallError::Devices)?;
+        let reading = FirewallError::netlink("read the firewall's table");
+        if inspect::owner(&mut self.netlink, inspect::place(&self.layout)).map_err(reading)? != Owner::Ours {
+            return Ok(false);
+        }
+        let standing = inspect::standing(&mut self.netlink, &self.layout, (&self.coverage, &links));
+        Ok(standing.map_err(reading)? == Comparison::Intact)
+    }
+
     fn try_ensure(&mut self) -> Result<TableState, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         self.coverage = Coverage::of(&self.layout, &links);
