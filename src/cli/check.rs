@@ -173,23 +173,39 @@ fn devices(config: &Config) -> Finding {
         SensorConfig::Off => (&[][..], None),
     };
     let dropping = config.firewall.devices.iter().filter(|_| config.firewall.enabled);
-    let watched = watched.iter().filter(|name| *name != "any").map(|name| ("sensor.devices", name));
-    let checked = || -> anyhow::Result<()> {
+    let named = watched.iter().filter(|name| *name != "any").map(|name| ("sensor.devices", name));
+    let checked = || -> anyhow::Result<Option<String>> {
         let present = firewall::devices().context("list the network devices")?;
         let names: Vec<&str> = present.iter().map(|device| device.name.as_str()).chain(["lo"]).collect();
-        for (key, name) in watched.chain(dropping.map(|name| ("firewall.devices", name))) {
+        for (key, name) in named.chain(dropping.map(|name| ("firewall.devices", name))) {
             let all = names.join(", ");
             ensure!(
                 names.contains(&name.as_str()),
                 "{key}: '{name}' is not a device of this machine; it has {all}"
             );
         }
-        Ok(())
+        Ok(overlap(watched, &present))
     };
     match (checked(), detail) {
-        (Ok(()), None) => off("devices", "no packets are watched: sensor.devices is empty"),
-        (checked, detail) => outcome("devices", checked.map(|()| detail.unwrap_or_default())),
+        (Ok(Some(detail)), _) => Finding { subject: "devices", health: Health::Limited, detail },
+        (Ok(None), None) => off("devices", "no packets are watched: sensor.devices is empty"),
+        (checked, detail) => outcome("devices", checked.map(|_| detail.unwrap_or_default())),
     }
+}
+
+/// The warning about watched devices whose packets another watched device shows, too.
+fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
+    let listed = present.iter().filter(|device| watched.contains(&device.name));
+    let (needless, pairs): (Vec<&str>, Vec<String>) = listed
+        .filter_map(|device| {
+            let (name, other) = (device.name.as_str(), device.covered_by(watched)?);
+            Some((name, format!("{other} already shows the packets of {name}")))
+        })
+        .unzip();
+    let (pairs, names) = (pairs.join(", "), needless.join(", "));
+    (!needless.is_empty()).then(|| {
+        format!("{pairs}; reading them twice wastes processor time, so remove {names} from sensor.devices")
+    })
 }
 
 fn reports(config: &Config) -> Finding {
@@ -234,4 +250,24 @@ fn outcome(subject: &'static str, checked: anyhow::Result<String>) -> Finding {
 
 fn off(subject: &'static str, reason: &str) -> Finding {
     Finding { subject, health: Health::Off, detail: reason.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_beside_its_bridge_or_any_is_needless() {
+        let names = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+        let present = [("br0", ""), ("eth0", "br0"), ("tap0", "br0"), ("eth1", "")].map(|(name, seen_on)| {
+            firewall::Device { name: name.to_owned(), addresses: Vec::new(), seen_on: names(seen_on) }
+        });
+        let warning = |watched| overlap(&names(watched), &present);
+        for watched in ["", "any", "br0 eth1", "eth0 eth1"] {
+            assert_eq!(warning(watched), None, "{watched}");
+        }
+        let pair = warning("eth0 br0").unwrap();
+        assert!(pair.starts_with("br0 already shows the packets of eth0;"), "{pair}");
+        assert!(warning("any br0 eth1").unwrap().ends_with("remove br0, eth1 from sensor.devices"));
+    }
 }

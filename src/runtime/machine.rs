@@ -71,9 +71,11 @@ impl Machine {
             tracing::warn!(%error, "cannot list the network devices");
             Vec::new()
         });
-        let device = |firewall::Device { name, addresses }| {
-            let is_watched = self.watched.iter().any(|watched| *watched == name || watched == "any");
-            DeviceView { name, addresses, is_watched }
+        let device = |device: firewall::Device| {
+            let is_watched =
+                self.watched.contains(&device.name) || device.covered_by(&self.watched).is_some();
+            let firewall::Device { name, addresses, seen_on } = device;
+            DeviceView { name, addresses, is_watched, seen_on }
         };
         let ports = [self.ports.as_slice(), sip_ports].concat();
         let mut sockets = BTreeMap::new();

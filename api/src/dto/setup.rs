@@ -23,6 +23,7 @@ pub(crate) struct Device {
     pub(crate) name: String,
     pub(crate) addresses: Vec<String>,
     pub(crate) watched: bool,
+    pub(crate) seen_on: Vec<String>,
 }
 
 /// A program that listens on a SIP port.
@@ -34,9 +35,9 @@ pub(crate) struct Listener {
 }
 
 impl From<DeviceView> for Device {
-    fn from(DeviceView { name, addresses, is_watched }: DeviceView) -> Self {
+    fn from(DeviceView { name, addresses, is_watched, seen_on }: DeviceView) -> Self {
         let addresses = addresses.iter().map(ToString::to_string).collect();
-        Self { name, addresses, watched: is_watched }
+        Self { name, addresses, watched: is_watched, seen_on }
     }
 }
 

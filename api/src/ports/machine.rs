@@ -18,8 +18,10 @@ pub struct DeviceView {
     pub name: String,
     /// Its addresses, without those that are valid on its link only.
     pub addresses: Vec<IpAddr>,
-    /// Whether the host's sensor captures packets there.
+    /// Whether the host's sensor captures its packets, there or on one of `seen_on`.
     pub is_watched: bool,
+    /// Other devices that show its packets, such as the bridge that it is a port of.
+    pub seen_on: Vec<String>,
 }
 
 /// A program that listens on a SIP port.

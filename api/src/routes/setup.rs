@@ -56,7 +56,12 @@ mod tests {
     #[test]
     fn the_caller_is_unknown_behind_a_proxy_and_on_the_machine_itself() {
         let (remote, mut headers) = (IpAddr::from([203, 0, 113, 7]), HeaderMap::new());
-        let device = DeviceView { name: "eth0".to_owned(), addresses: vec![remote], is_watched: true };
+        let device = DeviceView {
+            name: "eth0".to_owned(),
+            addresses: vec![remote],
+            is_watched: true,
+            seen_on: Vec::new(),
+        };
         assert_eq!(caller(remote, &Held::default(), &headers, &[]), Some(remote));
         assert_eq!(caller(remote, &Held::default(), &headers, &[device]), None);
         headers.insert("x-forwarded-for", HeaderValue::from_static("192.0.2.1"));

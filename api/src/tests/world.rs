@@ -437,6 +437,7 @@ impl Reads for World {
             name: name.to_owned(),
             addresses: addresses.to_vec(),
             is_watched,
+            seen_on: Vec::new(),
         };
         let (port, protocol) = (5_060, ListenerProtocol::Udp);
         let program = Some("asterisk".to_owned());

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::iter::successors;
 use std::net::IpAddr;
 
 use netlink_sys::{Socket, SocketAddr};
@@ -18,6 +19,9 @@ const DATAGRAM_BYTES: usize = 64 * 1024;
 const MAX_DATAGRAMS: u32 = 65_536;
 /// How often a listing is asked for again that changed halfway.
 const MAX_LISTINGS: u32 = 16;
+
+/// Devices on top of each other: the kernel's `MAX_NEST_DEV`.
+const MAX_STACKED: usize = 8;
 
 /// `RTM_GETLINK`
 const GET_LINK: u16 = 18;
@@ -100,6 +104,16 @@ pub struct Device {
     pub name: String,
     /// Its addresses, without those that are valid on its link only.
     pub addresses: Vec<IpAddr>,
+    /// Other devices on which a capture sees its packets, too: the bridge or bond that it is a port
+    /// of, or the card below a VLAN device.
+    pub seen_on: Vec<String>,
+}
+
+impl Device {
+    /// Another of these watched devices that shows its packets.
+    pub fn covered_by<'a>(&self, watched: &'a [String]) -> Option<&'a str> {
+        watched.iter().find(|name| *name == "any" || self.seen_on.contains(name)).map(String::as_str)
+    }
 }
 
 /// Every device but the loopback device, in the kernel's order.
@@ -108,12 +122,39 @@ pub fn devices() -> io::Result<Vec<Device>> {
     for (number, address) in listed(&address_request(), own_address)? {
         addresses.entry(number).or_default().push(address);
     }
-    let links = links()?.into_iter().filter(|link| link.kind != Kind::Loopback);
-    let device = |link: Link| Device {
+    let links = links()?;
+    let device = |link: &Link| Device {
         addresses: addresses.remove(&link.number).unwrap_or_default(),
-        name: link.name,
+        name: link.name.clone(),
+        seen_on: seen_on(link, &links).into_iter().map(|other| other.name.clone()).collect(),
     };
-    Ok(links.map(device).collect())
+    Ok(links.iter().filter(|link| link.kind != Kind::Loopback).map(device).collect())
+}
+
+/// The devices that show the packets of this one. A VLAN device takes its frames before the bridge
+/// of its card does, so that bridge is not among them.
+fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
+    let find = |number: Option<u32>| number.and_then(|number| links.iter().find(|it| it.number == number));
+    // A VRF or Open vSwitch is a master, too, but a capture on it lacks the frames of its ports.
+    let master = |it: &&Link| find(it.master).filter(|it| matches!(it.kind, Kind::Bridge | Kind::Uplink));
+    let lower = |it: &&Link| find(it.lower).filter(|_| it.kind == Kind::Vlan);
+    let below = |it: &Link| successors(lower(&it), lower).take(MAX_STACKED).collect::<Vec<_>>();
+    let above: Vec<&Link> = successors(master(&link), master).take(MAX_STACKED).collect();
+    let mut found = [above.clone(), below(link)].concat();
+    // A bridge that leads out only through VLANs of one card gets all outside traffic from that card.
+    let bridge = above.last().copied().unwrap_or(link);
+    if bridge.kind == Kind::Bridge {
+        let mut cards =
+            links.iter().filter(|it| it.master == Some(bridge.number) && it.is_uplink()).map(below);
+        let first = cards.next().unwrap_or_default();
+        found.extend(cards.fold(first, |mut shared, other| {
+            shared.retain(|card| other.contains(card));
+            shared
+        }));
+    }
+    found.sort_by_key(|it| it.number);
+    found.dedup();
+    found
 }
 
 /// Every device.
@@ -206,4 +247,41 @@ fn link(payload: &[u8]) -> Option<Link> {
         kind,
         has_ethernet: matches!(hardware, ETHERNET | LOOPBACK),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ports_members_and_vlans_are_seen_on_the_device_that_carries_them() {
+        // Name, kind, the numbers of master and lower device, and where it is seen.
+        let rows = [
+            ("br0", Kind::Bridge, 0, 0, ""),
+            ("bond0", Kind::Uplink, 1, 0, "br0"),
+            ("eth0", Kind::Uplink, 2, 0, "br0 bond0"),
+            ("tap0", Kind::Other, 1, 0, "br0"),
+            ("br0.5", Kind::Vlan, 0, 1, "br0"),
+            ("bond0.6", Kind::Vlan, 0, 2, "bond0"),
+            ("eth1", Kind::Uplink, 0, 0, ""),
+            ("eth1.7", Kind::Vlan, 9, 7, "eth1 br7"),
+            ("br7", Kind::Bridge, 0, 0, "eth1"),
+            ("tap7", Kind::Other, 9, 0, "eth1 br7"),
+            ("br8", Kind::Bridge, 0, 0, ""),
+            ("eth1.8", Kind::Vlan, 11, 7, "eth1 br8"),
+            ("eth2", Kind::Uplink, 11, 0, "br8"),
+            ("ovs-system", Kind::Other, 0, 0, ""),
+            ("eth3", Kind::Uplink, 14, 0, ""),
+            ("veth0", Kind::Other, 0, 15, ""),
+        ];
+        let link = |((name, kind, master, lower, _), number): ((&str, Kind, u32, u32, &str), u32)| {
+            let [master, lower] = [master, lower].map(|number| Some(number).filter(|number| *number != 0));
+            Link { name: name.to_owned(), number, master, lower, kind, has_ethernet: true }
+        };
+        let links: Vec<Link> = rows.into_iter().zip(1..).map(link).collect();
+        for (link, (name, .., expected)) in links.iter().zip(rows) {
+            let names: Vec<&str> = seen_on(link, &links).iter().map(|it| it.name.as_str()).collect();
+            assert_eq!(names.join(" "), expected, "{name}");
+        }
+    }
 }

@@ -93,6 +93,7 @@ mod tests {
         let device = |name: &str, address: &str| Device {
             name: name.to_owned(),
             addresses: vec![address.parse().unwrap()],
+            seen_on: Vec::new(),
         };
         vec![device("eth0", "10.0.0.1"), device("eth1", "2001:db8::1")]
     }

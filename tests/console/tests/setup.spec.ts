@@ -8,8 +8,8 @@ const FOUND = {
   caller: '192.0.2.78',
   caller_spared: false,
   devices: [
-    { name: 'eth0', addresses: ['192.0.2.1'], watched: true },
-    { name: 'vmbr0', addresses: [], watched: false },
+    { name: 'eth0', addresses: ['192.0.2.1'], watched: true, seen_on: [] },
+    { name: 'vmbr0', addresses: [], watched: false, seen_on: [] },
   ],
   listeners: [{ port: 5060, protocol: 'udp', program: 'asterisk' }],
 };

@@ -6,8 +6,9 @@ const FACTS: SetupFacts = {
   caller: '203.0.113.9',
   caller_spared: false,
   devices: [
-    { name: 'eth0', addresses: ['203.0.113.1'], watched: true },
-    { name: 'vmbr0', addresses: [], watched: false },
+    { name: 'eth0', addresses: ['203.0.113.1'], watched: true, seen_on: [] },
+    { name: 'vmbr0', addresses: [], watched: false, seen_on: [] },
+    { name: 'eth1', addresses: [], watched: false, seen_on: ['vmbr0'] },
   ],
   listeners: [
     { port: 5080, protocol: 'udp', program: 'kamailio' },

@@ -33,9 +33,9 @@ export function allowed({ self, networks }: Answers, facts: SetupFacts | null): 
   return [...new Set([...own, ...networksIn(networks)])];
 }
 
-/** The line of `palisade.toml` that watches every device. */
+/** The line of `palisade.toml` that watches every device. A bridge shows the packets of its ports, so these are left out. */
 export function deviceLine(devices: SetupFacts['devices']): string {
-  return `devices = [${devices.map(({ name }) => JSON.stringify(name)).join(', ')}]`;
+  return `devices = [${devices.filter(({ seen_on }) => seen_on.length === 0).map(({ name }) => JSON.stringify(name)).join(', ')}]`;
 }
 
 /** A host that does not say what it found has no devices to ask about. */
