@@ -4,7 +4,7 @@
   import { isHeard } from '../../lib/cluster';
   import type { Host } from '../../lib/dto';
   import { formatNumber, fullTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { sentence, visible } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import { remove } from './actions';
@@ -24,7 +24,7 @@
   }
 
   const facts = $derived.by((): Fact[] => {
-    const { address, kernel, firewall, sensor, geo, applied, enforced } = host;
+    const { address, kernel, firewall, sensor, reports, geo, applied, enforced } = host;
     const number = (value: number | undefined) => (value === undefined ? null : formatNumber(value));
     const known = [{ name: say.address, text: address }];
     if (!heard) return known;
@@ -38,6 +38,7 @@
       { name: say.messages, text: number(sensor?.sip_messages) },
       { name: say.malformed, text: number(sensor?.malformed) },
       { name: say.lostPackets, text: number(sensor?.dropped) },
+      { name: say.reports, text: reports && (reports.last_at === null ? say.noReport(reports.listen) : say.reportsCame(reports.received, reports.listen, fullTime(reports.last_at))) },
       { name: say.applied, text: applied === null ? null : say.appliedTo(applied) },
       { name: say.enforced, text: enforced === null ? null : say.enforcedTo(enforced) },
     ];
@@ -45,6 +46,9 @@
 </script>
 
 {#if !heard}<p>{say.silentMore}</p>{/if}
+{#each host.alerts as { kind, detail } (kind)}
+  <p class="alert">{visible(detail).split('. ').map(sentence).join(' ')}</p>
+{/each}
 <dl>
   {#each facts as { name, text, long } (name)}
     {#if text}<div class:long><dt class="dim">{name}</dt><dd>{text}</dd></div>{/if}
@@ -60,6 +64,11 @@
 {#if heard}<SelfTest {host} />{/if}
 
 <style>
+  .alert {
+    padding-top: 8px;
+    color: var(--warn-text);
+  }
+
   dl {
     display: grid;
     grid-template-columns: repeat(auto-fill, minmax(min(330px, 100%), 1fr));

@@ -64,7 +64,7 @@ export const dashboard: Words['dashboard'] = {
     more: (n) => `${count.format(n)} weitere`,
     seeHosts: 'Zu den Hosts',
     seeFeeds: 'Zu den Feeds',
-    alerts: { clock: 'das Log geht der Uhr voraus', reports: 'Meldungen der Telefonanlagen sind aus', secrets: 'geheime Dateien stehen anderen offen', twin: 'eine zweite Maschine hat seine Identität', version: 'noch nicht aktualisiert', webhook: 'der Webhook ist nicht erreichbar' },
+    alerts: { clock: 'das Log geht der Uhr voraus', 'no-reports': 'keine Telefonanlage meldet', ports: 'SIP auf einem Port, der nicht überwacht wird', reports: 'Meldungen der Telefonanlagen sind aus', tls: 'TLS ohne Meldungen', secrets: 'geheime Dateien stehen anderen offen', twin: 'eine zweite Maschine hat seine Identität', version: 'noch nicht aktualisiert', webhook: 'der Webhook ist nicht erreichbar' },
     seeTasks: 'Zu den Aufgaben',
     testAgain: 'Neu testen',
     updateCountries: 'Datenbank aktualisieren',

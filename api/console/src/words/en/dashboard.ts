@@ -72,7 +72,7 @@ export const dashboard = {
     more: (n: number) => `${count.format(n)} more`,
     seeHosts: 'See the hosts',
     seeFeeds: 'See the feeds',
-    alerts: { clock: 'the log is ahead of the clock', reports: 'reports of telephone systems are off', secrets: 'secret files are open to other users', twin: 'a second machine has its identity', version: 'not upgraded yet', webhook: 'the webhook cannot be reached' } as Record<string, string>,
+    alerts: { clock: 'the log is ahead of the clock', 'no-reports': 'no report of a telephone system comes', ports: 'SIP on a port that is not watched', reports: 'reports of telephone systems are off', tls: 'TLS without reports', secrets: 'secret files are open to other users', twin: 'a second machine has its identity', version: 'not upgraded yet', webhook: 'the webhook cannot be reached' } as Record<string, string>,
     seeTasks: 'See the tasks',
     testAgain: 'Test again',
     updateCountries: 'Update the database',
