@@ -129,7 +129,9 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             Some(Incident { kind: IncidentKind::BlockedForGood, host: None, address: Some(*network), text })
         }
         // Changes by administrators need no notice, and attacks come by the thousand.
-        Event::Attack(AttackEvent::Observed(_) | AttackEvent::StrikesCounted(_)) => None,
+        Event::Attack(
+            AttackEvent::Observed(_) | AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_),
+        ) => None,
         Event::Denylist(_)
         | Event::Settings(_)
         | Event::Membership(_)

@@ -577,6 +577,9 @@ fn chapter_settings(faults: &Faults) -> ChapterSettings {
 fn provisional(observation: &Observation) -> Option<IpAddr> {
     match &observation.fact {
         AttackEvent::Observed(attack) if Sanction::Observe < attack.sanction => Some(attack.source),
-        AttackEvent::Observed(_) | AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) => None,
+        AttackEvent::Observed(_)
+        | AttackEvent::Noted(_)
+        | AttackEvent::StrikesCounted(_)
+        | AttackEvent::StandingSeen(_) => None,
     }
 }

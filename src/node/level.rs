@@ -1,7 +1,7 @@
 //! Hosts of two versions in one cluster. A host stops at an event that it cannot read. The leader
 //! writes new kinds only after every member has reported their level.
 
-use log_format::event::{Event, Kind, LevelRaised};
+use log_format::event::{AttackEvent, Event, Kind, LevelRaised};
 use log_format::ids::{HostId, Level};
 use projections::decide::{CommandBody, Member, Model};
 
@@ -14,6 +14,12 @@ impl Node {
         let level =
             awaited(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min()?;
         (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
+    }
+
+    /// Whether an observation must be dropped. An older leader could not read it, and all later
+    /// observations of this host would wait behind it.
+    pub(super) fn is_too_new(&self, fact: &AttackEvent) -> bool {
+        self.model.level() < fact.kind().level()
     }
 
     /// Why these events cannot be written yet.

@@ -345,6 +345,7 @@ impl Node {
             Input::Removed { by } => self.membership.removed_by(by),
             Input::IncarnationMismatch { by } => self.halt(HaltReason::IncarnationMismatch { by }, outputs),
             Input::Submit { ticket, id, by, body } => self.outbox.submit(ticket, id, (by, body), now),
+            Input::Observe(observation) if self.is_too_new(&observation.fact) => {}
             Input::Observe(observation) => {
                 self.outbox.observe(observation, &mut self.randomness, outputs);
             }

@@ -148,7 +148,9 @@ impl Observations {
             // reason in the log.
             AttackEvent::Observed(_) => Priority::Action,
             // Nothing was done about it, so a full spool may forget it.
-            AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) => Priority::Observation,
+            AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => {
+                Priority::Observation
+            }
         };
         let (id, observed_at) = (randomness.command_id(), observation.observed_at);
         let body = CommandBody::Observe(observation.fact);

@@ -91,7 +91,10 @@ pub(crate) fn messages<'a>(
                 Some(Message::Attack(Attack::new(&row, around.view, endpoints)))
             }
             // Strikes are too many, and the `hosts` messages show hosts.
-            Event::Attack(AttackEvent::StrikesCounted(_) | AttackEvent::Noted(_)) | Event::Host(_) => None,
+            Event::Attack(
+                AttackEvent::StrikesCounted(_) | AttackEvent::Noted(_) | AttackEvent::StandingSeen(_),
+            )
+            | Event::Host(_) => None,
             Event::Membership(_)
             | Event::Chapter(_)
             | Event::Access(_)

@@ -10,7 +10,7 @@ use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes a
 /// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(5);
+pub const LEVEL: Level = Level::new(6);
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -45,7 +45,8 @@ macro_rules! events {
             }
 
             impl $events {
-                const fn kind(&self) -> Kind {
+                /// The event's kind.
+                pub const fn kind(&self) -> Kind {
                     match self { $( Self::$variant(_) => Kind::$payload, )+ }
                 }
 
@@ -162,6 +163,8 @@ events! {
         0x0102 StrikesCounted(StrikesCounted), schema 3, Attack;
         /// An observation worth reporting that is no attack.
         0x0103 Noted(NoteObserved), schema 2, Attack;
+        /// Sources have working accounts or a trunk at telephone systems.
+        0x0104 StandingSeen(StandingSeen), schema 1, Attack, level 6;
     }
     /// Blocks, and the lists of allowed and denied addresses.
     Denylist(DenylistEvent) {
@@ -186,6 +189,8 @@ events! {
         0x0303 EndpointNamed(EndpointNamed), schema 1, Audit, level 1;
         /// A telephone system has no name any more.
         0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit, level 1;
+        /// An administrator removed an address's standing at all telephone systems.
+        0x0305 StandingRemoved(StandingRemoved), schema 1, Audit, level 6;
     }
     /// Hosts of the cluster.
     Host(HostEvent) {

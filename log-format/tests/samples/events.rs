@@ -22,7 +22,8 @@ use log_format::event::{
     JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent, NoteKind, NoteObserved, PortRange,
     ProtectionTested, ReleaseCause, RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd,
     SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn,
-    SpoolDropped, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text,
+    SpoolDropped, Standing, StandingRemoved, StandingSeen, StrikeDelta, StrikesCounted, TailLossAccepted,
+    TestOutcome, Text,
 };
 use log_format::ids::{
     BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
@@ -49,7 +50,16 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(license::events());
     events.extend(mail::events());
     events.extend(compute::events());
+    events.extend(standing().map(|event| (String::new(), event)));
     events
+}
+
+fn standing() -> [Event; 2] {
+    let pairs = vec![
+        Standing { source: v4(7), system: v4(18), accounts: 8, shared_port: Some(5060), is_trunk: false },
+        Standing { source: v6(9), system: v6(18), accounts: 0, shared_port: None, is_trunk: true },
+    ];
+    [StandingSeen { pairs }.into(), StandingRemoved { source: v4(7), by: administrator() }.into()]
 }
 
 fn access() -> Vec<(String, Event)> {

@@ -10,7 +10,7 @@ use log_format::event::{
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
     JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, PartitionRemoved, ProtectionTested,
     SealWitnessed, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn,
-    SpoolDropped, Text,
+    SpoolDropped, StandingRemoved, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 
 use super::access::sessions;
 use super::cluster::{authorities, chapters, hosts, join_tokens};
-use super::protection::{denylist, endpoints, feeds, lists, release, settings};
+use super::protection::{denylist, endpoints, feeds, lists, release, settings, standing};
 use super::{Caller, Model, Refused, Rejection, Times, Wish};
 
 /// The id of commands that the cluster issues by itself. They are repeated while they are due and
@@ -148,6 +148,8 @@ pub enum CommandBody {
     NameEndpoint(EndpointNamed),
     /// Remove the name of a telephone system.
     UnnameEndpoint(EndpointUnnamed),
+    /// Remove an address's standing at all telephone systems.
+    RemoveStanding(StandingRemoved),
     /// Enrol a configured host, or correct its name and addresses. A member keeps its role.
     EnrolHost {
         /// The host.
@@ -320,6 +322,7 @@ impl CommandBody {
             }
             Self::NameEndpoint(named) => named.clone().into(),
             Self::UnnameEndpoint(unnamed) => unnamed.clone().into(),
+            Self::RemoveStanding(removed) => removed.clone().into(),
             Self::AnnounceKey(announced) => Event::Host(HostEvent::KeyAnnounced(announced.clone())),
             Self::SwitchHost(switched) => Event::Host(HostEvent::Switched(switched.clone())),
             Self::SetHostMode(order) => Event::Host(HostEvent::ModeSet(order.clone())),
@@ -369,6 +372,7 @@ impl CommandBody {
             Event::Settings(SettingsEvent::GeoDatabaseChosen(chosen)) => Self::ChooseGeoDatabase(chosen),
             Event::Settings(SettingsEvent::EndpointNamed(named)) => Self::NameEndpoint(named),
             Event::Settings(SettingsEvent::EndpointUnnamed(unnamed)) => Self::UnnameEndpoint(unnamed),
+            Event::Settings(SettingsEvent::StandingRemoved(removed)) => Self::RemoveStanding(removed),
             Event::Host(HostEvent::KeyAnnounced(announced)) => Self::AnnounceKey(announced),
             Event::Host(HostEvent::Switched(switched)) => Self::SwitchHost(switched),
             Event::Host(HostEvent::ModeSet(order)) => Self::SetHostMode(order),
@@ -426,6 +430,7 @@ impl CommandBody {
             | Self::UnblockAddresses { .. }
             | Self::DelistNetworks { .. }
             | Self::UnnameEndpoint(_)
+            | Self::RemoveStanding(_)
             | Self::ExpireBlocks
             | Self::EnrolHost { .. }
             | Self::JoinHost { .. }
@@ -500,6 +505,9 @@ impl Command {
             }
             CommandBody::UnnameEndpoint(EndpointUnnamed { network, by: _ }) => {
                 endpoints::unname(&model.endpoints, EndpointUnnamed { network, by })
+            }
+            CommandBody::RemoveStanding(StandingRemoved { source, by: _ }) => {
+                standing::remove(&model.standing, StandingRemoved { source, by }, at)
             }
             CommandBody::EnrolHost { host, name, addresses, peer } => {
                 hosts::enrol(model, (host, name), addresses, peer, at)

@@ -24,7 +24,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, Times};
+use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, Standings, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -43,6 +43,7 @@ pub struct Model {
     pub(crate) feeds: Feeds,
     pub(crate) license: Licensing,
     pub(crate) endpoints: Endpoints,
+    pub(crate) standing: Standings,
     pub(crate) sessions: Sessions,
     pub(crate) accounts: Accounts,
     pub(crate) mail: Mail,
@@ -108,7 +109,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 14;
+    pub(crate) const STATE_VERSION: u32 = 15;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -116,10 +117,11 @@ impl Model {
         self.chapters.note_entry(at);
         for Recorded { observed_at, salt: _, event } in &envelope.events {
             self.mail.evolve(event, index, at);
+            self.standing.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
             match event {
-                Event::Mail(_) | Event::Compute(_) => {}
-                // A note has no effect, and the block for an attack is an event of its own.
+                Event::Mail(_) | Event::Compute(_) | Event::Attack(AttackEvent::StandingSeen(_)) => {}
+                // A note blocks no address, and the block for an attack is an event of its own.
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
                     let times = (*observed_at, at);
@@ -266,6 +268,11 @@ impl Model {
         &self.compute
     }
 
+    /// Which sources have standing at which telephone system.
+    pub fn standing(&self) -> &Standings {
+        &self.standing
+    }
+
     /// The settings in force.
     pub fn settings(&self) -> &Settings {
         &self.settings
@@ -397,6 +404,7 @@ impl Model {
             feeds,
             license,
             endpoints,
+            standing,
             sessions,
             accounts,
             mail,
@@ -417,6 +425,7 @@ impl Model {
         feeds.put(out);
         license.put(out);
         endpoints.put(out);
+        standing.put(out);
         sessions.put(out);
         accounts.put(out);
         mail.put(out);

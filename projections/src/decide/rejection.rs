@@ -80,6 +80,14 @@ pub enum Rejection {
         /// Its network.
         network: IpNet,
     },
+    /// The address has no standing at any telephone system.
+    #[error(
+        "address: {address} has no standing at any telephone system; `palisade partners list` shows the addresses that have"
+    )]
+    NoStanding {
+        /// The address.
+        address: IpAddr,
+    },
     /// The requested end is in the past.
     #[error("expires: {until} is in the past; choose a later time")]
     IsOver {
@@ -404,6 +412,7 @@ impl Rejection {
             Self::NotListed { .. } => "not_listed",
             Self::NotOnList { .. } => "not_on_list",
             Self::NotNamed { .. } => "not_named",
+            Self::NoStanding { .. } => "no_standing",
             Self::IsOver { .. } => "is_over",
             Self::DeniedByNetwork { .. } => "denied_by_network",
             Self::ListFull { .. } => "list_full",
@@ -485,6 +494,7 @@ impl Rejection {
             | Self::NotListed { .. }
             | Self::NotOnList { .. }
             | Self::NotNamed { .. }
+            | Self::NoStanding { .. }
             | Self::DeniedByNetwork { .. }
             | Self::ListFull { .. }
             | Self::VersionConflict { .. }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccessEvent, AttackEvent, ChapterEvent, DenylistEvent, Event, Kind, MembershipEvent, StrikesCounted,
+    AccessEvent, AttackEvent, ChapterEvent, DenylistEvent, Event, Kind, MembershipEvent, SettingsEvent,
+    StrikesCounted,
 };
 use log_format::ids::{CommandId, HostId};
 
@@ -52,6 +53,10 @@ fn is_about(event: &Event, asked: IpNet) -> bool {
         Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
             deltas.iter().any(|delta| asked.contains(&delta.source))
         }
+        Event::Attack(AttackEvent::StandingSeen(seen)) => {
+            seen.pairs.iter().any(|pair| asked.contains(&pair.source))
+        }
+        Event::Settings(SettingsEvent::StandingRemoved(event)) => asked.contains(&event.source),
         Event::Denylist(DenylistEvent::AddressBlocked(event)) => meets(network_of(event.source, event.scope)),
         Event::Denylist(DenylistEvent::AddressReleased(event)) => asked.contains(&event.source),
         Event::Denylist(DenylistEvent::AddressDenied(event)) => meets(event.network),

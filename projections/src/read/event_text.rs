@@ -10,8 +10,8 @@ use log_format::event::{
     HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostSwitched,
     JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind, NoteObserved, ProtectionTested,
     ReleaseCause, RetentionCut, Rule, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded,
-    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StrikesCounted,
-    TailLossAccepted, TestOutcome,
+    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved,
+    StandingSeen, StrikesCounted, TailLossAccepted, TestOutcome,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -241,6 +241,10 @@ fn attack(event: &AttackEvent) -> String {
             }
         }
         AttackEvent::Noted(noted) => note(noted),
+        AttackEvent::StandingSeen(StandingSeen { pairs }) => match pairs.as_slice() {
+            [one] => format!("A sensor reported the standing of {} at {}.", one.source, one.system),
+            many => format!("A sensor reported the standing of {} pairs of source and system.", many.len()),
+        },
     }
 }
 
@@ -379,6 +383,9 @@ fn settings(event: &SettingsEvent) -> String {
         SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by }) => {
             let of = if customer.is_empty() { String::new() } else { format!(" of {}", quoted(customer)) };
             did(by, &format!("named the telephone system {} {}{of}", shown(network), quoted(name)))
+        }
+        SettingsEvent::StandingRemoved(StandingRemoved { source, by }) => {
+            did(by, &format!("removed the standing of {source} at all telephone systems"))
         }
         SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => {
             did(by, &format!("removed the name of the telephone system {}", shown(network)))

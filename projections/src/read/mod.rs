@@ -56,7 +56,9 @@ use self::protection::history::Erasure;
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
-use crate::decide::{Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, Times};
+use crate::decide::{
+    Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, Standings, Times,
+};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The read models of the log.
@@ -83,6 +85,8 @@ pub struct ReadModels {
     pub license: Licensing,
     /// The names of telephone systems.
     pub endpoints: Endpoints,
+    /// Which sources have standing at which telephone system.
+    pub standing: Standings,
     /// The sessions of all hosts.
     pub sessions: Sessions,
     /// Users, roles, partitions and API tokens.
@@ -100,7 +104,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 13;
+    pub(crate) const STATE_VERSION: u32 = 14;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -130,6 +134,7 @@ impl ReadModels {
         let (index, at) = (position.index, envelope.accepted_at);
         let Recorded { observed_at, salt: _, event } = recorded;
         self.mail.evolve(event, index, at);
+        self.standing.evolve(event, index, at);
         self.compute.evolve(event, envelope.command, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
@@ -142,6 +147,7 @@ impl ReadModels {
                 self.notes.add(NoteRow { id: position, at, observed_at, host, noted: noted.clone() });
             }
             Event::Attack(AttackEvent::StrikesCounted(_)) => {} // Not yet an attack.
+            Event::Attack(AttackEvent::StandingSeen(_)) => {}
             Event::Denylist(event) => {
                 let command = BlockId::new(envelope.command.get());
                 self.note_latest(command, event);
@@ -267,6 +273,7 @@ impl ReadModels {
             feeds,
             license,
             endpoints,
+            standing,
             sessions,
             accounts,
             mail,
@@ -287,6 +294,7 @@ impl ReadModels {
         feeds.put(out);
         license.put(out);
         endpoints.put(out);
+        standing.put(out);
         sessions.put(out);
         accounts.put(out);
         mail.put(out);

@@ -1,6 +1,8 @@
 //! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
 
-use log_format::event::{Credential, CredentialKind, HostRole, LEVEL, SessionEnd, SessionsEnded, SignedIn};
+use log_format::event::{
+    Credential, CredentialKind, HostRole, LEVEL, SessionEnd, SessionsEnded, SignedIn, Standing, StandingSeen,
+};
 use log_format::ids::{CredentialId, JoinTokenId, Level};
 
 use super::*;
@@ -16,6 +18,26 @@ fn new_events_wait_until_every_host_reads_them() {
     cluster.report_levels([(THREE, LEVEL)]);
     assert_eq!(cluster.node(THREE).model().level(), LEVEL);
     assert_eq!(code(cluster.submit(ONE, id(3), sign_in(ONE))), "committed");
+}
+
+#[test]
+fn standing_is_dropped_until_every_host_reads_it_and_holds_up_no_attack() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(5))]);
+    let report = |last: u8| {
+        let (source, system) = ([198, 51, 100, last].into(), [203, 0, 113, 18].into());
+        let pairs = vec![Standing { source, system, accounts: 2, shared_port: None, is_trunk: false }];
+        Input::Observe(Observation { fact: StandingSeen { pairs }.into(), ..attack("192.0.2.1") })
+    };
+    cluster.give(TWO, report(1));
+    cluster.give(TWO, Input::Observe(attack("192.0.2.1")));
+    cluster.pass(Duration::from_secs(1));
+    assert!(cluster.verdict(THREE, "192.0.2.1").drops());
+    cluster.report_levels([(THREE, LEVEL)]);
+    cluster.give(TWO, report(2));
+    cluster.pass(Duration::from_secs(1));
+    let pairs = cluster.node(THREE).model().standing().pairs(at(cluster.now).wall);
+    assert_eq!(pairs.map(|pair| pair.source.to_string()).collect::<Vec<_>>(), ["198.51.100.2"]);
 }
 
 #[test]

@@ -41,6 +41,8 @@ const BEFORE_SERVERS: &str =
 /// What a host of level 4 holds up.
 const BEFORE_CHECKS: &str = "it runs an older version. Until it is upgraded, moves and takeovers do not check their target, \
     lost recovery points and failed checks are not marked or mailed, and a host may make a bridge that it lacks";
+const BEFORE_STANDING: &str = "it runs an older version. Until it is upgraded, hosts do not share which phones work, \
+    a restart forgets them, and business partners cannot be removed";
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -150,6 +152,7 @@ fn held_up_by(host: &HostView) -> Option<&'static str> {
         (Kind::MailServerSet, BEFORE_MAIL),
         (Kind::VpsAdded, BEFORE_SERVERS),
         (Kind::JobPlanned, BEFORE_CHECKS),
+        (Kind::StandingSeen, BEFORE_STANDING),
     ];
     steps.into_iter().find(|(kind, _)| level < kind.level()).map(|(_, held_up)| held_up)
 }

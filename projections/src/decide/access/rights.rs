@@ -61,9 +61,9 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         | CommandBody::BlockAddresses { .. }
         | CommandBody::UnblockAddress { .. }
         | CommandBody::UnblockAddresses { .. } => rights.need(Privilege::SipBlock),
-        CommandBody::ListNetworks { .. } | CommandBody::DelistNetworks { .. } => {
-            rights.need(Privilege::SipLists)
-        }
+        CommandBody::ListNetworks { .. }
+        | CommandBody::DelistNetworks { .. }
+        | CommandBody::RemoveStanding(_) => rights.need(Privilege::SipLists),
         CommandBody::ChangeSettings { .. }
         | CommandBody::ChooseGeoDatabase(_)
         | CommandBody::NameEndpoint(_)

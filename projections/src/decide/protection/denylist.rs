@@ -73,6 +73,7 @@ pub(in crate::decide) fn observe(
     match event {
         AttackEvent::Observed(observed) => report_attack(model, observed, sighting, at),
         AttackEvent::StrikesCounted(counted) => count_strikes(model, counted, sighting, at),
+        AttackEvent::StandingSeen(seen) => vec![super::standing::seen(seen)],
         AttackEvent::Noted(noted) => {
             let (source, victim) = (canonical(noted.source), canonical(noted.victim));
             vec![NoteObserved { source, victim, ..noted }.into()]

@@ -86,7 +86,9 @@ impl Endpoints {
             SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by: _ }) => {
                 Arc::make_mut(&mut self.0).remove(network);
             }
-            SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_) => {}
+            SettingsEvent::Changed(_)
+            | SettingsEvent::GeoDatabaseChosen(_)
+            | SettingsEvent::StandingRemoved(_) => {}
         }
     }
 }

@@ -12,6 +12,7 @@ pub(super) mod presets;
 pub(super) mod release;
 mod seen;
 pub(super) mod settings;
+pub(super) mod standing;
 pub(super) mod strikes;
 
 // What the rest of the crate and other crates use; `decide` shows all of it.
@@ -27,5 +28,9 @@ pub use self::presets::Preset;
 pub use self::settings::{
     GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS, MAX_BLOCK_THRESHOLD,
     MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS, NO_TRIAL_NEEDED, Settings,
+};
+pub use self::standing::{
+    MAX_PARTNERS, MAX_STANDING_PAIRS, MAX_STANDING_REMOVALS, PARTNER_LASTS, PairStanding, REMOVAL_LASTS,
+    STANDING_LASTS, StandingRemoval, Standings,
 };
 pub use self::strikes::{MAX_STRIKING_SOURCES, STRIKE_WINDOW};

@@ -10,9 +10,9 @@ export type EntryEvent = Entry['events'][number];
 
 /** The kinds of events that a reader looks for together. */
 export const KINDS = {
-  attacks: ['AttackObserved', 'StrikesCounted', 'NoteObserved', 'AttackRolledUp'],
+  attacks: ['AttackObserved', 'StrikesCounted', 'NoteObserved', 'StandingSeen', 'AttackRolledUp'],
   blocks: ['AddressBlocked', 'AddressReleased'],
-  lists: ['AddressDenied', 'AddressAllowed', 'AddressDelisted', 'FeedSubscribed', 'FeedUnsubscribed', 'FeedRefreshed', 'FeedFailed'],
+  lists: ['AddressDenied', 'AddressAllowed', 'AddressDelisted', 'StandingRemoved', 'FeedSubscribed', 'FeedUnsubscribed', 'FeedRefreshed', 'FeedFailed'],
   settings: ['SettingsChanged', 'GeoDatabaseChosen', 'HostSwitched', 'HostModeSet', 'EndpointNamed', 'EndpointUnnamed'],
   hosts: [
     'HostEnrolled', 'HostActive', 'HostInactive', 'HostRemoved', 'HostKeyAnnounced', 'SpoolDropped', 'ProtectionTested',

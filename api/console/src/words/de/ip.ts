@@ -125,6 +125,8 @@ export const ip: Words['ip'] = {
   events: {
     AttackObserved: 'Angriff',
     StrikesCounted: 'Über alle Hosts gezählt',
+    StandingSeen: 'Vertrauensstatus gemeldet',
+    StandingRemoved: 'Vertrauensstatus entfernt',
     NoteObserved: 'Vermerkt',
     AddressBlocked: 'Gesperrt',
     AddressReleased: 'Freigegeben',

@@ -102,6 +102,8 @@ export const ip = {
     AttackObserved: 'Attack',
     StrikesCounted: 'Counted over all hosts',
     NoteObserved: 'Noted',
+    StandingSeen: 'Standing reported',
+    StandingRemoved: 'Standing removed',
     AddressBlocked: 'Blocked',
     AddressReleased: 'Unblocked',
     AddressDenied: 'Denied for good',

@@ -1,0 +1,335 @@
+//! Standing: which sources have working accounts, a trunk or a business partnership at which
+//! telephone system, and the rule for removing it.
+//!
+//! A pair keeps only its last report. Reports are attack data, and a host that folds the log after
+//! their erasure must reach the same state, which it could not with the time of a first report.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use log_format::event::{
+    Actor, AttackEvent, ChapterEvent, Event, NoteKind, SettingsEvent, Standing, StandingRemoved, StandingSeen,
+};
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::address::canonical;
+use crate::decide::Rejection;
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// Maximum pairs with accounts or a trunk, in some ten megabytes. The oldest report makes room.
+pub const MAX_STANDING_PAIRS: usize = 65_536;
+/// Maximum pairs of a business partner and a system; a cluster has some dozens.
+pub const MAX_PARTNERS: usize = 4_096;
+/// Maximum removals in force: enough to remove every partner.
+pub const MAX_STANDING_REMOVALS: usize = MAX_PARTNERS;
+/// How long a report counts. Sensors repeat it every 12 hours, so one repeat may be lost.
+pub const STANDING_LASTS: Duration = Duration::from_secs(25 * 3_600);
+/// How long a business partner stays one after its last note.
+pub const PARTNER_LASTS: Duration = Duration::from_secs(30 * 86_400);
+/// How long a removed address cannot become a business partner.
+pub const REMOVAL_LASTS: Duration = Duration::from_secs(30 * 86_400);
+
+const FIRST_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+const LAST_ADDRESS: IpAddr = IpAddr::V6(Ipv6Addr::from_bits(u128::MAX));
+
+/// A source and a telephone system.
+type Pair = (IpAddr, IpAddr);
+
+/// The standing of all sources, folded from the log.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Standings {
+    phones: Reports<Phones>,
+    partners: Reports<()>,
+    removals: BTreeMap<IpAddr, StandingRemoval>,
+    /// Not in the state's hash: it may be the index of a report that was erased.
+    revision: LogIndex,
+}
+
+/// What one source has at one telephone system now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PairStanding {
+    /// The address of the phones, the trunk or the partner.
+    pub source: IpAddr,
+    /// The telephone system.
+    pub system: IpAddr,
+    /// Accounts that work from the source, up to [`Standing::MAX_ACCOUNTS`].
+    pub accounts: u8,
+    /// A port of the source from which several accounts work.
+    pub shared_port: Option<u16>,
+    /// Whether the system answers the source's calls as those of a trunk.
+    pub is_trunk: bool,
+    /// Whether the system registers at the source, calls it or sends it OPTIONS.
+    pub is_partner: bool,
+    /// When accounts, shared port and trunk end; `None` if the pair has none of them.
+    pub phones_until: Option<Timestamp>,
+    /// When the partnership ends; `None` if there is none.
+    pub partner_until: Option<Timestamp>,
+    /// The last report or note.
+    pub seen_at: Timestamp,
+}
+
+impl PairStanding {
+    /// When the last part of the standing ends, unless a sensor reports it again.
+    pub fn until(&self) -> Timestamp {
+        self.phones_until.max(self.partner_until).unwrap_or(self.seen_at)
+    }
+}
+
+/// An administrator's removal of an address's standing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandingRemoval {
+    /// The address.
+    pub source: IpAddr,
+    /// When it was removed.
+    pub at: Timestamp,
+    /// When it can become a business partner again.
+    pub until: Timestamp,
+    /// Who removed it.
+    pub by: Actor,
+}
+
+impl Standings {
+    /// Every pair that has standing at `now`, in order of source and system.
+    pub fn pairs(&self, now: Timestamp) -> impl Iterator<Item = PairStanding> {
+        self.pairs_of(FIRST_ADDRESS..=LAST_ADDRESS, now)
+    }
+
+    /// The standing of one source at `now`, in order of system.
+    pub fn of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = PairStanding> {
+        let source = canonical(source);
+        self.pairs_of(source..=source, now)
+    }
+
+    /// The removals in force at `now`, in order of address.
+    pub fn removals(&self, now: Timestamp) -> impl Iterator<Item = &StandingRemoval> {
+        self.removals.values().filter(move |removal| now < removal.until)
+    }
+
+    /// The removal of one address, if it is in force at `now`.
+    pub fn removal(&self, source: IpAddr, now: Timestamp) -> Option<&StandingRemoval> {
+        self.removals.get(&canonical(source)).filter(|removal| now < removal.until)
+    }
+
+    /// The last entry that changed the standing. A pair that merely reaches its end changes nothing.
+    pub fn revision(&self) -> LogIndex {
+        self.revision
+    }
+
+    fn pairs_of(
+        &self,
+        sources: RangeInclusive<IpAddr>,
+        now: Timestamp,
+    ) -> impl Iterator<Item = PairStanding> {
+        let mut phones = self.phones.live(&sources, STANDING_LASTS, now).peekable();
+        let mut partners = self.partners.live(&sources, PARTNER_LASTS, now).peekable();
+        std::iter::from_fn(move || {
+            let next = [phones.peek().map(|(pair, _)| *pair), partners.peek().map(|(pair, _)| *pair)];
+            let (source, system) = next.into_iter().flatten().min()?;
+            let report = phones.next_if(|(pair, _)| *pair == (source, system)).map(|(_, report)| report);
+            let noted_at = partners.next_if(|(pair, _)| *pair == (source, system)).map(|(_, note)| note.at);
+            let reported_at = report.map(|report| report.at);
+            let Phones { accounts, shared_port, is_trunk } =
+                report.map(|report| report.what).unwrap_or_default();
+            Some(PairStanding {
+                source,
+                system,
+                accounts,
+                shared_port,
+                is_trunk,
+                is_partner: noted_at.is_some(),
+                phones_until: reported_at.map(|at| at.after(STANDING_LASTS)),
+                partner_until: noted_at.map(|at| at.after(PARTNER_LASTS)),
+                seen_at: reported_at.max(noted_at)?,
+            })
+        })
+    }
+
+    /// Folds one event.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about standing")]
+    pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
+        let is_changed = match event {
+            Event::Attack(AttackEvent::StandingSeen(StandingSeen { pairs })) => {
+                self.phones.forget_while(|report| report.at.after(STANDING_LASTS) <= at)
+                    | pairs.iter().fold(false, |is_changed, pair| self.report(pair, index, at) | is_changed)
+            }
+            Event::Attack(AttackEvent::Noted(noted))
+                if noted.kind == NoteKind::BusinessPartner && self.removal(noted.source, at).is_none() =>
+            {
+                self.partners.forget_while(|note| note.at.after(PARTNER_LASTS) <= at);
+                self.partners.insert(
+                    (noted.source, noted.victim),
+                    Report { index, at, what: () },
+                    MAX_PARTNERS,
+                );
+                true
+            }
+            Event::Settings(SettingsEvent::StandingRemoved(StandingRemoved { source, by })) => {
+                self.phones.remove_source(*source);
+                self.partners.remove_source(*source);
+                self.removals.retain(|_, removal| at < removal.until);
+                let (source, until, by) = (*source, at.after(REMOVAL_LASTS), by.clone());
+                self.removals.insert(source, StandingRemoval { source, at, until, by });
+                true
+            }
+            Event::Chapter(ChapterEvent::Erased(cut)) => {
+                self.phones.forget_while(|report| report.index <= cut.last)
+                    | self.partners.forget_while(|note| note.index <= cut.last)
+            }
+            _ => false,
+        };
+        if is_changed {
+            self.revision = index;
+        }
+    }
+
+    /// Replaces the report of one pair, and says whether that changed anything.
+    fn report(&mut self, standing: &Standing, index: LogIndex, at: Timestamp) -> bool {
+        let Standing { source, system, accounts, shared_port, is_trunk } = *standing;
+        if accounts == 0 && !is_trunk {
+            return self.phones.remove((source, system));
+        }
+        let what = Phones { accounts, shared_port, is_trunk };
+        self.phones.insert((source, system), Report { index, at, what }, MAX_STANDING_PAIRS);
+        true
+    }
+}
+
+/// A sensor's report as the log records it: canonical, and within its bounds.
+pub(in crate::decide) fn seen(StandingSeen { pairs }: StandingSeen) -> Event {
+    let pairs = pairs.into_iter().take(StandingSeen::MAX_PAIRS).map(|pair| Standing {
+        source: canonical(pair.source),
+        system: canonical(pair.system),
+        accounts: pair.accounts.min(Standing::MAX_ACCOUNTS),
+        ..pair
+    });
+    StandingSeen { pairs: pairs.collect() }.into()
+}
+
+/// Decides on the removal of an address's standing.
+pub(in crate::decide) fn remove(
+    standing: &Standings,
+    StandingRemoved { source, by }: StandingRemoved,
+    at: Timestamp,
+) -> Result<Vec<Event>, Rejection> {
+    let source = canonical(source);
+    if standing.of(source, at).next().is_none() {
+        return Err(Rejection::NoStanding { address: source });
+    }
+    if standing.removal(source, at).is_none() && MAX_STANDING_REMOVALS <= standing.removals(at).count() {
+        return Err(Rejection::ListFull { list: "removed partners", limit: MAX_STANDING_REMOVALS });
+    }
+    Ok(vec![StandingRemoved { source, by }.into()])
+}
+
+/// What a sensor reports of a pair.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+struct Phones {
+    accounts: u8,
+    shared_port: Option<u16>,
+    is_trunk: bool,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+struct Report<T> {
+    index: LogIndex,
+    at: Timestamp,
+    what: T,
+}
+
+/// The last report of each pair. The oldest always goes first, so reports that are later erased
+/// never displace one that is kept.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Reports<T> {
+    by_pair: BTreeMap<Pair, Report<T>>,
+    by_age: BTreeSet<(LogIndex, Pair)>,
+}
+
+impl<T> Reports<T> {
+    fn insert(&mut self, pair: Pair, report: Report<T>, limit: usize) {
+        self.remove(pair);
+        if limit <= self.by_pair.len()
+            && let Some((_, oldest)) = self.by_age.pop_first()
+        {
+            self.by_pair.remove(&oldest);
+        }
+        self.by_age.insert((report.index, pair));
+        self.by_pair.insert(pair, report);
+    }
+
+    fn remove(&mut self, pair: Pair) -> bool {
+        self.by_pair.remove(&pair).is_some_and(|report| self.by_age.remove(&(report.index, pair)))
+    }
+
+    fn remove_source(&mut self, source: IpAddr) {
+        let pairs = self.by_pair.range((source, FIRST_ADDRESS)..=(source, LAST_ADDRESS));
+        for pair in pairs.map(|(pair, _)| *pair).collect::<Vec<_>>() {
+            self.remove(pair);
+        }
+    }
+
+    /// Drops the oldest reports as long as `is_over` holds, and says whether it dropped any.
+    fn forget_while(&mut self, is_over: impl Fn(&Report<T>) -> bool) -> bool {
+        let before = self.by_age.len();
+        while let Some((_, pair)) = self.by_age.first()
+            && self.by_pair.get(pair).is_none_or(&is_over)
+        {
+            self.by_pair.remove(pair);
+            self.by_age.pop_first();
+        }
+        self.by_age.len() < before
+    }
+
+    fn live<'a>(
+        &'a self,
+        sources: &RangeInclusive<IpAddr>,
+        lasts: Duration,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (Pair, &'a Report<T>)> + use<'a, T> {
+        let reports = self.by_pair.range((*sources.start(), FIRST_ADDRESS)..=(*sources.end(), LAST_ADDRESS));
+        reports.filter(move |(_, report)| now < report.at.after(lasts)).map(|(pair, report)| (*pair, report))
+    }
+}
+
+impl Canonical for Phones {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { accounts, shared_port, is_trunk } = self;
+        accounts.put(out);
+        shared_port.put(out);
+        is_trunk.put(out);
+    }
+}
+
+impl<T: Canonical> Canonical for Report<T> {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { index, at, what } = self;
+        index.put(out);
+        at.put(out);
+        what.put(out);
+    }
+}
+
+impl Canonical for StandingRemoval {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { source, at, until, by } = self;
+        source.put(out);
+        at.put(out);
+        until.put(out);
+        by.put(out);
+    }
+}
+
+impl Canonical for Standings {
+    fn put(&self, out: &mut CanonicalHasher) {
+        let Self { phones, partners, removals, revision: _ } = self;
+        phones.by_pair.put(out);
+        partners.by_pair.put(out);
+        removals.put(out);
+    }
+}
+
+#[cfg(test)]
+mod tests;
