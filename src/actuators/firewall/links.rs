@@ -141,7 +141,7 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
     let below = |it: &Link| successors(lower(&it), lower).take(MAX_STACKED).collect::<Vec<_>>();
     let above: Vec<&Link> = successors(master(&link), master).take(MAX_STACKED).collect();
     let mut found = [above.clone(), below(link)].concat();
-    // A bridge that leads out only through VLANs of one card gets all outside traffic from that card.
+    // A bridge that leads out only through VLANs of one card gets all outside traffic from it.
     let bridge = above.last().copied().unwrap_or(link);
     if bridge.kind == Kind::Bridge {
         let mut cards =
