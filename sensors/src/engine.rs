@@ -11,16 +11,21 @@ mod answer;
 mod blocked;
 mod charge;
 pub(crate) mod coverage;
+mod credentials;
 mod delayed_checks;
+mod reports;
 mod request;
 mod setting;
 mod standing;
+mod strike;
 mod tables;
+mod waiting;
 
 use std::collections::{HashSet, VecDeque};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
+use std::time::Duration;
 
-use log_format::event::{AttackKind, NoteKind, Rule, StrikeDelta, Text};
+use log_format::event::{AttackKind, NoteKind, Rule, Text};
 use log_format::time::Timestamp;
 use sip::{Defect, ErrorKind, Message, Shape, StartLine};
 
@@ -30,10 +35,12 @@ use crate::detect::agents::Agents;
 use crate::detect::bad_registrations::BadRegistrations;
 use crate::detect::dns_flood::{DnsFlood, Flow};
 use crate::detect::fraud::Fraud;
+use crate::detect::guests::{self, Outbound};
 use crate::detect::leak::Leaks;
 use crate::detect::one_way::OneWay;
 use crate::detect::partners::Partners;
 use crate::detect::prefix_walk::PrefixWalk;
+use crate::detect::probes::COMES_BACK;
 use crate::detect::protected::Protected;
 use crate::detect::reports::Reports;
 use crate::detect::sources::{Count, Sources};
@@ -41,6 +48,7 @@ use crate::detect::targets::Targets;
 use crate::detect::tftp::TftpRule;
 use crate::detect::user_agents::UserAgents;
 use crate::detect::visibility::Visibility;
+use crate::detect::walks::Walks;
 use crate::fragments::Fragments;
 use crate::frame::Frame;
 use crate::hep::Report;
@@ -58,12 +66,11 @@ use blocked::{BlockedSources, FirstCheck};
 use charge::Charge;
 use delayed_checks::DelayedCheck;
 use setting::{Origin, Setting};
+use waiting::Waiting;
 
 /// Shortest payload that counts as an attempt at SIP. Shorter ones, such as "jaK", "hello" or
 /// zeros, keep a NAT binding open.
 const SHORTEST: usize = 32;
-/// Maximum number of telephone systems that [`Engine::systems`] returns.
-const MAX_SYSTEMS: usize = 256;
 /// Maximum number of sources that the statistics count exactly.
 const SOURCES_COUNTED: usize = 65_536;
 
@@ -89,6 +96,8 @@ pub struct Engine {
     callers: Agents,
     accounts: Accounts,
     prefix_walk: PrefixWalk,
+    walks: Walks,
+    outbound: Outbound,
     tftp: TftpRule,
     dns: DnsFlood,
     one_way: OneWay,
@@ -98,6 +107,7 @@ pub struct Engine {
     blocked: BlockedSources,
     /// Checks that wait until the grace time of a source is over, soonest first.
     checks: VecDeque<DelayedCheck>,
+    waiting: Waiting,
     counted: HashSet<Subject, Key>,
     statistics: Statistics,
     has_suspect: bool,
@@ -129,6 +139,8 @@ struct Seen {
     is_tunnelled: bool,
     /// The capture holds only the beginning of the frame.
     is_cut: bool,
+    /// A guest of the watched bridge sends it to another machine.
+    leaves_guest: bool,
 }
 
 impl Sighting<'_, '_> {
@@ -166,6 +178,8 @@ impl Engine {
             callers: Agents::new(key),
             accounts: Accounts::new(),
             prefix_walk: PrefixWalk::new(key),
+            walks: Walks::new(key),
+            outbound: Outbound::new(key),
             tftp: TftpRule::new(key),
             dns: DnsFlood::new(key),
             one_way: OneWay::new(key),
@@ -174,6 +188,7 @@ impl Engine {
             reports: Reports::new(key),
             blocked: BlockedSources::new(key),
             checks: VecDeque::new(),
+            waiting: Waiting::default(),
             counted: HashSet::with_hasher(key),
             statistics: Statistics::default(),
             has_suspect: false,
@@ -196,7 +211,9 @@ impl Engine {
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
-        let seen = Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut };
+        let leaves_guest = !self.setting.guests.is_empty() && guests::leaves(frame, &self.setting.guests);
+        let seen =
+            Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest };
         if let Some(datagram) = &packet::usual(frame) {
             if !self.is_blocked(datagram.source, seen, findings) {
                 self.datagram(datagram, seen, findings);
@@ -229,6 +246,8 @@ impl Engine {
         self.sources.forget(source);
         self.tftp.forget(source);
         self.prefix_walk.forget(source, now);
+        self.walks.forget(source);
+        self.waiting.forget(source);
         self.checks.retain(|check| !check.is_about(source));
     }
 
@@ -263,75 +282,7 @@ impl Engine {
         while let Some(check) = self.checks.pop_front() {
             self.run_last_check(check, now, findings);
         }
-    }
-
-    /// The protected systems that are flooded by sources with unproven addresses.
-    pub fn flooded(&mut self, at: Timestamp) -> Vec<IpAddr> {
-        let now = self.timeline.at(at);
-        self.targets.flooded(now).collect()
-    }
-
-    /// Telephone systems that answer many clients, with the port they answer from. Protected
-    /// systems come first.
-    pub fn systems(&self, at: Timestamp) -> Vec<SocketAddr> {
-        let now = self.timeline.clone().at(at);
-        let mut systems: Vec<SocketAddr> = self.visibility.systems(now).map(SocketAddr::from).collect();
-        systems.sort_unstable_by_key(|system| (!self.setting.is_protected(system.ip()), *system));
-        systems.truncate(MAX_SYSTEMS);
-        systems
-    }
-
-    /// Sources with a success since the last call, such as a good registration, and new business
-    /// partners. Each one is returned about once an hour.
-    pub fn drain_registered(&mut self) -> Vec<IpAddr> {
-        self.protected.drain()
-    }
-
-    /// New strikes of each source since the last call, at most
-    /// [`StrikesCounted::MAX_DELTAS`](log_format::event::StrikesCounted::MAX_DELTAS) sources.
-    pub fn drain_strikes(&mut self, now: Timestamp) -> Vec<StrikeDelta> {
-        let mut deltas = self.bad_registrations.drain(self.timeline.at(now));
-        // Strikes without consequence on this host must have none on other hosts.
-        deltas.retain(|delta| !self.is_excused(delta.source));
-        deltas
-    }
-
-    /// Whether a source came near the limit of wrong passwords since the last call.
-    pub fn take_suspicion(&mut self) -> bool {
-        std::mem::take(&mut self.has_suspect)
-    }
-
-    /// Counters since the start.
-    pub fn statistics(&self) -> Statistics {
-        let evicted = self.transactions.evicted()
-            + self.bad_registrations.evicted()
-            + self.bad_registrations.unreported()
-            + self.proofs.lost()
-            + self.fragments.lost()
-            + self.streams.lost()
-            + self.sources.lost()
-            + self.protected.lost()
-            + self.partners.lost()
-            + self.targets.lost()
-            + self.fraud.lost()
-            + self.accounts.lost()
-            + self.prefix_walk.lost()
-            + self.tftp.lost()
-            + self.dns.lost()
-            + self.one_way.lost();
-        Statistics {
-            sources: self.counted.len() as u64,
-            unanswered: self.transactions.unanswered(),
-            suppressed: self.reports.suppressed(),
-            passed_over: self.blocked.skipped(),
-            evicted,
-            ..self.statistics
-        }
-    }
-
-    /// Number of sources that have strikes.
-    pub fn striking_sources(&self) -> usize {
-        self.bad_registrations.sources()
+        self.run_waiting(now.after(Duration::from_secs(COMES_BACK.into())), now, findings);
     }
 
     /// Whether the kernel drops the packets of this source, so that they are only counted.
@@ -381,7 +332,7 @@ impl Engine {
         let ports = &self.setting.sip;
         let is_sip = ports.has(datagram.destination_port) || ports.has(datagram.source_port);
         // Abused name servers answer to any port that the forged query names, 5060 included.
-        if is_sip && datagram.source_port != DNS {
+        if is_sip && (datagram.source_port != DNS || reads_as_sip(datagram.payload)) {
             self.statistics.datagrams += 1;
             prefetch::packet(datagram.payload);
             let is_response = datagram.payload.starts_with(b"SIP/");
@@ -448,7 +399,14 @@ impl Engine {
         self.cover_report(report);
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
-        let seen = Seen { now, at, packet: self.statistics.packets, is_tunnelled: false, is_cut: true };
+        let seen = Seen {
+            now,
+            at,
+            packet: self.statistics.packets,
+            is_tunnelled: false,
+            is_cut: true,
+            leaves_guest: false,
+        };
         self.message(&datagram, Origin::Report { is_proven }, seen, findings);
     }
 
@@ -465,10 +423,13 @@ impl Engine {
             Shape::Text => match &sip::parse(datagram.payload) {
                 Ok(message) => {
                     self.statistics.sip_messages += 1;
+                    let mut method = message.method().unwrap_or_default();
                     if is_fatal(message) {
                         self.malformed(datagram, origin, seen, findings);
+                        // The response, by which a guess is found, has the method of CSeq.
+                        method = message.cseq().map_or(method, |cseq| cseq.method);
                     }
-                    return self.sip_message((message, datagram), origin, seen, findings);
+                    return self.sip_message((message, method, datagram), origin, seen, findings);
                 }
                 Err(error) => match error.kind {
                     ErrorKind::Empty => return self.statistics.keepalives += 1,
@@ -486,7 +447,7 @@ impl Engine {
     /// from it.
     fn sip_message(
         &mut self,
-        (message, datagram): (&Message<'_>, &Datagram<'_>),
+        (message, method, datagram): (&Message<'_>, &[u8], &Datagram<'_>),
         origin: Origin,
         seen: Seen,
         findings: &mut Vec<Finding>,
@@ -497,7 +458,7 @@ impl Engine {
         let is_proven = origin.is_proven();
         let sighting = |path, source_port| Sighting { message, path, source_port, is_proven, seen };
         match message.start {
-            StartLine::Request { method, .. } => {
+            StartLine::Request { .. } => {
                 let sighting = sighting(datagram.path(), datagram.source_port);
                 if is_from_sip && method == b"BYE" {
                     self.note_bye(&sighting);
@@ -650,7 +611,8 @@ impl Engine {
         }
     }
 
-    /// Addresses that are never blamed: our own, and those that no packet from outside can have.
+    /// Sources that are never blamed: our own, guests that ask the outside, and addresses that no
+    /// packet from outside can have.
     fn is_exempt(&self, path: Path) -> bool {
         let source = path.source;
         let is_local = source == path.victim || source.is_loopback() || source.is_unspecified();
@@ -658,7 +620,10 @@ impl Engine {
             IpAddr::V4(v4) => v4.is_multicast() || v4.is_broadcast(),
             IpAddr::V6(v6) => v6.is_multicast(),
         };
-        is_local || is_group || self.setting.is_never(source)
+        is_local
+            || is_group
+            || self.setting.is_never(source)
+            || self.outbound.has(source, path.victim, self.timeline.now())
     }
 
     /// Counts the source for the statistics. Returns whether it is new.
@@ -695,6 +660,12 @@ fn is_fatal(message: &Message<'_>) -> bool {
     }
     let is_mismatched = || message.cseq().is_some_and(|cseq| cseq.method != method);
     defects.has(Defect::MissingHeader) || defects.has(Defect::ContentLength) || is_mismatched()
+}
+
+/// Whether a datagram from the port of DNS is SIP all the same. Its sender chooses that port.
+#[cold]
+fn reads_as_sip(payload: &[u8]) -> bool {
+    sip::parse(payload).is_ok()
 }
 
 /// Whether this is a provisional response in the usual form. It says nothing about the caller (RFC

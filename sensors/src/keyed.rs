@@ -97,6 +97,8 @@ pub(crate) enum Purpose {
     Name = 9,
     Echo = 10,
     SharedNonce = 11,
+    Challenged = 12,
+    Registered = 13,
 }
 
 /// The state of a hash function over words of eight bytes.

@@ -105,8 +105,12 @@ pub struct Policy {
     pub canary_users: Vec<Text>,
     /// Networks of the protected systems. Their own packets are never attacks.
     pub protected: Vec<IpNet>,
-    /// Business partners of the cluster's protected systems, from its log.
-    pub partners: Vec<IpAddr>,
+    /// Protected systems, each with one of its business partners, from the cluster's log.
+    pub partners: Vec<(IpAddr, IpAddr)>,
+    /// Addresses that an administrator has removed from the partners.
+    pub no_partners: Vec<IpAddr>,
+    /// MAC addresses of the guests behind the watched bridges.
+    pub guests: Vec<[u8; 6]>,
     /// The protected systems with rules of their own.
     pub systems: BTreeMap<IpAddr, SystemRules>,
     /// Where this machine is. No rule uses it, only the search for unprotected traffic.
@@ -175,10 +179,10 @@ pub struct Limits {
     pub flood: Limit,
     /// Accepted calls of an account to foreign countries that are new to it.
     pub fraud: Limit,
-    /// Whether a source that sends only OPTIONS, at most one a second, counts as monitoring and not
+    /// Whether a source that asks the same few systems again, slowly, counts as monitoring and not
     /// as a scanner.
     pub spares_monitoring: bool,
-    /// Factor on the limits of sources that have registered here.
+    /// Factor on the limits for wrong passwords, for each account that works from a source.
     pub protected_factor: u32,
 }
 
@@ -238,6 +242,8 @@ impl Default for Policy {
             canary_users: Vec::new(),
             protected: Vec::new(),
             partners: Vec::new(),
+            no_partners: Vec::new(),
+            guests: Vec::new(),
             systems: BTreeMap::new(),
             vicinity: Vicinity::default(),
         }

@@ -13,8 +13,10 @@
 //! out, from the same or another address of the server. A proxy that forwards a nonce does not
 //! share it. Challenges that this sensor does not see are not compared.
 //!
-//! Tags of SER, Kamailio and OpenSIPS prove nothing, because they depend only on the server's
-//! address and the request. An attacker can compute them.
+//! A tag or nonce that follows from the request proves nothing, because its sender can compute it:
+//! one that repeats a part of the request, as Asterisk's tags do; the tag of a challenge, which
+//! servers send without keeping state (RFC 3261, 8.2.7); a tag that another source was sent, too;
+//! and the tags of SER, Kamailio and OpenSIPS, which are checksums of the request.
 //!
 //! None of this proves anything against an attacker on the path, or where the network accepts
 //! packets from outside with the victim's own address.
@@ -39,6 +41,11 @@ const MAX_KICKS: usize = 128;
 
 /// Digits of the constant part of a tag by SER and its descendants.
 const CONSTANT_DIGITS: usize = 32;
+
+/// A shorter text may be part of another by chance.
+const TELLING: usize = 4;
+/// Bytes that a nonce must have beside what it repeats of the request.
+const UNKNOWN_BYTES: usize = 8;
 
 /// Places for the latest victims, and for the latest nonces. Entries with the same place evict each
 /// other.
@@ -82,10 +89,13 @@ impl LatestNonces {
 
     /// Notes a sent nonce. Returns whether another source was sent the same one just before, with
     /// no other nonce of that sender in between. A proxy that forwards a nonce was sent it too,
-    /// before this packet or, for a retransmission, after it.
-    fn is_shared(&mut self, given: Given) -> bool {
+    /// before this packet or, for a retransmission, after it. Only our own systems are compared
+    /// with each other: an attacker could repeat his nonce in a challenge of his own, to void its
+    /// proof.
+    fn is_shared(&mut self, given: Given, is_ours: bool) -> bool {
         let Given { nonce, by, to } = given;
         let elsewhere = self.by_nonce.get_mut(place(nonce)).and_then(|place| place.replace(given));
+        let elsewhere = elsewhere.filter(|_| is_ours);
         let elsewhere = elsewhere.filter(|before| self.latest(before.by) == Some(nonce));
         let here = self.by_victim.get_mut(place_of(by)).and_then(|place| place.replace(given));
         let here = here.filter(|before| before.by == by);
@@ -190,16 +200,27 @@ impl NonceEcho {
     }
 
     /// Notes that a victim sent a nonce to a source.
-    pub(crate) fn sent(&mut self, to: IpAddr, by: IpAddr, nonce: &[u8], now: Timestamp) {
+    pub(crate) fn sent(&mut self, to: IpAddr, (by, is_ours): (IpAddr, bool), nonce: &[u8], now: Timestamp) {
         self.turn(now);
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
         let given = Given { nonce, by: Subject::of(by), to: Subject::of(to) };
-        if self.latest.is_shared(given) {
-            self.shared = Some(now);
-            self.current.mark_shared(nonce);
-            self.note(self.shared_hash(nonce));
+        if self.latest.is_shared(given, is_ours) {
+            self.note_shared(nonce, now);
         }
+    }
+
+    /// Notes that others than its receiver may know a nonce.
+    #[cold]
+    pub(crate) fn share(&mut self, nonce: &[u8], now: Timestamp) {
+        self.turn(now);
+        self.note_shared(self.nonce_hash(nonce), now);
+    }
+
+    fn note_shared(&mut self, nonce: u64, now: Timestamp) {
+        self.shared = Some(now);
+        self.current.mark_shared(nonce);
+        self.note(self.shared_hash(nonce));
     }
 
     /// Hashes the nonce of a source's credentials, and starts to load its bucket.
@@ -227,23 +248,24 @@ impl NonceEcho {
     }
 
     /// Notes the victim's tag in a response to an INVITE. A source that knows it has received the
-    /// response (RFC 3261, 12.1.1).
+    /// response (RFC 3261, 12.1.1), unless the tag is predictable.
     pub(crate) fn sent_tag(
         &mut self,
         to: IpAddr,
         by: IpAddr,
-        (tag, is_answered): (&[u8], bool),
+        (tag, origin): (&[u8], TagOrigin),
         now: Timestamp,
     ) {
         self.turn(now);
-        let origin = if is_predictable(tag) {
-            TagOrigin::Predictable
-        } else if is_answered {
-            TagOrigin::Answered
-        } else {
-            TagOrigin::Refused
-        };
+        let given = self.key.seal(Purpose::Tag).address(by).bytes(tag).finish();
+        let is_known = |origin| self.has(self.tag_hash((to, by), tag, origin));
+        let is_of_others =
+            self.has(given) && ![TagOrigin::Refused, TagOrigin::Answered].into_iter().any(is_known);
+        let origin = if is_of_others || is_checksum(tag) { TagOrigin::Predictable } else { origin };
         self.note(self.tag_hash((to, by), tag, origin));
+        if origin != TagOrigin::Predictable {
+            self.note(given);
+        }
     }
 
     /// The response with which the victim sent this tag to this source within the last minutes.
@@ -255,11 +277,19 @@ impl NonceEcho {
         now: Timestamp,
     ) -> Option<TagOrigin> {
         self.turn(now);
-        let hash = |origin| self.tag_hash((from, to), tag, origin);
-        if is_predictable(tag) {
-            return self.has(hash(TagOrigin::Predictable)).then_some(TagOrigin::Predictable);
-        }
-        [TagOrigin::Refused, TagOrigin::Answered].into_iter().find(|origin| self.has(hash(*origin)))
+        let origins = [TagOrigin::Predictable, TagOrigin::Refused, TagOrigin::Answered];
+        origins.into_iter().find(|origin| self.has(self.tag_hash((from, to), tag, *origin)))
+    }
+
+    /// Remembers a keyed hash of some other fact, for as long as a nonce.
+    pub(crate) fn mark(&mut self, fact: u64, now: Timestamp) {
+        self.turn(now);
+        self.note(fact);
+    }
+
+    /// Whether this fact was marked lately.
+    pub(crate) fn is_marked(&self, fact: u64) -> bool {
+        self.pending == Some(fact) || self.has(fact)
     }
 
     /// Fill level of the current generation.
@@ -327,9 +357,34 @@ impl NonceEcho {
     }
 }
 
-/// Whether the tag is predictable: an MD5 of the server's name and address, a separator, and a
-/// checksum of the request's Via and Call-ID. Kamailio 5.6 sends the same one to every source.
-fn is_predictable(tag: &[u8]) -> bool {
+/// Whether a tag repeats one of these fields of the request, or a part of it.
+pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
+    let is_in = |part: &[u8], whole: &[u8]| part == whole || (TELLING <= part.len() && contains(whole, part));
+    fields.into_iter().any(|field| is_in(tag, field) || is_in(field, tag))
+}
+
+/// Whether a nonce is nearly all taken from one of these fields of the request. A smaller part must
+/// not count: a guesser could choose fields that void his own proof, such as the time in the nonce.
+#[inline]
+pub(crate) fn nonce_follows(nonce: &[u8], fields: [&[u8]; 2]) -> bool {
+    fields.into_iter().any(|field| {
+        if nonce.len() <= field.len() {
+            TELLING <= nonce.len() && contains(field, nonce)
+        } else {
+            TELLING <= field.len() && nonce.len() < field.len() + UNKNOWN_BYTES && contains(nonce, field)
+        }
+    })
+}
+
+#[inline]
+fn contains(whole: &[u8], part: &[u8]) -> bool {
+    let Some(start) = part.first_chunk::<TELLING>() else { return false };
+    whole.windows(part.len()).any(|window| window.starts_with(start) && window == part)
+}
+
+/// Whether the tag is an MD5 of the server's name and address, a separator, and a checksum of the
+/// request's Via and Call-ID. Kamailio 5.6 sends the same one to every source.
+fn is_checksum(tag: &[u8]) -> bool {
     let Some((constant, [separator, checksum @ ..])) = tag.split_at_checked(CONSTANT_DIGITS) else {
         return false;
     };
@@ -466,7 +521,7 @@ mod tests {
     #[test]
     fn an_echo_counts_only_for_its_source_victim_and_nonce() {
         let mut echo = echo(100);
-        echo.sent(SOURCE, VICTIM, b"n", at(0));
+        echo.sent(SOURCE, (VICTIM, true), b"n", at(0));
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Own);
         assert_eq!(echo.echo(SOURCE, VICTIM, b"m", at(1)), Echo::Nothing);
         assert_eq!(echo.echo(VICTIM, SOURCE, b"n", at(1)), Echo::Nothing);
@@ -483,23 +538,57 @@ mod tests {
             ("028c63d1fdf1b1daa5c0338e3910468e.", true),
             ("as3f2b91c0", true),
         ] {
-            echo.sent_tag(SOURCE, VICTIM, (tag.as_bytes(), false), at(0));
+            echo.sent_tag(SOURCE, VICTIM, (tag.as_bytes(), TagOrigin::Refused), at(0));
             let origin = if proves { TagOrigin::Refused } else { TagOrigin::Predictable };
             assert_eq!(echo.tag_echo(SOURCE, VICTIM, tag.as_bytes(), at(1)), Some(origin), "{tag}");
         }
     }
 
     #[test]
+    fn a_tag_that_another_source_was_sent_is_no_proof() {
+        let (mut echo, other) = (echo(100), address("203.0.113.9"));
+        for source in [other, other, SOURCE, SOURCE] {
+            echo.sent_tag(source, VICTIM, (b"constant", TagOrigin::Refused), at(0));
+        }
+        let origins = [other, SOURCE].map(|source| echo.tag_echo(source, VICTIM, b"constant", at(1)));
+        assert_eq!(origins, [Some(TagOrigin::Refused), Some(TagOrigin::Predictable)]);
+    }
+
+    #[test]
+    fn what_repeats_the_request_follows_from_it() {
+        let fields = [&b"z9hG4bK-77ab01"[..], b"c4ll@host", b"t1"];
+        for tag in ["z9hG4bK-77ab01", "77ab01", "x-c4ll@host", "t1"] {
+            assert!(tag_follows(tag.as_bytes(), fields), "{tag}");
+        }
+        assert!(!tag_follows(b"as3ft1b91", fields));
+        let with_call =
+            |nonce: &str, call: &str| nonce_follows(nonce.as_bytes(), [b"z9hG4bK-77ab01", call.as_bytes()]);
+        assert!(with_call("77ab01", "c") && with_call("n-c4ll@host", "c4ll@host"));
+        assert!(
+            !with_call("1798000000/9e107d9d372bb6826bd81d3542a419d6", "1798000000"),
+            "most of it is unknown"
+        );
+    }
+
+    #[test]
+    fn an_outsider_cannot_void_a_nonce_by_repeating_it() {
+        let mut echo = echo(100);
+        echo.sent(SOURCE, (VICTIM, true), b"n", at(0));
+        echo.sent(address("192.0.2.3"), (address("203.0.113.9"), false), b"n", at(0));
+        assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Own);
+    }
+
+    #[test]
     fn a_nonce_is_known_for_five_to_ten_minutes() {
         for (sent, known_until, forgotten) in [(0, 299, 600), (299, 598, 900)] {
             let mut echo = echo(100);
-            echo.sent(SOURCE, VICTIM, b"first", at(0));
-            echo.sent(SOURCE, VICTIM, b"n", at(sent));
+            echo.sent(SOURCE, (VICTIM, true), b"first", at(0));
+            echo.sent(SOURCE, (VICTIM, true), b"n", at(sent));
             assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(known_until)), Echo::Own);
             assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(forgotten)), Echo::Nothing);
         }
         let mut long_silence = echo(100);
-        long_silence.sent(SOURCE, VICTIM, b"n", at(0));
+        long_silence.sent(SOURCE, (VICTIM, true), b"n", at(0));
         assert_eq!(long_silence.echo(SOURCE, VICTIM, b"n", at(100_000)), Echo::Nothing);
     }
 
@@ -507,7 +596,7 @@ mod tests {
     fn as_many_nonces_as_promised_are_all_known_and_no_others() {
         let mut echo = echo(50_000);
         for number in 0..50_000_u32 {
-            echo.sent(SOURCE, VICTIM, &number.to_le_bytes(), at(0));
+            echo.sent(SOURCE, (VICTIM, true), &number.to_le_bytes(), at(0));
         }
         assert_eq!(echo.lost(), 0);
         assert!(
@@ -524,7 +613,7 @@ mod tests {
     fn the_oldest_nonces_are_evicted_first() {
         let mut echo = echo(1_000);
         for number in 0..10_000_u32 {
-            echo.sent(SOURCE, VICTIM, &number.to_le_bytes(), at(0));
+            echo.sent(SOURCE, (VICTIM, true), &number.to_le_bytes(), at(0));
         }
         assert_eq!(echo.lost(), 0);
         assert!(
@@ -544,18 +633,18 @@ mod tests {
         for (by_first, by_then) in [(VICTIM, VICTIM), (VICTIM, address("2001:db8::5"))] {
             for (first, then) in [(attacker, SOURCE), (SOURCE, attacker)] {
                 let mut echo = echo(100);
-                echo.sent(SOURCE, VICTIM, b"own", at(0));
-                echo.sent(first, by_first, b"n", at(0));
-                echo.sent(first, by_first, b"n", at(0));
-                echo.sent(then, by_then, b"n", at(0));
+                echo.sent(SOURCE, (VICTIM, true), b"own", at(0));
+                echo.sent(first, (by_first, true), b"n", at(0));
+                echo.sent(first, (by_first, true), b"n", at(0));
+                echo.sent(then, (by_then, true), b"n", at(0));
                 assert_eq!(echo.echo(first, by_first, b"n", at(1)), Echo::Shared);
                 assert_eq!(echo.echo(SOURCE, VICTIM, b"own", at(1)), Echo::Own);
                 assert_eq!(echo.echo(then, by_then, b"n", at(599)), Echo::Shared);
             }
         }
         let mut one_64 = echo(100);
-        one_64.sent(address("2001:db8::1"), VICTIM, b"n", at(0));
-        one_64.sent(address("2001:db8::2"), VICTIM, b"n", at(0));
+        one_64.sent(address("2001:db8::1"), (VICTIM, true), b"n", at(0));
+        one_64.sent(address("2001:db8::2"), (VICTIM, true), b"n", at(0));
         assert_eq!(one_64.echo(address("2001:db8::1"), VICTIM, b"n", at(1)), Echo::Own);
     }
 
@@ -564,8 +653,8 @@ mod tests {
         let proxy = address("192.0.2.3");
         let mut echo = echo(100);
         for _ in 0..2 {
-            echo.sent(proxy, VICTIM, b"n", at(0));
-            echo.sent(SOURCE, proxy, b"n", at(0));
+            echo.sent(proxy, (VICTIM, true), b"n", at(0));
+            echo.sent(SOURCE, (proxy, true), b"n", at(0));
         }
         assert_eq!(echo.echo(SOURCE, proxy, b"n", at(1)), Echo::Own);
         assert_eq!(echo.echo(proxy, VICTIM, b"n", at(1)), Echo::Own);
@@ -574,7 +663,7 @@ mod tests {
     #[test]
     fn tags_are_no_nonces() {
         let mut echo = echo(100);
-        echo.sent_tag(SOURCE, VICTIM, (b"n", true), at(0));
+        echo.sent_tag(SOURCE, VICTIM, (b"n", TagOrigin::Answered), at(0));
         assert_eq!(echo.tag_echo(SOURCE, VICTIM, b"n", at(1)), Some(TagOrigin::Answered));
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Nothing);
     }
@@ -583,7 +672,7 @@ mod tests {
     fn the_same_nonce_sent_again_takes_no_more_room() {
         let mut echo = echo(4);
         for _ in 0..1_000 {
-            echo.sent(SOURCE, VICTIM, b"n", at(0));
+            echo.sent(SOURCE, (VICTIM, true), b"n", at(0));
         }
         assert_eq!(echo.lost(), 0);
     }

@@ -383,7 +383,9 @@ impl Streams {
 
     fn opened(&self, ends: &Ends, half_open: HalfOpen) -> Connection {
         let mut connection = self.picked_up(ends, half_open.client);
-        let service = self.service(ends);
+        // The client chooses its own port, so only the server's tells the service.
+        let server = if half_open.client == Side::Low { ends.1 } else { ends.0 };
+        let service = self.service(&(server, server));
         let numbers =
             [(half_open.client, Some(half_open.opened)), (half_open.client.other(), half_open.answered)];
         for (side, number) in numbers {

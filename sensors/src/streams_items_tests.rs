@@ -13,6 +13,7 @@ const GRANTS: &[u8] = b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r
 /// A proven connection to this port.
 struct Talk {
     streams: Streams,
+    client_port: u16,
     port: u16,
     numbers: [u32; 2],
 }
@@ -26,9 +27,13 @@ use Speaker::{Client, Server};
 
 impl Talk {
     fn new(port: u16) -> Self {
+        Self::between(PHONE.1, port)
+    }
+
+    fn between(client_port: u16, port: u16) -> Self {
         let mut streams = Streams::new(Key::new([7; 16]));
         streams.set_websocket_ports(vec![PortRange { first: 8_080, last: 8_089 }]);
-        let mut talk = Self { streams, port, numbers: [101, 5_001] };
+        let mut talk = Self { streams, client_port, port, numbers: [101, 5_001] };
         for (from, back, flags) in [(Client, 0, SYN), (Server, 0, SYN | ACK), (Client, 1, ACK)] {
             talk.numbers[from as usize] -= 1 - back;
             let segment = talk.segment(from, flags, b"");
@@ -41,7 +46,8 @@ impl Talk {
 
     fn segment<'a>(&self, from: Speaker, flags: u8, payload: &'a [u8]) -> Segment<'a> {
         let server = (IpAddr::from([198, 51, 100, 10]), self.port);
-        let (one, other) = if from == Client { (PHONE, server) } else { (server, PHONE) };
+        let client = (PHONE.0, self.client_port);
+        let (one, other) = if from == Client { (client, server) } else { (server, client) };
         Segment {
             source: one.0,
             source_port: one.1,
@@ -104,6 +110,13 @@ fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
         assert_eq!(talk.say(Client, REGISTER), []);
         assert_eq!(talk.say(Client, &frame(REGISTER)), []);
     }
+}
+
+#[test]
+fn a_client_cannot_hide_its_messages_by_calling_from_a_port_of_the_web() {
+    let mut talk = Talk::between(8_080, 5_060);
+    assert_eq!(talk.say(Client, b"EHLO a\r\n"), [not_sip(b"EHLO a")]);
+    assert_eq!(talk.say(Client, &[b"\r\n", REGISTER].concat()), [over(Transport::Tcp, REGISTER)]);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 use sip::Message;
 
-use crate::detect::Attempt;
+use crate::detect::{Attempt, Cover, Judgement};
 use crate::keyed::{Hashed, Key, Purpose};
 use crate::table::{Fill, Table};
 
@@ -38,9 +38,9 @@ pub(crate) struct Path {
 /// The request that a final response answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answered {
-    /// A request with credentials.
-    Attempt(Attempt),
-    /// A request that was answered before: the response is a retransmission.
+    /// A request with credentials, and its key for [`Transactions::settle`].
+    Attempt(Attempt, u64),
+    /// A request that was rejected before: the response is a retransmission.
     Again,
     /// A request without credentials, or one that was not captured.
     Unknown,
@@ -65,8 +65,9 @@ struct Waiting {
 
 struct Transaction {
     started: Timestamp,
-    /// Distinct attempts without a response so far.
+    /// Distinct attempts that were neither accepted nor rejected so far.
     pending: u16,
+    has_response: bool,
     attempt: Attempt,
 }
 
@@ -84,7 +85,7 @@ impl Transactions {
         &mut self,
         path: Path,
         message: &Message<'_>,
-        attempt: Attempt,
+        mut attempt: Attempt,
         now: Timestamp,
     ) -> bool {
         let key = self.transaction((path, attempt.kind), message);
@@ -95,22 +96,29 @@ impl Transactions {
         }
         waiting.kinds |= bit_of(attempt.kind);
         let Some(known) = waiting.table.entry(key) else { return false };
-        let pending = match known {
-            Some(same) if same.attempt.fingerprint == attempt.fingerprint => return false,
-            Some(other) => other.pending.saturating_add(1),
-            None => 1,
-        };
-        *known = Some(Transaction { started: now, pending, attempt });
+        let mut pending = 1;
+        if let Some(other) = known {
+            let (before, is_waiting) = (other.attempt, 0 < other.pending);
+            let is_same_account = (before.account, before.users) == (attempt.account, attempt.users);
+            if before.fingerprint == attempt.fingerprint && is_same_account && before.cover == attempt.cover {
+                return false;
+            }
+            if is_waiting && (!is_same_account || before.cover == Cover::SameBranch) {
+                (attempt.account, attempt.name.user) = (attempt.account ^ before.account.rotate_left(1), 0);
+                (attempt.credentials, attempt.cover) =
+                    (attempt.credentials.max(before.credentials), Cover::SameBranch);
+            }
+            pending = other.pending.saturating_add(1);
+        }
+        *known = Some(Transaction { started: now, pending, has_response: false, attempt });
         true
     }
 
-    /// Finds the request of a final response. A successful request is removed; if it is sent again,
-    /// it succeeds again.
+    /// Finds the request of a final response.
     pub(crate) fn answered(
         &mut self,
         (path, kind): (Path, AttackKind),
         message: &Message<'_>,
-        status: u16,
         now: Timestamp,
     ) -> Answered {
         let waiting = self.waiting(kind);
@@ -119,17 +127,26 @@ impl Transactions {
             return Answered::Unknown;
         }
         let key = self.transaction((path, kind), message);
-        let waiting = self.waiting(kind);
-        let Some(transaction) = waiting.table.get_mut(&key).and_then(Option::as_mut) else {
-            return Answered::Unknown;
-        };
-        let Some(pending) = transaction.pending.checked_sub(1) else { return Answered::Again };
-        transaction.pending = pending;
-        let attempt = transaction.attempt;
-        if matches!(status, 200..=299) && transaction.pending == 0 {
-            waiting.table.remove(&key);
+        match self.waiting(kind).table.get_mut(&key) {
+            Some(Some(Transaction { pending: 0, .. })) => Answered::Again,
+            Some(Some(transaction)) => Answered::Attempt(transaction.attempt, key),
+            Some(None) | None => Answered::Unknown,
         }
-        Answered::Attempt(attempt)
+    }
+
+    /// Notes what a response meant. An attempt waits until it is accepted or rejected: any other
+    /// response may be that to another request with the same branch. An accepted one is removed; if
+    /// it is sent again, it succeeds again.
+    pub(crate) fn settle(&mut self, kind: AttackKind, key: u64, judgement: Judgement) {
+        let table = &mut self.waiting(kind).table;
+        let Some(Some(transaction)) = table.get_mut(&key) else { return };
+        transaction.has_response = true;
+        if matches!(judgement, Judgement::Success | Judgement::Strike(..)) {
+            transaction.pending = transaction.pending.saturating_sub(1);
+        }
+        if judgement == Judgement::Success && transaction.pending == 0 {
+            table.remove(&key);
+        }
     }
 
     /// Fill level of the requests.
@@ -188,7 +205,7 @@ impl Waiting {
             if now.since(oldest.started) < self.lasts {
                 return;
             }
-            self.expired += u64::from(oldest.pending);
+            self.expired += if oldest.has_response { 0 } else { u64::from(oldest.pending) };
             self.table.pop_oldest();
         }
     }

@@ -91,7 +91,7 @@ impl<'a> NameAddr<'a> {
 }
 
 /// The parts of a URI; any may be empty.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Uri<'a> {
     /// `sip`, `sips`, `tel` or another.
     pub scheme: &'a [u8],

@@ -245,6 +245,12 @@ impl<'a> Message<'a> {
         self.value(HeaderName::Via).and_then(Via::branch_of)
     }
 
+    /// Whether the first hop may divert the response, or have a server change the branch in it.
+    #[inline]
+    pub fn has_odd_via(&self) -> bool {
+        self.value(HeaderName::Via).is_some_and(Via::is_odd)
+    }
+
     /// The sender.
     #[inline(always)]
     pub fn from(&self) -> Option<NameAddr<'a>> {

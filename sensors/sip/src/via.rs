@@ -42,6 +42,33 @@ impl<'a> Via<'a> {
         }
     }
 
+    /// Whether a response may go to another address than the sender's (`maddr`, RFC 3261, 18.2.2),
+    /// or come back with another branch: one of two, or one without its escapes and quotation
+    /// marks.
+    #[inline]
+    pub(crate) fn is_odd(value: &[u8]) -> bool {
+        let (mut rest, mut has_branch) = (value, false);
+        while let Some(end) = scan::find_any(rest, [b';', b',', b'"', b'%']) {
+            match rest.get(end) {
+                Some(b';') => rest = scan::split_around(rest, end).1,
+                Some(b',') => return false,
+                _ => return true,
+            }
+            let name = scan::trim_start(rest);
+            let is = |wanted: &[u8]| {
+                name.get(..wanted.len()).is_some_and(|name| name.eq_ignore_ascii_case(wanted))
+            };
+            match name.first() {
+                Some(b'm' | b'M') if is(b"maddr") => return true,
+                Some(b'b' | b'B') if std::mem::replace(&mut has_branch, true) && is(b"branch") => {
+                    return true;
+                }
+                _ => {}
+            }
+        }
+        false
+    }
+
     /// Reads the first hop of a comma-separated list.
     #[inline(never)]
     pub(crate) fn read(value: &'a [u8]) -> Self {
@@ -54,6 +81,18 @@ impl<'a> Via<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hop_is_odd_if_its_response_may_not_be_found() {
+        let is_odd = |rest: &str| Via::is_odd(format!("SIP/2.0/UDP 192.0.2.1:5060{rest}").as_bytes());
+        for rest in [";branch=a; MADDR=192.0.2.9", ";branch=a;rport;Branch=b", ";branch=%61", ";branch=\"a\""]
+        {
+            assert!(is_odd(rest), "{rest}");
+        }
+        for rest in ["", ";rport;branch=maddr;alias", ";branch=a, SIP/2.0/UDP 192.0.2.2;branch=b;maddr=x"] {
+            assert!(!is_odd(rest), "{rest}");
+        }
+    }
 
     #[test]
     fn the_first_hop_gives_the_branch() {

@@ -1,6 +1,7 @@
 //! The truth table: which response to which request is a strike.
 
 use log_format::event::AttackKind;
+use serde::{Deserialize, Serialize};
 
 use super::agents::AgentId;
 use crate::proof::Echo;
@@ -10,13 +11,17 @@ use crate::proof::Echo;
 pub(crate) struct Attempt {
     pub(crate) kind: AttackKind,
     pub(crate) credentials: CredentialState,
-    /// Hash of the realm of the credentials; 0 for REGISTER, where it does not matter.
-    pub(crate) realm: u64,
+    pub(crate) realms: Realms,
     /// Hash of the address of record and the digest user name, which is the account whose password
     /// is tried.
     pub(crate) account: u64,
+    /// The same account, however it is spelled.
+    pub(crate) name: Name,
+    /// Hash of the users that the request names. The victim treats requests with the same ones
+    /// alike, so a success of one shows that the other was honest.
+    pub(crate) users: u32,
     /// Hash of the first nonce; 0 where the victim's responses are seen, because they say more.
-    pub(crate) nonce: u64,
+    pub(crate) nonce: u32,
     /// Hash that differs between attempts and is the same for retransmissions.
     pub(crate) fingerprint: u64,
     pub(crate) source_port: u16,
@@ -26,11 +31,77 @@ pub(crate) struct Attempt {
     pub(crate) is_tunnelled: bool,
     /// By its nonce count, the nonce was used before (RFC 7616, 3.4).
     pub(crate) is_reused: bool,
-    /// The victim challenged a request for the same user before, so it checks such credentials.
+    /// The victim challenged such a request of this sender before, so it checks the credentials.
     pub(crate) is_challenged: bool,
+    /// What the sender has done to hide the response.
+    pub(crate) cover: Cover,
     /// The digest user name, if the call goes to a foreign number.
     pub(crate) caller: AgentId,
     pub(crate) agent: AgentId,
+}
+
+/// Why the response to an attempt may not tell what became of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cover {
+    None,
+    /// Its Via is such that the response may not be found. It counts as rejected until it succeeds.
+    OddVia,
+    /// A request for another account waits with the same branch, so a success may be that one's.
+    SameBranch,
+}
+
+/// An account as servers compare it: hashes of the letters and digits of its two names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Name {
+    /// Of the digest user name; 0 if the request has several.
+    pub(crate) user: u32,
+    /// Of the user in the address of record.
+    pub(crate) owner: u32,
+    /// Of the exact user name with its realm; 0 if the request has several credentials.
+    pub(crate) login: u16,
+}
+
+/// Hashes of the realms of a request's credentials.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Realms {
+    /// One realm twice, or two.
+    Few([u32; 2]),
+    /// More than that, which may be any.
+    Many,
+}
+
+impl Attempt {
+    /// The weight of its rejection. A datagram can be forged; a message over a connection cannot.
+    pub(crate) fn strength(&self) -> Strength {
+        let is_proven = self.is_proven || self.credentials == CredentialState::Echoed;
+        if is_proven { Strength::Proven } else { Strength::Unproven }
+    }
+
+    /// Whether it is no REGISTER, and its nonce is not the victim's.
+    pub(crate) fn is_invented(&self) -> bool {
+        self.kind != AttackKind::Register && self.credentials == CredentialState::Unknown
+    }
+}
+
+impl Realms {
+    pub(crate) const fn of(realm: u32) -> Self {
+        Self::Few([realm; 2])
+    }
+
+    pub(crate) const fn and(self, realm: u32) -> Self {
+        match self {
+            Self::Few([first, second]) if first == second || second == realm => Self::Few([first, realm]),
+            Self::Few([first, _]) if first == realm => self,
+            Self::Few(_) | Self::Many => Self::Many,
+        }
+    }
+
+    fn has(self, realm: u32) -> bool {
+        match self {
+            Self::Few(realms) => realms.contains(&realm),
+            Self::Many => true,
+        }
+    }
 }
 
 /// What the nonce of a request proves, the weakest first.
@@ -60,8 +131,6 @@ pub(crate) struct Answer {
     pub(crate) status: u16,
     /// The challenge says that only the nonce was too old.
     pub(crate) is_stale: bool,
-    /// Hash of the first challenge's realm.
-    pub(crate) realm: u64,
 }
 
 /// What a response means for the source.
@@ -69,92 +138,85 @@ pub(crate) struct Answer {
 pub(crate) enum Judgement {
     /// Nothing.
     Neutral,
-    /// The credentials were right.
+    /// The victim checked the credentials, and they were right.
     Success,
-    /// The password was wrong.
-    Strike(Strength),
+    /// The request got past the victim's check, if there was one.
+    Passed,
+    /// The credentials were rejected.
+    Strike(Strength, Doubt),
 }
 
 /// Weight of a strike.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Strength {
     /// The source echoed the victim's nonce.
     Proven,
     /// The source address may be forged.
     Unproven,
-    /// Half a strike: an honest client may have used an old nonce.
+    /// Half a strike: the rejection was inferred and not seen.
     Weak,
 }
 
+/// Why a rejection may not have been about the password. The sender chooses most of these, so none
+/// of them excuses a guess: they only delay the verdict on a crowd, or spare a working account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Doubt {
+    None,
+    /// The victim did not send the nonce lately. Asterisk checks the password all the same.
+    OldNonce,
+    /// The challenge is for a realm for which the request had no credentials.
+    OtherRealm,
+    /// The response may be about the called number, or about a nonce that was used up.
+    Call,
+}
+
 /// Judges an attempt by its response. A plain challenge is never a strike, because every honest
-/// registration begins with one.
-pub(crate) fn judge(attempt: &Attempt, answer: Answer) -> Judgement {
-    match (judge_answer(attempt, answer), attempt.is_proven) {
-        // A datagram can be forged; a message over an established connection cannot.
-        (Judgement::Strike(Strength::Unproven), true) => Judgement::Strike(Strength::Proven),
-        (judgement, _) => judgement,
-    }
-}
-
-fn judge_answer(attempt: &Attempt, answer: Answer) -> Judgement {
-    match attempt.kind {
-        AttackKind::Register => judge_registration(attempt.credentials, answer),
-        AttackKind::Options | AttackKind::Invite | AttackKind::Tftp | AttackKind::Dns | AttackKind::Other => {
-            judge_other(attempt, answer)
-        }
-    }
-}
-
-fn judge_registration(credentials: CredentialState, answer: Answer) -> Judgement {
-    match (credentials, answer.status) {
-        (_, 200..=299) => Judgement::Success,
-        (_, 401 | 407) if answer.is_stale => Judgement::Neutral,
-        (CredentialState::Echoed, 401 | 407 | 403 | 404 | 604) => Judgement::Strike(Strength::Proven),
-        // The nonce is fresh, so the password was wrong.
-        (CredentialState::Shared, 401 | 407) => Judgement::Strike(Strength::Unproven),
-        (CredentialState::Unknown, 401 | 407) => Judgement::Strike(Strength::Weak),
-        (CredentialState::Unknown | CredentialState::Shared, 403 | 404 | 604) => {
-            Judgement::Strike(Strength::Unproven)
-        }
-        (CredentialState::Unknown | CredentialState::Shared | CredentialState::Echoed, _) => {
-            Judgement::Neutral
-        }
-    }
-}
-
-/// Judges a request other than REGISTER. Attackers also guess passwords with calls. But there 403
-/// and 404 mostly concern the called number, and a second proxy on the way asks for credentials of
-/// its own. So only a repeated challenge for the same realm is a strike. Phones start with the
-/// nonce of their last call, and some systems do not say that it was too old.
+/// registration begins with one. `realm` gives the hash of the first challenge's realm.
 ///
-/// Only a request that the victim challenged can succeed. A PBX answers any OPTIONS, and calls to
-/// its public numbers, with 200 whatever the credentials are.
-fn judge_other(attempt: &Attempt, answer: Answer) -> Judgement {
-    let is_rejected = !answer.is_stale && !attempt.is_reused && attempt.realm == answer.realm;
-    match (attempt.credentials, answer.status) {
-        (CredentialState::Echoed, 401 | 407) if is_rejected => Judgement::Strike(Strength::Proven),
-        (CredentialState::Shared, 401 | 407) if is_rejected => Judgement::Strike(Strength::Unproven),
-        (CredentialState::Echoed, 200..=299)
-            if attempt.is_challenged && attempt.kind != AttackKind::Options =>
-        {
-            Judgement::Success
+/// Outside REGISTER, only a request that the victim challenged can succeed. A PBX answers any
+/// OPTIONS, and calls to its public numbers, with 200 whatever the credentials are.
+pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) -> Judgement {
+    let is_registration = attempt.kind == AttackKind::Register;
+    let is_unknown = attempt.credentials == CredentialState::Unknown;
+    let is_checked = attempt.is_challenged && !is_unknown && attempt.kind != AttackKind::Options;
+    let doubt = match answer.status {
+        status if attempt.cover == Cover::SameBranch && !matches!(status, 401 | 403 | 407) => {
+            return Judgement::Neutral;
         }
-        (CredentialState::Unknown | CredentialState::Shared | CredentialState::Echoed, _) => {
-            Judgement::Neutral
+        200..=299 if is_registration || is_checked => return Judgement::Success,
+        401 | 407 if answer.is_stale => return Judgement::Neutral,
+        401 | 407 if !attempt.realms.has(realm()) => Doubt::OtherRealm,
+        401 | 407 if is_unknown => Doubt::OldNonce,
+        401 | 407 if attempt.is_reused && !is_registration => Doubt::Call,
+        401 | 407 => Doubt::None,
+        403 | 404 | 604 if is_registration => Doubt::None,
+        403 => Doubt::Call,
+        // What a server answers after its check. Other errors may come before it.
+        200..=399 | 404 | 408 | 410 | 480 | 484..=489 | 503 | 600..=606 if !is_registration => {
+            return Judgement::Passed;
         }
-    }
+        _ => return Judgement::Neutral,
+    };
+    Judgement::Strike(attempt.strength(), doubt)
 }
 
 #[cfg(test)]
 mod tests {
+    use AttackKind::{Invite, Options, Other, Register};
+    use CredentialState::{Echoed, Shared, Unknown};
+    use Judgement::{Neutral, Passed, Strike, Success};
+    use Strength::{Proven, Unproven};
+
     use super::*;
 
     fn attempt(kind: AttackKind, credentials: CredentialState) -> Attempt {
         Attempt {
             kind,
             credentials,
-            realm: 1,
+            realms: Realms::of(1),
             account: 1,
+            name: Name::default(),
+            users: 1,
             nonce: 1,
             fingerprint: 1,
             source_port: 5060,
@@ -162,71 +224,54 @@ mod tests {
             is_tunnelled: false,
             is_reused: false,
             is_challenged: true,
+            cover: Cover::None,
             caller: AgentId::default(),
             agent: AgentId::default(),
         }
     }
 
-    fn judged(kind: AttackKind, credentials: CredentialState, status: u16, is_stale: bool) -> Judgement {
-        judge(&attempt(kind, credentials), Answer { status, is_stale, realm: 1 })
+    fn judged(attempt: Attempt, status: u16) -> Judgement {
+        judge(&attempt, Answer { status, is_stale: false }, || 1)
     }
 
     #[test]
-    fn registrations_are_judged_as_the_truth_table_says() {
-        use CredentialState::{Echoed, Shared, Unknown};
-        use Judgement::{Neutral, Strike, Success};
-        let neutral = [400, 416, 420, 423, 439, 480, 486, 488, 491, 500, 503, 600, 603, 606, 302];
-        let table: Vec<(CredentialState, u16, bool, Judgement)> = [
-            (Echoed, 401, false, Strike(Strength::Proven)),
-            (Echoed, 407, false, Strike(Strength::Proven)),
-            (Echoed, 401, true, Neutral),
-            (Echoed, 407, true, Neutral),
-            (Echoed, 403, false, Strike(Strength::Proven)),
-            (Echoed, 404, false, Strike(Strength::Proven)),
-            (Echoed, 604, false, Strike(Strength::Proven)),
-            (Echoed, 200, false, Success),
-            (Echoed, 202, false, Success),
-            (Unknown, 401, false, Strike(Strength::Weak)),
-            (Unknown, 407, false, Strike(Strength::Weak)),
-            (Unknown, 401, true, Neutral),
-            (Unknown, 403, false, Strike(Strength::Unproven)),
-            (Unknown, 404, false, Strike(Strength::Unproven)),
-            (Unknown, 604, false, Strike(Strength::Unproven)),
-            (Unknown, 200, false, Success),
-            (Shared, 401, false, Strike(Strength::Unproven)),
-            (Shared, 407, false, Strike(Strength::Unproven)),
-            (Shared, 401, true, Neutral),
-            (Shared, 403, false, Strike(Strength::Unproven)),
-            (Shared, 200, false, Success),
-        ]
-        .into_iter()
-        .chain(neutral.iter().flat_map(|status| {
-            [Unknown, Shared, Echoed].map(|credentials| (credentials, *status, false, Neutral))
-        }))
-        .collect();
-        for (credentials, status, is_stale, expected) in table {
-            let judgement = judged(AttackKind::Register, credentials, status, is_stale);
-            assert_eq!(judgement, expected, "{credentials:?} {status} stale={is_stale}");
+    fn responses_are_judged_as_the_truth_table_says() {
+        for (kind, credentials, statuses, expected) in [
+            (Register, Echoed, &[401, 407, 403, 404, 604][..], Strike(Proven, Doubt::None)),
+            (Register, Shared, &[401, 407, 403], Strike(Unproven, Doubt::None)),
+            (Register, Unknown, &[401, 407], Strike(Unproven, Doubt::OldNonce)),
+            (Register, Unknown, &[403, 404, 604], Strike(Unproven, Doubt::None)),
+            (Register, Unknown, &[200, 202], Success),
+            (Register, Echoed, &[302, 400, 420, 423, 480, 486, 500, 503, 603], Neutral),
+            (Invite, Echoed, &[401, 407], Strike(Proven, Doubt::None)),
+            (Invite, Echoed, &[403], Strike(Proven, Doubt::Call)),
+            (Invite, Echoed, &[200], Success),
+            (Invite, Echoed, &[302, 404, 480, 486, 487, 603], Passed),
+            (Invite, Echoed, &[400, 405, 420, 481, 483, 500], Neutral),
+            (Invite, Unknown, &[200], Passed),
+            (Other, Unknown, &[401], Strike(Unproven, Doubt::OldNonce)),
+            (Options, Echoed, &[200], Passed),
+        ] {
+            for status in statuses {
+                assert_eq!(judged(attempt(kind, credentials), *status), expected, "{kind:?} {status}");
+            }
         }
     }
 
     #[test]
-    fn calls_are_only_judged_by_a_repeated_challenge_for_the_same_realm() {
-        use CredentialState::{Echoed, Shared, Unknown};
-        let invite = |credentials, status, stale| judged(AttackKind::Invite, credentials, status, stale);
-        assert_eq!(invite(Echoed, 407, false), Judgement::Strike(Strength::Proven));
-        assert_eq!(invite(Echoed, 407, true), Judgement::Neutral);
-        assert_eq!(invite(Echoed, 200, false), Judgement::Success);
-        assert_eq!(invite(Shared, 407, false), Judgement::Strike(Strength::Unproven));
-        for (credentials, status) in [(Echoed, 403), (Echoed, 404), (Unknown, 407), (Shared, 200)] {
-            assert_eq!(invite(credentials, status, false), Judgement::Neutral, "{credentials:?} {status}");
-        }
-        let made_up = Attempt { is_challenged: false, ..attempt(AttackKind::Options, Echoed) };
-        let accepted = Answer { status: 200, is_stale: false, realm: 1 };
-        assert_eq!(judge(&made_up, accepted), Judgement::Neutral, "the victim did not check the credentials");
-        let second_proxy = Answer { status: 407, is_stale: false, realm: 2 };
-        assert_eq!(judge(&attempt(AttackKind::Invite, Echoed), second_proxy), Judgement::Neutral);
-        let old_nonce = Attempt { is_reused: true, ..attempt(AttackKind::Invite, Echoed) };
-        assert_eq!(judge(&old_nonce, Answer { realm: 1, ..second_proxy }), Judgement::Neutral);
+    fn nothing_that_the_sender_chooses_makes_a_rejection_neutral() {
+        let call = attempt(Invite, Echoed);
+        assert_eq!(judged(Attempt { is_reused: true, ..call }, 407), Strike(Proven, Doubt::Call));
+        let with = |realms| judged(Attempt { realms, ..call }, 407);
+        assert_eq!(with(Realms::of(2)), Strike(Proven, Doubt::OtherRealm));
+        assert_eq!(with(Realms::of(2).and(1)), Strike(Proven, Doubt::None));
+        assert_eq!(with(Realms::of(1).and(2).and(1)), Strike(Proven, Doubt::None));
+        assert_eq!(with(Realms::of(2).and(3).and(4)), Strike(Proven, Doubt::None));
+        assert_eq!(judge(&call, Answer { status: 407, is_stale: true }, || 1), Neutral, "the server says so");
+    }
+
+    #[test]
+    fn credentials_that_the_victim_never_asked_for_are_no_success() {
+        assert_eq!(judged(Attempt { is_challenged: false, ..attempt(Invite, Echoed) }, 200), Passed);
     }
 }

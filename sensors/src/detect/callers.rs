@@ -22,7 +22,10 @@ const CAPACITY: usize = 8_192;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Caller {
-    last: Timestamp,
+    /// When its calls cease to count.
+    until: Timestamp,
+    /// When to report it again.
+    due_at: Timestamp,
     calls: u8,
 }
 
@@ -35,22 +38,44 @@ impl Callers {
         Self { table: Table::new(CAPACITY, key) }
     }
 
-    /// Notes that the source acknowledged an answered call. Returns whether this has just made it a
+    /// Notes that the source acknowledged an answered call. Returns whether to report it as a
     /// trunk.
     pub(crate) fn answered(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let pair = (Subject::of(source), Subject::of(victim));
-        let Some(caller) = self.table.entry(pair) else { return false };
-        if LASTS <= now.since(caller.last) {
-            caller.calls = 0;
+        let Some(caller) = self.table.entry((Subject::of(source), Subject::of(victim))) else { return false };
+        let calls = if caller.until <= now { 1 } else { caller.calls.saturating_add(1) };
+        (caller.until, caller.calls) = (now.after(LASTS), calls);
+        caller.is_due(now)
+    }
+
+    /// Notes that the source has long checked the victim at a steady pace, as trunks do. Then one
+    /// answered call is enough. Returns whether to report it as a trunk.
+    pub(crate) fn checks_steadily(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+        let caller = self.table.get_mut(&(Subject::of(source), Subject::of(victim)));
+        caller.filter(|caller| now < caller.until).is_some_and(|caller| {
+            caller.calls = caller.calls.max(CALLS);
+            caller.is_due(now)
+        })
+    }
+
+    /// Takes over a trunk that another sensor saw, or this one before a restart.
+    pub(crate) fn restore(&mut self, source: IpAddr, victim: IpAddr, until: Timestamp) {
+        if let Some(caller) = self.table.entry((Subject::of(source), Subject::of(victim))) {
+            (caller.until, caller.calls) = (caller.until.max(until), caller.calls.max(CALLS));
         }
-        *caller = Caller { last: now, calls: caller.calls.saturating_add(1) };
-        caller.calls == CALLS
+    }
+
+    /// Forgets the calls of a source at all victims.
+    pub(crate) fn withdraw(&mut self, source: Subject) {
+        let pairs: Vec<_> = self.table.keys().filter(|(known, _)| *known == source).collect();
+        for pair in pairs {
+            self.table.remove(&pair);
+        }
     }
 
     /// Whether the victim answered enough calls of the source lately.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         let known = self.table.get(&(Subject::of(source), Subject::of(victim)));
-        known.is_some_and(|caller| CALLS <= caller.calls && now.since(caller.last) < LASTS)
+        known.is_some_and(|caller| CALLS <= caller.calls && now < caller.until)
     }
 
     /// Fill level.
@@ -60,6 +85,16 @@ impl Callers {
 
     pub(crate) const fn lost(&self) -> u64 {
         self.table.evicted()
+    }
+}
+
+impl Caller {
+    fn is_due(&mut self, now: Timestamp) -> bool {
+        let is_due = CALLS <= self.calls && self.due_at <= now;
+        if is_due {
+            self.due_at = now.after(LASTS / 2);
+        }
+        is_due
     }
 }
 

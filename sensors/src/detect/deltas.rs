@@ -1,13 +1,13 @@
 //! Strikes on their way to the cluster, which sums them over all hosts.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Rule, StrikeDelta, StrikesCounted};
 use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
 
-use super::Strength;
+use super::{Strength, Subject};
 use crate::table::Fill;
 
 /// How long a strike waits before it is sent, because a sent one cannot be taken back. An honest
@@ -16,11 +16,12 @@ const GRACE: Duration = Duration::from_secs(1);
 /// Maximum number of waiting strikes. Unproven ones take at most half of the room.
 const CAPACITY: usize = 16_384;
 
-/// A strike against a source.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Struck {
+/// A rejected password of a source without standing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rejection {
     pub(crate) source: IpAddr,
-    pub(crate) account: u64,
+    /// Hash of the message, which is the same for all sensors of a host.
+    pub(crate) message: u32,
     pub(crate) strength: Strength,
 }
 
@@ -33,15 +34,9 @@ pub(crate) struct Deltas {
 
 struct Waiting {
     at: Timestamp,
-    struck: Struck,
+    victim: IpAddr,
+    rejection: Rejection,
     is_cleared: bool,
-}
-
-#[derive(Default)]
-struct Sum {
-    proven: u32,
-    /// An unproven strike is two halves, a weak one is one.
-    halves: u32,
 }
 
 impl Deltas {
@@ -50,59 +45,28 @@ impl Deltas {
         Fill { held: self.waiting.len(), capacity: CAPACITY }
     }
 
-    pub(crate) fn push(&mut self, struck: Struck, at: Timestamp) {
-        let room = match struck.strength {
-            Strength::Proven => CAPACITY,
-            Strength::Unproven | Strength::Weak => CAPACITY / 2,
-        };
+    pub(crate) fn push(&mut self, rejection: Rejection, victim: IpAddr, at: Timestamp) {
+        let room = if rejection.strength == Strength::Proven { CAPACITY } else { CAPACITY / 2 };
         if self.waiting.len() < room {
-            self.waiting.push_back(Waiting { at, struck, is_cleared: false });
+            self.waiting.push_back(Waiting { at, victim, rejection, is_cleared: false });
         } else {
             self.dropped += 1;
         }
     }
 
-    /// Removes the waiting strikes of an account that has succeeded.
-    pub(crate) fn clear(&mut self, source: IpAddr, account: u64, now: Timestamp) {
-        let recent = self.waiting.iter_mut().rev().take_while(|waiting| now.since(waiting.at) < GRACE);
-        for waiting in recent {
-            waiting.is_cleared |= waiting.struck.source == source && waiting.struck.account == account;
-        }
-    }
-
-    /// Removes the waiting strikes of an unblocked source.
+    /// Removes the waiting strikes of a source, such as an unblocked one.
     pub(crate) fn forget(&mut self, source: IpAddr) {
+        let subject = Subject::of(source);
         for waiting in &mut self.waiting {
-            waiting.is_cleared |= waiting.struck.source == source;
+            waiting.is_cleared |= Subject::of(waiting.rejection.source) == subject;
         }
     }
 
-    /// The strikes that have waited long enough, summed and ordered by source. If there are too
-    /// many, proven sources come first. Two weak strikes make one; an odd one is dropped.
-    pub(crate) fn drain(&mut self, rule: Rule, now: Timestamp) -> Vec<StrikeDelta> {
+    /// The strikes that have waited long enough, each with its victim.
+    pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
         let ripe = self.waiting.partition_point(|waiting| now.since(waiting.at) >= GRACE);
-        let mut sums: BTreeMap<IpAddr, Sum> = BTreeMap::new();
-        for waiting in self.waiting.drain(..ripe).filter(|waiting| !waiting.is_cleared) {
-            let sum = sums.entry(waiting.struck.source).or_default();
-            match waiting.struck.strength {
-                Strength::Proven => sum.proven += 1,
-                Strength::Unproven => sum.halves += 2,
-                Strength::Weak => sum.halves += 1,
-            }
-        }
-        let mut deltas: Vec<StrikeDelta> = sums
-            .into_iter()
-            .map(|(source, sum)| StrikeDelta { source, rule, proven: sum.proven, unproven: sum.halves / 2 })
-            .filter(|delta| delta.proven + delta.unproven > 0)
-            .collect();
-        if deltas.len() > StrikesCounted::MAX_DELTAS {
-            deltas.sort_by_key(|delta| std::cmp::Reverse((delta.proven, delta.unproven)));
-            let unreported = deltas.split_off(StrikesCounted::MAX_DELTAS);
-            self.dropped +=
-                unreported.iter().map(|delta| u64::from(delta.proven + delta.unproven)).sum::<u64>();
-            deltas.sort();
-        }
-        deltas
+        let ripe = self.waiting.drain(..ripe).filter(|waiting| !waiting.is_cleared);
+        ripe.map(|waiting| (waiting.rejection, waiting.victim)).collect()
     }
 
     /// Strikes that will never be sent.
@@ -113,68 +77,26 @@ impl Deltas {
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
-
     use super::*;
 
-    const SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-
-    fn struck(source: IpAddr, account: u64, strength: Strength) -> Struck {
-        Struck { source, account, strength }
-    }
-
-    fn at(seconds: u64) -> Timestamp {
-        Timestamp::from_seconds(seconds)
+    fn push(deltas: &mut Deltas, last: u8, strength: Strength) {
+        let rejection = Rejection { source: IpAddr::from([192, 0, 2, last]), message: 1, strength };
+        deltas.push(rejection, IpAddr::from([198, 51, 100, 1]), Timestamp::from_seconds(10));
     }
 
     #[test]
-    fn strikes_are_summed_and_sent_once_after_the_grace_time() {
+    fn strikes_are_sent_once_after_the_grace_time_unless_they_are_forgotten() {
         let mut deltas = Deltas::default();
-        for strength in
-            [Strength::Proven, Strength::Proven, Strength::Unproven, Strength::Weak, Strength::Weak]
-        {
-            deltas.push(struck(SOURCE, 1, strength), at(10));
-        }
-        assert_eq!(deltas.drain(Rule::BadRegistrations, at(10)), []);
-        let expected = StrikeDelta { source: SOURCE, rule: Rule::BadRegistrations, proven: 2, unproven: 2 };
-        assert_eq!(deltas.drain(Rule::BadRegistrations, at(11)), [expected]);
-        assert_eq!(deltas.drain(Rule::BadRegistrations, at(12)), []);
-    }
-
-    #[test]
-    fn strikes_cleared_in_time_are_never_sent() {
-        let mut deltas = Deltas::default();
-        deltas.push(struck(SOURCE, 1, Strength::Proven), at(10));
-        deltas.push(struck(SOURCE, 2, Strength::Proven), at(10));
-        deltas.clear(SOURCE, 1, at(10));
-        let reported = deltas.drain(Rule::BadRegistrations, at(20));
-        assert_eq!(reported.iter().map(|delta| delta.proven).sum::<u32>(), 1);
-    }
-
-    #[test]
-    fn proven_sources_come_first_when_there_are_too_many() {
-        let mut deltas = Deltas::default();
-        for number in 0..2_000_u32 {
-            let source = IpAddr::V4(Ipv4Addr::from_bits(number));
-            let strength = if number % 5 == 4 { Strength::Proven } else { Strength::Unproven };
-            deltas.push(struck(source, 1, strength), at(10));
-        }
-        let reported = deltas.drain(Rule::BadRegistrations, at(20));
-        assert_eq!(reported.len(), StrikesCounted::MAX_DELTAS);
-        assert_eq!(reported.iter().filter(|delta| delta.proven == 1).count(), 400);
-        assert!(reported.is_sorted());
-        assert_eq!(deltas.dropped(), 2_000 - 512);
+        (1..=3).for_each(|last| push(&mut deltas, last, Strength::Proven));
+        deltas.forget(IpAddr::from([192, 0, 2, 2]));
+        assert_eq!([10, 11, 12].map(|second| deltas.drain(Timestamp::from_seconds(second)).len()), [0, 2, 0]);
     }
 
     #[test]
     fn unproven_strikes_leave_room_for_proven_ones() {
         let mut deltas = Deltas::default();
-        for _ in 0..CAPACITY {
-            deltas.push(struck(SOURCE, 1, Strength::Unproven), at(10));
-        }
-        assert_eq!(deltas.dropped(), CAPACITY as u64 / 2);
-        deltas.push(struck(SOURCE, 1, Strength::Proven), at(10));
-        let reported = deltas.drain(Rule::BadRegistrations, at(20));
-        assert_eq!((reported[0].proven, reported[0].unproven), (1, CAPACITY as u32 / 2));
+        (0..CAPACITY).for_each(|_| push(&mut deltas, 1, Strength::Unproven));
+        push(&mut deltas, 1, Strength::Proven);
+        assert_eq!((deltas.dropped(), deltas.fill().held), (CAPACITY as u64 / 2, CAPACITY / 2 + 1));
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod dns_flood;
 mod doorkeeper;
 pub(crate) mod fingerprints;
 pub(crate) mod fraud;
+pub(crate) mod guests;
 pub(crate) mod injection;
 pub(crate) mod leak;
 pub(crate) mod line;
@@ -17,14 +18,19 @@ pub(crate) mod meter;
 pub(crate) mod one_way;
 pub(crate) mod partners;
 pub(crate) mod prefix_walk;
+pub(crate) mod probes;
 pub(crate) mod protected;
 pub(crate) mod reports;
 pub(crate) mod sources;
+mod strikes;
 mod subject;
 pub(crate) mod targets;
 pub(crate) mod tftp;
 pub(crate) mod user_agents;
 pub(crate) mod visibility;
+pub(crate) mod walks;
 
-pub(crate) use attempt::{Answer, Attempt, CredentialState, Judgement, Strength, judge};
+pub(crate) use attempt::{
+    Answer, Attempt, Cover, CredentialState, Doubt, Judgement, Name, Realms, Strength, judge,
+};
 pub(crate) use subject::Subject;

@@ -2,13 +2,13 @@
 //! sends OPTIONS.
 //!
 //! A carrier delivers calls to numbers that are not in use, and another PBX asks for its phones.
-//! These are no attacks and cost only a note. Only requests outside a dialog make a partner. A
-//! caller from outside can cause requests within its call, such as a session refresh, and must not
-//! become a partner that way.
+//! These cost only a note. Its wrong passwords have the budget of one working account. Only
+//! requests outside a dialog make a partner. A caller from outside can cause requests within its
+//! call, such as a session refresh, and must not become a partner that way.
 //!
 //! ```text
 //! system ──OPTIONS, INVITE or REGISTER──> address     asked
-//! system <──final response─────────────── address     partner for 30 days, reported once a day
+//! system <──response with that branch──── address     partner for 30 days, reported once a day
 //! ```
 
 use std::net::IpAddr;
@@ -33,6 +33,10 @@ const ANSWER: Duration = Duration::from_secs(200);
 const ASKED: usize = 4_096;
 /// Maximum number of partners. A system has a few carriers, and also asks each of its phones.
 const CAPACITY: usize = 16_384;
+/// Maximum number of networks in which a system registers.
+const NETWORKS: usize = 4_096;
+/// Requests held for each pair: a call may ring while the system sends OPTIONS.
+const REQUESTS: usize = 4;
 
 /// A telephone system and an address.
 type Pair = (Subject, Subject);
@@ -44,29 +48,55 @@ struct Partner {
     due_at: Timestamp,
 }
 
+/// The last requests of a system to an address.
+#[derive(Debug, Clone, Copy, Default)]
+struct Asked {
+    at: Timestamp,
+    /// Hashes of their branches, the newest first.
+    branches: [u32; REQUESTS],
+}
+
 /// The partners of telephone systems.
 pub(crate) struct Partners {
-    asked: Table<Pair, Timestamp>,
+    asked: Table<Pair, Asked>,
+    /// The networks of the registrars of each system, with the time of their last response.
+    networks: Table<(Subject, u64), Timestamp>,
     partners: Table<Pair, Partner>,
 }
 
 impl Partners {
     pub(crate) fn new(key: Key) -> Self {
-        Self { asked: Table::new(ASKED, key), partners: Table::new(CAPACITY, key) }
+        Self {
+            asked: Table::new(ASKED, key),
+            networks: Table::new(NETWORKS, key),
+            partners: Table::new(CAPACITY, key),
+        }
     }
 
-    /// Notes a request of a system to this address, outside a dialog.
-    pub(crate) fn asked(&mut self, system: IpAddr, address: IpAddr, now: Timestamp) {
-        if let Some(asked_at) = self.asked.entry((Subject::of(system), Subject::of(address))) {
-            *asked_at = now;
+    /// Notes a request of a system to this address, outside a dialog, by the hash of its branch.
+    pub(crate) fn asked(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
+        let Some(asked) = self.asked.entry((Subject::of(system), Subject::of(address))) else { return };
+        let [first, second, third, _] = asked.branches;
+        asked.at = now;
+        if first != branch {
+            asked.branches = [branch, first, second, third];
         }
     }
 
     /// Notes a final response of the address to the system. Returns whether to report the partner.
-    pub(crate) fn answered(&mut self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn answered(
+        &mut self,
+        (system, address): (IpAddr, IpAddr),
+        (branch, is_registrar): (u32, bool),
+        now: Timestamp,
+    ) -> bool {
         let pair = (Subject::of(system), Subject::of(address));
-        if self.asked.get(&pair).is_none_or(|asked_at| ANSWER <= now.since(*asked_at)) {
+        let is_answer = |asked: &Asked| now.since(asked.at) < ANSWER && asked.branches.contains(&branch);
+        if !self.asked.get(&pair).is_some_and(is_answer) {
             return false;
+        }
+        if is_registrar {
+            self.networks.insert((Subject::of(system), network_of(address)), now);
         }
         let Some(partner) = self.partners.entry(pair) else { return false };
         partner.answered_at = now;
@@ -90,6 +120,13 @@ impl Partners {
         partner.is_some_and(|partner| now.since(partner.answered_at) < LASTS)
     }
 
+    /// Whether the system registers in the network of this address. A carrier's calls often come
+    /// from other machines than its registrar.
+    pub(crate) fn has_beside(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
+        let answered_at = self.networks.get(&(Subject::of(system), network_of(address)));
+        answered_at.is_some_and(|answered_at| now.since(*answered_at) < LASTS)
+    }
+
     /// Fill level of the partners.
     pub(crate) fn fill(&self) -> Fill {
         self.partners.fill()
@@ -98,6 +135,11 @@ impl Partners {
     pub(crate) const fn lost(&self) -> u64 {
         self.partners.evicted()
     }
+}
+
+/// The /24 or /48 of an address.
+fn network_of(address: IpAddr) -> u64 {
+    Subject::of(address).number() & if address.is_ipv4() { !0xff } else { !0xffff }
 }
 
 #[cfg(test)]
@@ -115,10 +157,14 @@ mod tests {
     #[test]
     fn an_address_becomes_a_partner_when_it_answers_a_request() {
         let mut partners = Partners::new(Key::new([1; 16]));
-        assert!(!partners.answered(address(1), address(2), at(0)), "there was no request");
-        partners.asked(address(1), address(2), at(0));
+        assert!(!partners.answered((address(1), address(2)), (7, false), at(0)), "there was no request");
+        partners.asked(address(1), address(2), 7, at(0));
         assert!(!partners.has(address(1), address(2), at(0)), "there is no response yet");
-        assert!(partners.answered(address(1), address(2), at(100)));
+        assert!(
+            !partners.answered((address(1), address(2)), (8, false), at(1)),
+            "it answers another request"
+        );
+        assert!(partners.answered((address(1), address(2)), (7, false), at(100)));
         assert!(partners.has(address(1), address(2), at(100)));
         assert!(!partners.has(address(2), address(1), at(100)), "a request alone makes no partner");
         assert!(!partners.has(address(1), address(2), at(100).after(LASTS)));
@@ -129,8 +175,8 @@ mod tests {
         let mut partners = Partners::new(Key::new([1; 16]));
         let reported = (0..48).filter(|hour| {
             let now = at(hour * 3_600);
-            partners.asked(address(1), address(2), now);
-            let is_due = partners.answered(address(1), address(2), now);
+            partners.asked(address(1), address(2), 7, now);
+            let is_due = partners.answered((address(1), address(2)), (7, false), now);
             if is_due {
                 partners.reported(address(1), address(2), now);
             }

@@ -1,5 +1,6 @@
 //! The prefix-walk rule: one foreign number behind changing prefixes. Attackers try `00`, `900`,
 //! `9011`, `+` and so on before the same number to find the PBX's outside line. People do not.
+//! But whoever sets up a trunk tries a few usual forms of one number, minutes apart.
 
 use std::net::IpAddr;
 
@@ -18,6 +19,8 @@ const LONGEST: usize = 32;
 const CAPACITY: usize = 32_768;
 /// Prefixes held for each number.
 const PREFIXES: usize = 8;
+/// Forms of a number that a person tries, and the seconds that each takes at least.
+const BY_HAND: (u8, u64) = (5, 60);
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Walk {
@@ -25,6 +28,10 @@ struct Walk {
     prefixes: [u32; PREFIXES],
     count: u8,
     proven: u8,
+    /// When the last new prefix came.
+    last: Timestamp,
+    /// The calls are not what a person does to set up a trunk.
+    is_by_tool: bool,
 }
 
 /// The prefixes that a source tried before a number.
@@ -56,11 +63,11 @@ impl PrefixWalk {
 
     /// Notes a refused call of a source; `is_proven` if it received the refusal. Returns the
     /// prefixes if they reach the limit. Refusals that other addresses of the network received do
-    /// not prove this source.
+    /// not prove this source. `is_forbidden`: the refusal was not for an unknown number.
     pub(crate) fn called(
         &mut self,
         source: IpAddr,
-        (user, is_proven): (&[u8], bool),
+        (user, is_proven, is_forbidden): (&[u8], bool, bool),
         limit: Limit,
         now: Timestamp,
     ) -> Option<Walked> {
@@ -79,14 +86,17 @@ impl PrefixWalk {
             let place = usize::from(walk.count);
             *walk.prefixes.get_mut(place)? = prefix;
             walk.count += 1;
+            let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs() < BY_HAND.1;
+            walk.is_by_tool |= is_quick || BY_HAND.0 < walk.count || !number.is_usual();
             Some(place)
         });
         if let (true, Some(place)) = (is_proven, place) {
             walk.proven |= 1 << place;
         }
+        walk.is_by_tool |= is_forbidden;
         let limit = limit.count.clamp(1, PREFIXES as u32);
         let prefixes = u32::from(walk.count);
-        (limit <= prefixes)
+        (limit <= prefixes && walk.is_by_tool)
             .then(|| Walked { prefixes, is_proven: is_proven && limit <= walk.proven.count_ones() })
     }
 
@@ -141,6 +151,19 @@ impl Number {
             }
         }
         Some(number)
+    }
+
+    /// Whether it is a national or international number with at most one exit code or trunk prefix.
+    fn is_usual(&self) -> bool {
+        let digits = self.digits.get(..self.length).unwrap_or_default();
+        let exits = [&b"+"[..], b"00", b"011", b"0"];
+        let rest = exits.into_iter().find_map(|exit| digits.strip_prefix(exit)).unwrap_or(digits);
+        let has_exit_behind =
+            matches!(digits, [b'1'..=b'9', b'0', b'0', ..] | [b'1'..=b'9', b'0', b'1', b'1', ..]);
+        rest.len() <= 13
+            && rest.first() != Some(&b'0')
+            && rest.iter().all(u8::is_ascii_digit)
+            && !has_exit_behind
     }
 
     /// Prefix and suffix, if the number is long enough for both.
@@ -212,7 +235,7 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let mut call = |source: &str, prefix: &str, is_proven| {
             let user = format!("{prefix}442039967796");
-            rule.called(source.parse().unwrap(), (user.as_bytes(), is_proven), LIMIT, at(0))
+            rule.called(source.parse().unwrap(), (user.as_bytes(), is_proven, true), LIMIT, at(0))
         };
         for prefix in ["0", "00", "000"] {
             call("192.0.2.102", prefix, true);
@@ -235,7 +258,8 @@ mod tests {
     fn three_prefixes_before_one_number_are_a_walk_however_slow() {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
-        let mut call = |user: &str, second| rule.called(source, (user.as_bytes(), true), LIMIT, at(second));
+        let mut call =
+            |user: &str, second| rule.called(source, (user.as_bytes(), true, true), LIMIT, at(second));
         assert_eq!(call("824810441519471629", 0), None);
         assert_eq!(call("824810441519471629", 20), None, "the same again");
         assert_eq!(call("825810441519471629", 35), None);
@@ -250,12 +274,12 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
         for prefix in ["0", "00", "000"] {
-            rule.called(source, (format!("{prefix}44203996779").as_bytes(), false), LIMIT, at(0));
+            rule.called(source, (format!("{prefix}44203996779").as_bytes(), false, true), LIMIT, at(0));
         }
         let seen: Vec<bool> = ["0", "00", "000"]
             .iter()
             .filter_map(|prefix| {
-                rule.called(source, (format!("{prefix}44203996779").as_bytes(), true), LIMIT, at(1))
+                rule.called(source, (format!("{prefix}44203996779").as_bytes(), true, true), LIMIT, at(1))
             })
             .map(|walked| walked.is_proven)
             .collect();

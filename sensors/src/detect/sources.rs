@@ -8,12 +8,14 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
+use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 
 use super::Subject;
 use super::agents::AgentId;
 use super::doorkeeper::Doorkeeper;
 use super::meter::{Meter, Rate, seconds};
+use super::probes::{Monitoring, Probes};
 use crate::keyed::{Key, Purpose};
 use crate::policy::{Limit, Limits};
 use crate::table::{Fill, Table};
@@ -26,8 +28,8 @@ const USERS: usize = 16;
 const VICTIMS: usize = 8;
 /// Stands for the user where it does not matter.
 const ANY_USER: u32 = 0;
-/// Seconds within which monitoring asks the same system again.
-const COMES_BACK: u32 = 600;
+/// Seconds for which the longest of these counts lasts.
+const FORGEABLE_FOR: u32 = 3_600;
 /// How long a phone may take from a challenge to its credentials.
 pub(crate) const GRACE: Duration = Duration::from_secs(3);
 
@@ -41,6 +43,9 @@ enum Step {
     Asked,
     /// Sent to a victim that never responded to any source.
     AskedUnseen,
+    /// Challenged, and a request about the sender's own user, such as a keepalive or a quality
+    /// report. Phones send those from their own ports, and many leave the challenge unanswered.
+    ChallengedOwn,
     /// Challenged.
     Challenged,
     /// Challenged, and the source is proven to have received the challenge.
@@ -74,6 +79,8 @@ struct Victim {
     user: u16,
     /// The source has business there.
     has_business: bool,
+    /// It has responded, to this source or another.
+    is_heard: bool,
 }
 
 impl User {
@@ -89,13 +96,13 @@ impl Step {
         match self {
             Self::None => 0,
             Self::Asked | Self::AskedUnseen | Self::Answered => 1,
-            Self::Challenged | Self::ChallengedProven => 2,
+            Self::ChallengedOwn | Self::Challenged | Self::ChallengedProven => 2,
             Self::Refused | Self::RefusedProven => 3,
         }
     }
 }
 
-/// A source. The fields that every request needs come first, within one or two of seven cache
+/// A source. The fields that every request needs come first, within one or two of eight cache
 /// lines.
 #[derive(Debug, Clone, Copy, Default)]
 #[repr(C)]
@@ -120,8 +127,18 @@ pub(crate) struct Source {
     pub(crate) uses_tls: bool,
     /// The capture cut off some of its requests, which may have had credentials.
     pub(crate) is_truncated: bool,
-    /// It sent something other than OPTIONS, so it is not monitoring.
+    /// It sent REGISTER without credentials, as some monitoring does.
+    has_register: bool,
+    /// It sent something that monitoring does not.
     has_other: bool,
+    /// It waits to show whether it comes back, as monitoring does.
+    pub(crate) is_awaited: bool,
+    /// One of its calls was answered, and it is no trunk yet.
+    pub(crate) has_called: bool,
+    /// Users that it asked for and that exist.
+    found: u8,
+    /// When something that may have been forged last counted against it, in seconds.
+    forgeable_at: u32,
     /// The user agent of its first request.
     pub(crate) agent: AgentId,
     victims: [Victim; VICTIMS],
@@ -136,16 +153,7 @@ pub(crate) struct Source {
     not_sip: Window,
     tls_sessions: Window,
     unanswered: Window,
-    /// Its OPTIONS requests.
     probes: Probes,
-}
-
-/// The OPTIONS requests of a source that may be monitoring.
-#[derive(Debug, Clone, Copy, Default)]
-struct Probes {
-    first: u32,
-    last: u32,
-    count: u16,
 }
 
 /// A count that restarts when its window is over.
@@ -314,63 +322,93 @@ impl Source {
         self.note_user(User::new(callee, step, now), limits.users);
         if !is_down {
             let user = if is_registrar { ANY_USER } else { callee.user };
-            self.note_victim((callee.victim, user), limits, seconds(now));
+            self.note_victim((callee.victim, user, is_heard), limits, seconds(now));
         }
     }
 
-    /// Notes a request. Returns whether the source sends only OPTIONS, at the pace of monitoring.
+    /// Notes a request without credentials to the victim with this hash.
     #[inline]
-    pub(crate) fn is_only_probing(&mut self, is_options: bool, now: Timestamp) -> bool {
-        self.has_other |= !is_options;
-        !self.has_other && self.note_probe(seconds(now))
-    }
-
-    fn note_probe(&mut self, now: u32) -> bool {
-        if self.probes.count == 0 {
-            self.probes.first = now;
+    pub(crate) fn probe(&mut self, kind: AttackKind, victim: u32, now: Timestamp) {
+        self.has_register |= kind == AttackKind::Register;
+        self.has_other |= !matches!(kind, AttackKind::Options | AttackKind::Register);
+        if !self.has_other || kind == AttackKind::Options {
+            self.probes.note(victim, seconds(now));
         }
-        self.probes.last = now;
-        self.probes.count = self.probes.count.saturating_add(1);
-        self.is_monitoring()
     }
 
-    /// Whether the source sends only OPTIONS, on average at most one a second. Monitoring asks the
-    /// same system again; a slow scanner asks each system once.
-    pub(crate) fn is_monitoring(&self) -> bool {
-        let Probes { first, last, count } = self.probes;
-        let lasts = last.saturating_sub(first);
-        let systems = self.victims.iter().filter(|victim| victim.name != 0).count();
-        let comes_back = lasts < COMES_BACK || 2 * systems <= usize::from(count);
-        !self.has_other && 0 < count && u32::from(count) <= lasts + 1 && comes_back
+    /// Notes whether a request that counts against the source is proven. Returns whether all of the
+    /// last hour were: a phone's own connection must not prove what a forger has sent before it.
+    #[inline]
+    pub(crate) fn note_proof(&mut self, is_proven: bool, now: Timestamp) -> bool {
+        if !is_proven {
+            self.forgeable_at = seconds(now);
+        }
+        is_proven && FORGEABLE_FOR <= seconds(now).saturating_sub(self.forgeable_at)
+    }
+
+    /// Notes credentials, which monitoring does not send.
+    #[inline]
+    pub(crate) const fn sign(&mut self) {
+        self.has_other = true;
+    }
+
+    /// Whether the source has sent only OPTIONS, at most one a second, and as monitoring does.
+    pub(crate) fn is_only_probing(&self) -> bool {
+        !self.has_register && self.probes.are_slow() && self.monitoring() == Monitoring::Yes
+    }
+
+    /// Whether the source is monitoring. By REGISTER or in a burst, it asks for one user.
+    pub(crate) fn monitoring(&self) -> Monitoring {
+        if self.has_other || (1 < self.open_users && (self.has_register || !self.probes.are_slow())) {
+            return Monitoring::No;
+        }
+        let asked = self.victims.iter().filter(|victim| victim.name != 0);
+        let silent = asked.clone().filter(|victim| !victim.is_heard).count();
+        self.probes.judge((asked.count(), silent), !self.has_register)
+    }
+
+    /// Whether it has long sent OPTIONS at a steady pace.
+    pub(crate) fn is_steady(&self) -> bool {
+        self.probes.are_steady()
+    }
+
+    /// Notes that the victim with this hash has responded.
+    #[inline]
+    pub(crate) fn heard(&mut self, victim: u32) {
+        if let Some(known) = self.victims.iter_mut().find(|known| known.name == victim) {
+            known.is_heard = true;
+        }
+    }
+
+    /// Notes that a user whom the source asked for exists.
+    pub(crate) const fn find(&mut self) {
+        self.found = self.found.saturating_add(1);
     }
 
     /// Notes invented credentials. They may also come from an honest client whose nonce is too old.
     pub(crate) fn approach(&mut self, victim: u32, limits: &Limits, now: Timestamp) {
-        self.note_victim((victim, ANY_USER), limits, seconds(now));
+        self.note_victim((victim, ANY_USER, true), limits, seconds(now));
     }
 
     /// Clears the request for this user because its credentials came, and perhaps the one to the
-    /// victim. Returns whether the victim had challenged the source for this user.
-    pub(crate) fn answer_challenge(&mut self, user: u32, victim: Option<u32>) -> bool {
-        let mut was_challenged = false;
+    /// victim.
+    pub(crate) fn answer_challenge(&mut self, user: u32, victim: Option<u32>) {
         if let Some(known) = self.user(user) {
-            was_challenged = matches!(known.step, Step::Challenged | Step::ChallengedProven);
             *known = User::default();
             self.open_users = self.open_users.saturating_sub(1);
         }
         if let Some(victim) = victim {
             self.add_business(victim);
         }
-        was_challenged
     }
 
     /// Notes a challenge. The time for the credentials starts here, since a registrar may take its
     /// time.
-    pub(crate) fn challenged(&mut self, user: u32, now: Timestamp) {
+    pub(crate) fn challenged(&mut self, user: u32, is_own: bool, now: Timestamp) {
         if let Some(known) = self.user(user)
             && matches!(known.step, Step::Asked | Step::AskedUnseen)
         {
-            known.step = Step::Challenged;
+            known.step = if is_own { Step::ChallengedOwn } else { Step::Challenged };
             known.at = seconds(now);
         }
     }
@@ -408,6 +446,7 @@ impl Source {
                 other @ (Step::None
                 | Step::Asked
                 | Step::AskedUnseen
+                | Step::ChallengedOwn
                 | Step::ChallengedProven
                 | Step::Answered
                 | Step::RefusedProven) => other,
@@ -417,12 +456,14 @@ impl Source {
     }
 
     /// Users requested without success at one address, if they reach the limit. The limit is
-    /// doubled where the victim's responses are not seen. A telephone system also asks for many
-    /// users, but each at its phone's address.
+    /// doubled where the victim's responses are not seen, or by as many users that exist. A
+    /// telephone system also asks for many users, but each at its phone's address. `has_registered`
+    /// tells whether a user's credentials came from another address.
     pub(crate) fn unsuccessful_users(
         &self,
         victim: u32,
         (limit, is_unseen): (Limit, bool),
+        has_registered: impl Fn(u32) -> bool,
         now: Timestamp,
     ) -> Option<Amount> {
         let now = seconds(now);
@@ -437,7 +478,9 @@ impl Source {
                 Step::None => false,
                 // The phones of an office use ports of their own.
                 Step::Asked | Step::AskedUnseen => is_unseen && is_late && self.shares_port(user),
-                Step::Challenged | Step::ChallengedProven => is_late,
+                Step::ChallengedOwn => is_late && self.shares_port(user),
+                Step::Challenged => is_late && !has_registered(user.name),
+                Step::ChallengedProven => is_late,
                 Step::Answered => self.shares_port(user),
                 Step::Refused | Step::RefusedProven => true,
             });
@@ -447,12 +490,14 @@ impl Source {
                 Step::None
                 | Step::Asked
                 | Step::AskedUnseen
+                | Step::ChallengedOwn
                 | Step::Challenged
                 | Step::Answered
                 | Step::Refused => false,
             });
         }
-        let limit = if is_unseen { limit.count.saturating_mul(2) } else { limit.count };
+        let more = if is_unseen { limit.count } else { limit.count.min(u32::from(self.found)) };
+        let limit = limit.count.saturating_add(more);
         // No more than this can be counted.
         let limit = limit.clamp(1, USERS as u32);
         (limit <= amount.0).then_some(Amount { count: amount.0, is_proven: limit <= amount.1 })
@@ -599,7 +644,7 @@ impl Source {
         (held < weight || (held == weight && asked.step != Step::AskedUnseen)).then_some(place)
     }
 
-    fn note_victim(&mut self, (name, user): (u32, u32), limits: &Limits, now: u32) {
+    fn note_victim(&mut self, (name, user, is_heard): (u32, u32, bool), limits: &Limits, now: u32) {
         let oldest = limits.victims_slow.within.as_secs();
         if let Some(known) = self.victims.iter_mut().find(|victim| victim.name == name) {
             known.last = now;
@@ -611,7 +656,7 @@ impl Source {
         });
         if let Some(place) = place {
             self.open_victims += u8::from(place.name == 0 || place.has_business);
-            *place = Victim { name, first: now, last: now, user: user as u16, has_business: false };
+            *place = Victim { name, first: now, last: now, user: user as u16, has_business: false, is_heard };
         }
     }
 

@@ -26,7 +26,7 @@ fn from_port(user: u32, port: u16) -> Callee {
 }
 
 fn in_vain(source: &Source, now: u64) -> Option<u32> {
-    source.unsuccessful_users(VICTIM, (limits().users, false), at(now)).map(|amount| amount.count)
+    source.unsuccessful_users(VICTIM, (limits().users, false), |_| false, at(now)).map(|amount| amount.count)
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn a_phone_has_time_to_answer_its_challenge() {
     let mut source = Source::default();
     for user in 1..=10 {
         source.ask(question(user, VICTIM), &limits(), at(0));
-        source.challenged(user, at(0));
+        source.challenged(user, false, at(0));
     }
     assert_eq!(in_vain(&source, 2), None);
     assert_eq!(in_vain(&source, 3), Some(10));
@@ -65,7 +65,7 @@ fn a_phones_time_begins_with_the_challenge() {
     }
     // After an outage, the registrar has many phones to answer.
     for user in 1..=10 {
-        office.challenged(user, at(6));
+        office.challenged(user, false, at(6));
     }
     assert_eq!(in_vain(&office, 6), None);
     assert_eq!(in_vain(&office, 8), None);
@@ -80,7 +80,7 @@ fn a_fast_scanner_is_late_too() {
             for number in 0..each_second {
                 let user = *second as u32 * each_second + number + 1;
                 source.ask(question(user, VICTIM), &limits(), at(*second));
-                source.challenged(user, at(*second));
+                source.challenged(user, false, at(*second));
             }
             in_vain(&source, *second).is_some()
         });
@@ -96,7 +96,7 @@ fn refusals_are_not_evicted_by_challenges_or_requests() {
     }
     for user in 100..=130 {
         source.ask(question(user, VICTIM), &limits(), at(1));
-        source.challenged(user, at(1));
+        source.challenged(user, false, at(1));
     }
     assert_eq!(in_vain(&source, 1), None);
     source.ask(question(8, VICTIM), &limits(), at(1));
@@ -113,7 +113,7 @@ fn requests_without_a_response_keep_no_entry() {
     }
     for user in 200..=208 {
         source.ask(question(user, VICTIM), &limits(), at(1));
-        source.challenged(user, at(1));
+        source.challenged(user, false, at(1));
     }
     assert_eq!(in_vain(&source, 4), Some(9));
 }
@@ -125,7 +125,7 @@ fn phones_of_a_silent_registrar_are_no_attackers() {
         source.ask(question(user, VICTIM), &limits(), at(0));
     }
     assert_eq!(in_vain(&source, 10), None);
-    let unseen = source.unsuccessful_users(VICTIM, (limits().users, true), at(10));
+    let unseen = source.unsuccessful_users(VICTIM, (limits().users, true), |_| false, at(10));
     assert_eq!(unseen.map(|amount| amount.count), Some(16), "but not where its responses are never seen");
 }
 
@@ -148,7 +148,7 @@ fn answers_that_were_received_are_proof() {
         source.refused(from_port(user, 5060), false, &limits(), at(0));
         source.received(user);
     }
-    let amount = source.unsuccessful_users(VICTIM, (limits().users, false), at(0));
+    let amount = source.unsuccessful_users(VICTIM, (limits().users, false), |_| false, at(0));
     assert_eq!(amount, Some(Amount { count: 8, is_proven: true }));
 }
 
@@ -178,7 +178,7 @@ fn a_system_that_asks_each_phone_for_its_user_is_no_scanner() {
         source.refused(Callee { user: 100 + phone, victim: phone, port: 5060 }, false, &limits(), at(0));
     }
     for phone in 1..=12 {
-        assert_eq!(source.unsuccessful_users(phone, (limits().users, false), at(5)), None);
+        assert_eq!(source.unsuccessful_users(phone, (limits().users, false), |_| false, at(5)), None);
     }
     assert_eq!(source.unsuccessful_victims(&limits(), at(5)), None);
 }

@@ -113,6 +113,17 @@ impl Visibility {
         self.known(address).is_some_and(Victim::is_system)
     }
 
+    /// Whether it has answered several clients. One request of a rented server makes an attacker a
+    /// registrar, but not this.
+    pub(crate) fn has_clients(&self, address: IpAddr) -> bool {
+        self.known(address).is_some_and(Victim::has_clients)
+    }
+
+    /// Whether it has answered no more than one client.
+    pub(crate) fn has_one_client(&self, address: IpAddr) -> bool {
+        self.known(address).is_none_or(|known| known.answered_clients.count_ones() <= 1)
+    }
+
     /// The telephone systems with a recent response.
     pub(crate) fn systems(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, u16)> {
         let systems = self.victims.iter().filter(|known| known.is_system());
@@ -148,7 +159,6 @@ impl Visibility {
             has_responded: known.answered != Timestamp::ZERO,
             is_down: known.is_down(now),
             is_registrar: known.is_registrar,
-            is_system: known.is_system(),
         })
     }
 
@@ -220,7 +230,6 @@ pub(crate) struct VictimState {
     pub(crate) has_responded: bool,
     pub(crate) is_down: bool,
     pub(crate) is_registrar: bool,
-    pub(crate) is_system: bool,
 }
 
 impl Victim {

@@ -11,9 +11,12 @@ use crate::detect::line;
 use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::Count;
-use crate::detect::{Answer, Attempt, CredentialState, Judgement, Strength, Subject, judge};
-use crate::keyed::Purpose;
+use crate::detect::{
+    Answer, Attempt, Cover, CredentialState, Doubt, Judgement, Name, Realms, Strength, Subject, judge,
+};
+use crate::keyed::{Key, Purpose};
 use crate::observation::Finding;
+use crate::proof::{self, Echo, TagOrigin};
 use crate::transaction::Answered;
 
 /// Challenges that are read of one response. Servers send one for each algorithm.
@@ -54,19 +57,14 @@ impl Engine {
     pub(super) fn answer(&mut self, sighting: &Sighting<'_, '_>, status: u16, findings: &mut Vec<Finding>) {
         let Sighting { message, path, seen, .. } = *sighting;
         self.visibility.answered((path.victim, path.victim_port), path.source, seen.now);
-        if !self.visibility.is_system(path.victim)
-            && self.partners.answered(path.source, path.victim, seen.now)
-        {
-            self.report_partner(sighting, findings);
-        }
         let method = message.cseq().map_or(&[][..], |cseq| cseq.method);
         let kind = kind_of(method);
-        if kind == AttackKind::Invite
-            && !seen.is_tunnelled
-            && let Some(tag) = message.to().and_then(|to| to.tag())
-        {
-            let is_answered = matches!(status, 200..=299);
-            self.proofs.sent_tag(path.source, path.victim, (tag, is_answered), seen.now);
+        let has_clients = self.visibility.has_clients(path.victim);
+        if !has_clients {
+            self.partner_answered(sighting, kind, findings);
+        }
+        if kind == AttackKind::Invite && !seen.is_tunnelled {
+            self.note_tag(sighting, status);
         }
         let is_challenge = matches!(status, 401 | 407);
         let challenges = if is_challenge { Challenges::of(message) } else { Challenges::default() };
@@ -74,16 +72,26 @@ impl Engine {
             // The missing part may have said that only the nonce was too old.
             return;
         }
-        // A registrar has one realm. Each proxy on the way of a call has its own.
-        let realm = challenges.realm.filter(|_| kind != AttackKind::Register);
-        let realm = realm.map_or(0, |realm| self.realm(realm));
-        let answer = Answer { status, is_stale: challenges.is_stale, realm };
-        match self.transactions.answered((path, kind), message, status, seen.now) {
-            Answered::Attempt(attempt) => {
-                if attempt.kind == AttackKind::Register && !attempt.is_tunnelled {
+        let answer = Answer { status, is_stale: challenges.is_stale };
+        match self.transactions.answered((path, kind), message, seen.now) {
+            Answered::Attempt(attempt, key) => {
+                let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
+                if is_registrar && (has_clients || !self.goes_outside(path)) {
                     self.visibility.registers(path.victim);
                 }
-                self.judged(sighting, &attempt, judge(&attempt, answer), findings);
+                let mut judgement =
+                    judge(&attempt, answer, || self.realm(challenges.realm.unwrap_or_default()));
+                // The response may be to another sender's request with the same branch.
+                let sender = || self.name(message.from().map(|from| from.user()).unwrap_or_default());
+                let is_good = matches!(judgement, Judgement::Success | Judgement::Passed);
+                if is_good && kind != AttackKind::Register && sender() != attempt.name.owner {
+                    judgement = Judgement::Neutral;
+                }
+                self.transactions.settle(kind, key, judgement);
+                self.judged(sighting, &attempt, judgement, findings);
+                if attempt.is_invented() {
+                    self.answer_to_question(sighting, kind, answer, findings);
+                }
             }
             Answered::Unknown if !self.is_exempt(path) => {
                 self.answer_to_question(sighting, kind, answer, findings);
@@ -92,10 +100,57 @@ impl Engine {
         }
         // Only after the judgement: the source did not have this nonce yet when it sent the
         // request.
-        let is_usable = |nonce: &&&[u8]| !nonce.is_empty() && !seen.is_tunnelled;
-        for nonce in challenges.nonces.iter().filter(is_usable) {
-            self.proofs.sent(path.source, path.victim, nonce, seen.now);
+        if is_challenge && !seen.is_tunnelled {
+            self.note_challenges(sighting, (kind, has_clients), &challenges);
         }
+    }
+
+    #[inline]
+    fn note_challenges(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        (kind, has_clients): (AttackKind, bool),
+        challenges: &Challenges<'_>,
+    ) {
+        let Sighting { message, path, seen, .. } = *sighting;
+        if kind != AttackKind::Register {
+            self.proofs.mark(self.challenge_of(message, path, kind), seen.now);
+        }
+        let fields = [message.branch().unwrap_or_default(), message.call_id().unwrap_or_default()];
+        // An outsider's challenges answer no request, or one of our systems.
+        let is_ours = has_clients
+            || self.setting.is_protected(path.victim)
+            || (self.visibility.seen(path.victim, seen.now).requests && !self.is_own_system(path.source));
+        // A forger can have the nonce of another address sent to his own.
+        let is_diverted = is_ours && message.has_odd_via();
+        for nonce in challenges.nonces.iter().filter(|nonce| !nonce.is_empty()) {
+            // A guesser may also repeat a nonce that he has got, to void its proof.
+            let follows = proof::nonce_follows(nonce, fields)
+                && self.proofs.proves(self.proofs.repeated(path.source, path.victim, nonce), seen.now)
+                    == Echo::Nothing;
+            if is_diverted || (follows && is_ours) {
+                self.proofs.share(nonce, seen.now);
+            }
+            self.proofs.sent(path.source, (path.victim, is_ours), nonce, seen.now);
+        }
+    }
+
+    /// Notes the tag of a response to an INVITE.
+    fn note_tag(&mut self, sighting: &Sighting<'_, '_>, status: u16) {
+        let Sighting { message, path, seen, .. } = *sighting;
+        let Some(tag) = message.to().and_then(|to| to.tag()) else { return };
+        let fields = [message.branch(), message.call_id(), message.from().and_then(|from| from.tag())];
+        let origin = match status {
+            401 | 407 => TagOrigin::Predictable,
+            _ if message.has_odd_via() => TagOrigin::Predictable,
+            _ if proof::tag_follows(tag, fields.map(Option::unwrap_or_default)) => TagOrigin::Predictable,
+            200..=299 => TagOrigin::Answered,
+            // A server may compute the tag of a refusal in a way that is unknown here. That must
+            // never cost a working phone.
+            _ if self.protected.has(path.source, path.victim, seen.now) => TagOrigin::Predictable,
+            _ => TagOrigin::Refused,
+        };
+        self.proofs.sent_tag(path.source, path.victim, (tag, origin), seen.now);
     }
 
     fn judged(
@@ -105,27 +160,41 @@ impl Engine {
         judgement: Judgement,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let Sighting { message, path, seen, .. } = *sighting;
+        let (pair, request) = ((path.source, path.victim), (attempt.account as u32, attempt.users));
+        let is_registration = attempt.kind == AttackKind::Register;
         match judgement {
             Judgement::Neutral => {}
-            Judgement::Success if seen.is_tunnelled || attempt.is_tunnelled => {}
+            Judgement::Strike(..) if attempt.cover == Cover::OddVia => {}
+            Judgement::Success | Judgement::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
+            Judgement::Passed => {
+                self.bad_registrations.clear(pair, request, false);
+            }
             Judgement::Success => {
-                let had_failed = self.bad_registrations.success(path.source, attempt.account, seen.now);
-                let source = (path.source, attempt.source_port);
-                let is_news = self.protected.succeeded(source, path.victim, attempt.account, seen.now);
+                let had_failed = self.bad_registrations.clear(pair, request, is_registration);
+                let is_unknown = attempt.credentials == CredentialState::Unknown;
+                let source = (path.source, attempt.source_port, attempt.is_proven || !is_unknown);
+                // A call may have got through without a check, so all callers are one account.
+                let name = if is_registration { attempt.name } else { Name { owner: 0, ..attempt.name } };
+                let is_news =
+                    self.protected.succeeded(source, path.victim, (attempt.account, name), seen.now);
                 if is_news || had_failed {
                     self.accounts.succeeded(attempt.account, Subject::of(path.source), seen.now);
                 }
                 let victim = self.sources.victim_hash(path.victim);
                 self.sources.succeed(path.source, victim);
+                if is_registration && is_unknown {
+                    // A router with two lines may have received the challenge by the other one.
+                    let user = self.sources.user_hash(message.to().map(|to| to.user()).unwrap_or_default());
+                    self.proofs.mark(registration_of(self.key, victim, user), seen.now);
+                }
                 if attempt.kind == AttackKind::Invite {
                     self.call_accepted(sighting, attempt.caller, findings);
                 }
             }
-            Judgement::Strike(strength) => {
-                self.statistics.strikes += 1;
+            Judgement::Strike(strength, doubt) => {
                 let sighting = Sighting { is_proven: attempt.is_proven, ..*sighting };
-                self.strike(&sighting, attempt, strength, findings);
+                self.strike(&sighting, attempt, (strength, doubt), findings);
             }
         }
     }
@@ -140,7 +209,11 @@ impl Engine {
     ) {
         let Sighting { path, seen, .. } = *sighting;
         if kind == AttackKind::Register && !self.visibility.seen(path.victim, seen.now).requests {
-            return self.response_only(sighting, answer, findings);
+            // Anybody can send one of our systems a response that it never asked for.
+            if !self.setting.is_protected(path.source) && !self.visibility.has_responded(path.source) {
+                self.response_only(sighting, answer, findings);
+            }
+            return;
         }
         // In a tunnel, a success may be forged to hide an enumeration.
         if seen.is_tunnelled && matches!(answer.status, 200..=299 | 480 | 486 | 487 | 600 | 603) {
@@ -175,9 +248,12 @@ impl Engine {
         let Some(source) = self.sources.get(path.source).filter(|source| !source.is_truncated) else {
             return;
         };
+        source.heard(callee.victim);
+        let (is_connected, is_proven) = (sighting.is_proven, source.note_proof(sighting.is_proven, seen.now));
+        let sighting = &Sighting { is_proven, ..*sighting };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
-                source.challenged(callee.user, seen.now);
+                source.challenged(callee.user, kind == AttackKind::Other && is_own(), seen.now);
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
@@ -185,7 +261,7 @@ impl Engine {
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
                 if kind != AttackKind::Options || !is_own() =>
             {
-                source.refused(callee, sighting.is_proven, limits, seen.now);
+                source.refused(callee, is_connected, limits, seen.now);
                 self.statistics.enumerations += 1;
             }
             // Phones watch extensions that were removed, and trunks deliver messages to numbers not
@@ -194,12 +270,13 @@ impl Engine {
                 if is_own() {
                     source.answered(callee, limits, seen.now);
                 } else {
-                    source.refused(callee, sighting.is_proven, limits, seen.now);
+                    source.refused(callee, is_connected, limits, seen.now);
                 }
                 self.statistics.enumerations += 1;
             }
             // The user exists, so this is no enumeration.
-            (200..=299, AttackKind::Options) => return,
+            (200..=299, AttackKind::Options) if asked.is_empty() || is_own() => return,
+            (200..=299, AttackKind::Options) => return source.find(),
             (_, AttackKind::Options) => source.answered(callee, limits, seen.now),
             (200..=299, AttackKind::Register | AttackKind::Invite) => {
                 return self.accepted(sighting, kind, answer.status, findings);
@@ -217,6 +294,15 @@ impl Engine {
         }
         if has_enough_to_judge {
             self.judge_requests(sighting, kind, findings);
+        }
+        // Forged packets can have other requests refused by any server, and cut off a phone.
+        if matches!(answer.status, 403 | 404 | 604) && kind != AttackKind::Invite {
+            let has_business = self.has_business(path, seen);
+            if (has_business && kind == AttackKind::Register)
+                || (!has_business && kind != AttackKind::Register && is_own())
+            {
+                self.walk(sighting, (kind, callee.user), findings);
+            }
         }
     }
 
@@ -247,7 +333,7 @@ impl Engine {
     fn call_accepted(&mut self, sighting: &Sighting<'_, '_>, caller: AgentId, findings: &mut Vec<Finding>) {
         let Sighting { message, path, source_port, seen, .. } = *sighting;
         let number = message.to().map(|to| to.user()).unwrap_or_default();
-        if !is_foreign(number) || self.is_own_system(path.source) || self.is_partner(path, seen.now) {
+        if !is_foreign(number) || self.is_from_inside(path) || self.is_partner(path, seen.now) {
             return;
         }
         let Some(from) = message.from().map(|from| from.parts()) else { return };
@@ -276,6 +362,7 @@ impl Engine {
         let limits = &self.setting.policy.limits;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
+        let is_proven = source.note_proof(is_proven, seen.now);
         let is_within = if is_heard {
             is_within_rate(source, (limits, &self.protected), path, seen.now)
         } else {
@@ -298,7 +385,7 @@ impl Engine {
         let Sighting { path, seen, .. } = *sighting;
         let is_refused = matches!(status, 401 | 403 | 404 | 407 | 484);
         if is_refused {
-            self.check_prefix_walk(sighting, user, findings);
+            self.check_prefix_walk(sighting, (user, !matches!(status, 404 | 484)), findings);
         }
         if !is_foreign(user)
             || self.protected.has(path.source, path.victim, seen.now)
@@ -339,43 +426,40 @@ impl Engine {
         let cseq = message.cseq().map_or(0, |cseq| cseq.number);
         let response = (cseq, answer.status, answer.is_stale);
         let inferred = self.one_way.answered(path.source, call, response, seen.now);
-        let attempt = self.attempt_unseen(message, sighting);
+        let attempt = self.attempt_unseen(sighting);
         match inferred {
             Inferred::Nothing => {}
             Inferred::Accepted => self.judged(sighting, &attempt, Judgement::Success, findings),
             Inferred::Rejected => {
-                self.judged(sighting, &attempt, Judgement::Strike(Strength::Unproven), findings);
+                self.judged(sighting, &attempt, Judgement::Strike(Strength::Unproven, Doubt::None), findings);
             }
         }
     }
 
     /// An attempt as far as the response describes it.
-    fn attempt_unseen(&self, message: &Message<'_>, sighting: &Sighting<'_, '_>) -> Attempt {
+    fn attempt_unseen(&self, sighting: &Sighting<'_, '_>) -> Attempt {
+        let Sighting { message, path, source_port, is_proven, seen } = *sighting;
+        let owner = message.to().map(|to| to.parts()).unwrap_or_default();
+        let account = self.key.hash(Purpose::Account).address(path.victim).bytes(owner.user);
+        let (account, name) = (account.lower_case(owner.host).finish(), self.name(owner.user));
         Attempt {
             kind: AttackKind::Register,
             credentials: CredentialState::Unknown,
-            realm: 0,
-            account: self.account_of_answer(message, sighting.path),
+            realms: Realms::Many,
+            account,
+            name: Name { user: name, owner: name, login: 0 },
+            users: name,
             nonce: 0,
-            fingerprint: 0,
-            source_port: sighting.source_port,
-            is_proven: sighting.is_proven,
-            is_tunnelled: sighting.seen.is_tunnelled,
+            fingerprint: name.into(),
+            source_port,
+            is_proven,
+            is_tunnelled: seen.is_tunnelled,
             is_reused: false,
             is_challenged: false,
+            cover: Cover::None,
             caller: AgentId::default(),
             agent: AgentId::default(),
         }
-    }
-
-    fn account_of_answer(&self, message: &Message<'_>, path: crate::transaction::Path) -> u64 {
-        let address = message.to().map(|to| to.parts());
-        self.key
-            .hash(Purpose::Account)
-            .address(path.victim)
-            .bytes(address.map_or(&[], |address| address.user))
-            .lower_case(address.map_or(&[], |address| address.host))
-            .finish()
     }
 
     /// A peer challenges a request of the victim, perhaps to get a hash of its password.
@@ -392,4 +476,9 @@ impl Engine {
             self.charge_message(sighting, charge, findings);
         }
     }
+}
+
+/// Hash of the fact that this user has registered at this victim with a nonce from elsewhere.
+pub(super) fn registration_of(key: Key, victim: u32, user: u32) -> u64 {
+    key.hash(Purpose::Registered).number(victim).number(user).finish()
 }

@@ -23,6 +23,9 @@ use crate::observation::{Finding, Note, Verdict};
 use crate::policy::Mode;
 use crate::transaction::Path;
 
+/// An attack that cannot be dropped is reported again after half of this time.
+const REPORT_SECONDS: u64 = 3_600;
+
 /// An accusation of a source by a rule.
 #[derive(Debug, Clone)]
 pub(super) struct Charge {
@@ -34,10 +37,9 @@ pub(super) struct Charge {
     pub(super) agent: Text,
     pub(super) account: Text,
     pub(super) line: Text,
-    /// Wrong passwords of the source within a day, if the rule is about passwords.
-    pub(super) failures: u32,
-    /// The source fails at many accounts that are not its own.
-    pub(super) guesses_at_many: bool,
+    /// The source has used up a budget that took its standing into account, which therefore
+    /// excuses nothing more.
+    pub(super) is_over_budget: bool,
     /// The highest sanction of the rule. Where the source address is often forged, the limit is
     /// fewer answers.
     pub(super) most: Sanction,
@@ -61,8 +63,7 @@ impl Charge {
             agent: Text::default(),
             account: Text::default(),
             line: Text::default(),
-            failures: 0,
-            guesses_at_many: false,
+            is_over_budget: false,
             most,
         }
     }
@@ -102,7 +103,7 @@ impl Engine {
         self.corroborate(sighting.path.source, &mut charge);
         // Repeated packets of a reported attack must not cost a quotation each.
         let source = sighting.path.source;
-        let is_excused = charge.most == Sanction::Observe || self.is_excused(source);
+        let is_excused = charge.most == Sanction::Observe || self.is_excused(sighting.path);
         let place = if is_excused { Place::Excused } else { Place::Whole };
         let subject = (Subject::of(source), place);
         let is_news = || self.reports.is_news(subject, charge.rule, charge.evidence, sighting.seen.now);
@@ -125,7 +126,7 @@ impl Engine {
     pub(super) fn charge(
         &mut self,
         (path, source_port): (Path, u16),
-        mut charge: Charge,
+        charge: Charge,
         seen: Seen,
         findings: &mut Vec<Finding>,
     ) {
@@ -137,9 +138,20 @@ impl Engine {
             }
             Mode::Enforce => {}
         }
-        if charge.rule == Rule::Sweep && self.is_monitoring(path.source) {
+        if charge.rule == Rule::Sweep && self.may_be_monitoring((path, source_port), &charge, seen) {
             return self.note((path, source_port), (NoteKind::Monitoring, 0), (&charge, seen), findings);
         }
+        self.convict((path, source_port), charge, seen, findings);
+    }
+
+    /// Lets a charge take effect, as far as the source's standing allows.
+    pub(super) fn convict(
+        &mut self,
+        (path, source_port): (Path, u16),
+        mut charge: Charge,
+        seen: Seen,
+        findings: &mut Vec<Finding>,
+    ) {
         match self.consequence((path, source_port), &charge, seen) {
             Consequence::Verdict(scope) => charge.scope = scope,
             Consequence::Note(kind) => {
@@ -149,7 +161,7 @@ impl Engine {
             Consequence::Nothing => return,
         }
         self.corroborate(path.source, &mut charge);
-        let (sanction, seconds) = self.sanction_for(path.source, &charge);
+        let (sanction, seconds) = self.sanction_for(path, &charge);
         let place = match charge.scope {
             _ if sanction == Sanction::Observe => Place::Excused,
             Scope::AddressPort(port) => Place::Port(port),
@@ -176,19 +188,8 @@ impl Engine {
         (sanction, seconds): (Sanction, u64),
         seen: Seen,
     ) -> Verdict {
-        let Charge {
-            rule,
-            attack,
-            evidence,
-            count,
-            scope,
-            agent,
-            account,
-            line,
-            most: _,
-            failures: _,
-            guesses_at_many: _,
-        } = charge;
+        let Charge { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
+            charge;
         Verdict {
             observed: AttackObserved {
                 source: path.source,
@@ -255,9 +256,9 @@ impl Engine {
         self.protected.knows(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
     }
 
-    /// Whether offences of this source are reported but never sanctioned.
-    pub(super) fn is_excused(&self, source: IpAddr) -> bool {
-        self.setting.is_allowed(source) || self.is_own_system(source)
+    /// Whether offences on this path are reported but never sanctioned.
+    pub(super) fn is_excused(&self, path: Path) -> bool {
+        self.setting.is_allowed(path.source) || self.is_from_inside(path)
     }
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not
@@ -271,7 +272,7 @@ impl Engine {
     }
 
     /// The sanction for a charge, and its duration in seconds.
-    fn sanction_for(&self, source: IpAddr, charge: &Charge) -> (Sanction, u64) {
+    fn sanction_for(&self, path: Path, charge: &Charge) -> (Sanction, u64) {
         let policy = &self.setting.policy;
         let (sanction, seconds) = match (charge.evidence, charge.rule) {
             (Evidence::Unproven, Rule::BlockedUserAgent) => {
@@ -284,8 +285,11 @@ impl Engine {
                 Scope::Address | Scope::Prefix(_) => (Sanction::Block, policy.block_seconds),
             },
         };
-        if self.is_excused(source) {
+        if self.is_excused(path) {
             return (Sanction::Observe, policy.soft_block_seconds);
+        }
+        if charge.is_over_budget && charge.most == Sanction::Observe {
+            return (Sanction::Observe, REPORT_SECONDS);
         }
         if charge.most < sanction { (charge.most, policy.soft_block_seconds) } else { (sanction, seconds) }
     }

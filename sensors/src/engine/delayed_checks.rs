@@ -6,6 +6,7 @@ use std::time::Duration;
 use log_format::event::{AttackKind, Rule, Text};
 use log_format::time::Timestamp;
 
+use super::answer::registration_of;
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
 use crate::detect::line;
@@ -70,6 +71,9 @@ impl Engine {
 
     #[inline]
     pub(super) fn run_due_checks(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
+        if !self.waiting.is_empty() {
+            self.run_waiting(now, now, findings);
+        }
         while self.checks.front().is_some_and(|check| check.due <= now) {
             let Some(check) = self.checks.pop_front() else { return };
             let [users, victims] = self.unsuccessful_requests(check.path, now);
@@ -98,7 +102,7 @@ impl Engine {
     ) {
         let DelayedCheck { due: _, path, source_port, attack, is_proven, agent, account, line, at, packet } =
             check;
-        let seen = Seen { now, at, packet, is_tunnelled: false, is_cut: false };
+        let seen = Seen { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false };
         if let Some(source) = self.sources.get(path.source) {
             source.check_done();
         }
@@ -125,7 +129,8 @@ impl Engine {
         // A victim that answered before and is silent now has failed. Its clients are not to blame.
         let is_unseen =
             !self.visibility.has_responded(path.victim) && !self.visibility.is_down(path.victim, now);
-        let users = source.unsuccessful_users(victim, (limits.users, is_unseen), now);
+        let has_registered = |user| self.proofs.is_marked(registration_of(self.key, victim, user));
+        let users = source.unsuccessful_users(victim, (limits.users, is_unseen), has_registered, now);
         let victims = source.unsuccessful_victims(limits, now);
         [
             users.map(|amount| (Rule::Enumeration, amount.count, amount.is_proven)),

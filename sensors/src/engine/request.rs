@@ -1,39 +1,29 @@
 //! Requests: what they show about their source before the victim answers.
 
-use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction};
+use log_format::event::{AttackKind, NoteKind, Rule, Sanction};
 use log_format::time::Timestamp;
-use sip::{Credentials, Message, NameAddr, StartLine, Uri};
+use sip::{Message, NameAddr, StartLine, Uri};
 
-use super::answer::FOREIGN_CALL;
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
-use crate::detect::agents::AgentId;
-use crate::detect::bad_registrations::SourceFacts;
-use crate::detect::deltas::Struck;
-use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::protected::Protected;
 use crate::detect::sources::{Callee, Count, PlainRequest, Source};
-use crate::detect::targets::Level;
 use crate::detect::tftp::TftpFinding;
 use crate::detect::user_agents::Claim;
 use crate::detect::visibility::VictimState;
-use crate::detect::{Attempt, CredentialState, Strength, Subject, fingerprints, injection};
-use crate::keyed::{Folded, Hash, Purpose};
+use crate::detect::{CredentialState, fingerprints, injection};
 use crate::observation::Finding;
 use crate::packet::Datagram;
 use crate::policy::{Limit, Limits, TFTP};
-use crate::proof::{Repeated, TagOrigin};
+use crate::proof::TagOrigin;
 use crate::transaction::Path;
 
 /// The user that border controllers of carriers put into keepalives. Others name no user.
 const KEEPALIVE: &[u8] = b"ping";
 /// A blocked user agent that administrators also use to test a system.
 const DIAGNOSTIC: &[u8] = b"sipsak";
-/// Wrong passwords that an account's owner may need away from home while others guess at the same
-/// system.
-const TRIES_OF_OWNERS: u32 = 4;
-/// Points of an injection. A refused call to a foreign number has [`FOREIGN_CALL`].
+/// Points of an injection. A refused call to a foreign number has 2.
 const INJECTION: u16 = 3;
 
 impl Engine {
@@ -45,11 +35,14 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let Sighting { message, path, seen, .. } = *sighting;
+        if seen.leaves_guest && !self.is_own_system(path.victim) {
+            self.outbound.note(path.source, path.victim, seen.now);
+        }
         if self.is_exempt(path) {
             self.statistics.exempt += 1;
             self.note_forged(sighting, kind, findings);
-            if opens(message) && !self.visibility.is_system(path.victim) {
-                self.note_partner((path, true), seen);
+            if opens(message) && !self.visibility.has_clients(path.victim) {
+                self.note_partner(sighting, kind, true);
             }
             return;
         }
@@ -59,7 +52,16 @@ impl Engine {
         let first = first.as_ref().map(|first| (first, self.repeated_nonce(sighting, first)));
         let parties = Parties::of(message);
         let is_new = self.count_source(path.source);
-        let is_client = parties.tag.is_none() && !seen.is_tunnelled;
+        let has_clients = self.visibility.has_clients(path.victim);
+        let is_opening = parties.tag.is_none() && !seen.is_tunnelled;
+        if is_opening && !has_clients {
+            self.note_partner(sighting, kind, is_new);
+        }
+        // Systems that ask the same carrier or office are not its clients.
+        let is_client = is_opening
+            && !has_clients
+            && !self.goes_outside(path)
+            && !self.visibility.has_clients(path.source);
         if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
             let charge = Charge::new(Rule::Volume, kind, false, 0);
             let about = (NoteKind::VictimSilent, 0);
@@ -73,18 +75,26 @@ impl Engine {
         if attempt.is_none() && sighting.is_in_part() {
             return self.truncated_request(path, seen);
         }
-        // Where responses are seen, invented credentials outside a REGISTER count as none.
+        // Invented credentials may be a guess, and do not make the request any better.
         let attempt = attempt.filter(|attempt| {
-            let is_invented = kind != AttackKind::Register && attempt.credentials == CredentialState::Unknown;
-            !is_invented || !self.visibility.seen(path.victim, seen.now).answers
+            let is_plain = attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
+            if is_plain {
+                self.await_response(sighting, attempt, findings);
+                self.sources.enter(path.source, seen.now).into_iter().for_each(Source::sign);
+            }
+            !is_plain
         });
+        if let (AttackKind::Invite, Some(tag), false) = (kind, parties.tag, seen.is_tunnelled) {
+            // The response will repeat this tag, which its sender has chosen or has shown already.
+            self.proofs.sent_tag(path.source, path.victim, (tag, TagOrigin::Predictable), seen.now);
+        }
         match (attempt, parties.tag) {
             (Some(attempt), _) => self.credentials(sighting, &parties, attempt, findings),
             (None, None) => {
                 if is_new {
                     self.new_source(sighting, kind, findings);
                 }
-                self.plain_request(sighting, (&parties, is_new), kind, findings);
+                self.plain_request(sighting, &parties, kind, findings);
             }
             (None, Some(tag)) => self.within_call(sighting, &parties, tag, findings),
         }
@@ -133,9 +143,9 @@ impl Engine {
         }
         if [called, asked, sender].into_iter().any(injection::is_injection) {
             let limit = self.setting.policy.limits.points;
-            let source = self.sources.enter(path.source, seen.now);
-            let count = source.and_then(|source| source.offend(Count::Points, INJECTION, limit, seen.now));
-            if let Some(count) = count {
+            let Some(source) = self.sources.enter(path.source, seen.now) else { return };
+            let is_proven = source.note_proof(is_proven, seen.now);
+            if let Some(count) = source.offend(Count::Points, INJECTION, limit, seen.now) {
                 self.charge_message(
                     sighting,
                     Charge::new(Rule::UriInjection, kind, is_proven, count),
@@ -148,15 +158,20 @@ impl Engine {
     /// Whether the source sends only OPTIONS at the pace of monitoring.
     fn is_only_probing(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind) -> bool {
         let Sighting { path, seen, .. } = *sighting;
-        let source = self.sources.enter(path.source, seen.now);
-        source.is_some_and(|source| source.is_only_probing(kind == AttackKind::Options, seen.now))
+        let victim = self.sources.victim_hash(path.victim);
+        self.sources.enter(path.source, seen.now).is_some_and(|source| {
+            // The request itself is noted later.
+            let mut after = *source;
+            after.probe(kind, victim, seen.now);
+            after.is_only_probing()
+        })
     }
 
     /// A request outside a dialog without credentials.
     fn plain_request(
         &mut self,
         sighting: &Sighting<'_, '_>,
-        (parties, is_new): (&Parties<'_>, bool),
+        parties: &Parties<'_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
@@ -169,23 +184,26 @@ impl Engine {
         let asked = parties.asked;
         let callee = self.callee(sighting, asked);
         let victim = self.visibility.standing(path.victim, seen.now);
-        if !victim.is_system {
-            self.note_partner((path, is_new), seen);
-        }
         let limits = &self.setting.policy.limits;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         if source.agent.is_none() {
             source.agent = self.agents.id(message.user_agents.first());
         }
-        source.is_only_probing(kind == AttackKind::Options, seen.now);
+        let sighting = &Sighting { is_proven: source.note_proof(sighting.is_proven, seen.now), ..*sighting };
+        source.probe(kind, callee.victim, seen.now);
+        let is_steady = source.has_called && kind == AttackKind::Options && source.is_steady();
+        source.has_called &= !is_steady;
         let is_within = is_within_rate(source, (limits, &self.protected), path, seen.now);
         let is_for_nobody = asked.is_empty() || (kind == AttackKind::Options && asked == KEEPALIVE);
         if !is_for_nobody {
-            let VictimState { has_responded: is_heard, is_down, is_registrar, is_system: _ } = victim;
+            let VictimState { has_responded: is_heard, is_down, is_registrar } = victim;
             source.ask(PlainRequest { callee, is_heard, is_down, is_registrar }, limits, seen.now);
         }
         let needs_check = source.needs_check(limits);
         let has_enough_to_judge = source.has_enough_to_judge(limits);
+        if is_steady && self.protected.callers.checks_steadily(path.source, path.victim, seen.now) {
+            self.protected.report_trunk(path.source, path.victim);
+        }
         if !is_within {
             let charge = Charge::new(Rule::RequestRate, kind, sighting.is_proven, limits.requests.burst);
             self.charge_message(sighting, charge, findings);
@@ -251,6 +269,7 @@ impl Engine {
         if let Some(source) = self.sources.get(path.source) {
             was_in_vain = source.received(user);
             is_charged = source.is_charged;
+            source.has_called |= origin == TagOrigin::Answered;
         }
         let is_registered = self.protected.has(path.source, path.victim, seen.now);
         let is_trunk = origin == TagOrigin::Answered
@@ -258,11 +277,11 @@ impl Engine {
             && !is_registered
             && self.protected.callers.answered(path.source, path.victim, seen.now);
         if is_trunk {
-            self.protected.report_address(path.source);
+            self.protected.report_trunk(path.source, path.victim);
         }
         self.judge_requests(sighting, AttackKind::Invite, findings);
         let sighting = &Sighting { is_proven: true, ..*sighting };
-        self.check_prefix_walk(sighting, asked, findings);
+        self.check_prefix_walk(sighting, (asked, false), findings);
         // A call to a busy user, or one with credentials, does not count.
         if origin == TagOrigin::Refused && was_in_vain && is_foreign(asked) && !self.has_business(path, seen)
         {
@@ -274,7 +293,7 @@ impl Engine {
     pub(super) fn check_prefix_walk(
         &mut self,
         sighting: &Sighting<'_, '_>,
-        user: &[u8],
+        (user, is_forbidden): (&[u8], bool),
         findings: &mut Vec<Finding>,
     ) {
         let Sighting { path, seen, is_proven, .. } = *sighting;
@@ -282,252 +301,12 @@ impl Engine {
         // Registered users who may call abroad try a prefix or two.
         let is_known = self.protected.has(path.source, path.victim, seen.now);
         let limit = Limit { count: if is_known { count.saturating_mul(2) } else { count }, within };
-        if let Some(walked) = self.prefix_walk.called(path.source, (user, is_proven), limit, seen.now) {
+        if let Some(walked) =
+            self.prefix_walk.called(path.source, (user, is_proven, is_forbidden), limit, seen.now)
+        {
             let charge = Charge::new(Rule::PrefixWalk, AttackKind::Invite, walked.is_proven, walked.prefixes);
             self.charge_message(sighting, charge, findings);
         }
-    }
-
-    /// A request with credentials, to be judged by its response.
-    fn credentials(
-        &mut self,
-        sighting: &Sighting<'_, '_>,
-        parties: &Parties<'_>,
-        mut attempt: Attempt,
-        findings: &mut Vec<Finding>,
-    ) {
-        let Sighting { message, path, seen, .. } = *sighting;
-        self.protected.prefetch(path.source, path.victim);
-        let Callee { user, victim, port: _ } = self.callee(sighting, parties.asked);
-        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        attempt.is_challenged = parties.tag.is_some();
-        if let Some(source) = self.sources.get(path.source) {
-            // Invented credentials do not count as business. They can be recognised only where
-            // responses are seen.
-            let has_business = !is_heard || attempt.credentials != CredentialState::Unknown;
-            source.is_only_probing(false, seen.now);
-            attempt.is_challenged |= source.answer_challenge(user, has_business.then_some(victim));
-            let is_echo = attempt.credentials == CredentialState::Echoed;
-            if is_echo && !std::mem::replace(&mut source.has_proved, true) {
-                self.targets.proved(path.victim, self.setting.policy.limits.flood, seen.now);
-            }
-            if !attempt.caller.is_none() {
-                source.forgive(FOREIGN_CALL);
-            }
-        }
-        if is_heard && attempt.credentials == CredentialState::Unknown {
-            let limits = &self.setting.policy.limits;
-            let source = self.sources.enter(path.source, seen.now);
-            let needs_check = source.is_some_and(|source| {
-                source.approach(victim, limits, seen.now);
-                source.needs_check(limits)
-            });
-            if needs_check {
-                self.schedule_check(sighting, attempt.kind);
-            }
-        }
-        let is_new = self.transactions.asked(path, message, attempt, seen.now);
-        if is_new && attempt.kind == AttackKind::Register && !is_heard {
-            self.request_only(sighting, &attempt, findings);
-        }
-    }
-
-    /// Credentials for a victim whose responses are not seen.
-    #[cold]
-    fn request_only(&mut self, sighting: &Sighting<'_, '_>, attempt: &Attempt, findings: &mut Vec<Finding>) {
-        let Sighting { path, seen, .. } = *sighting;
-        match self.one_way.sent(path.source, attempt.account, attempt.nonce, seen.now) {
-            Sent::Once => return,
-            Sent::Again => {}
-            Sent::Rejected => {
-                self.statistics.strikes += 1;
-                self.strike(sighting, attempt, Strength::Weak, findings);
-            }
-        }
-        let limit = self.setting.policy.limits.volume;
-        let source = self.sources.enter(path.source, seen.now);
-        let count = source.and_then(|source| source.offend(Count::Unanswered, 1, limit, seen.now));
-        if let Some(count) = count {
-            let charge = Charge::new(Rule::Volume, attempt.kind, sighting.is_proven, count);
-            self.charge_message(sighting, charge, findings);
-        }
-    }
-
-    /// Counts a rejected password.
-    pub(super) fn strike(
-        &mut self,
-        sighting: &Sighting<'_, '_>,
-        attempt: &Attempt,
-        strength: Strength,
-        findings: &mut Vec<Finding>,
-    ) {
-        let Sighting { path, seen, .. } = *sighting;
-        let sources = self.setting.policy.limits.account_sources;
-        let subject = Subject::of(path.source);
-        let is_protected = self.protected.has(path.source, path.victim, seen.now);
-        let place = (path, attempt.source_port);
-        if strength == Strength::Proven && self.accounts.rejected(attempt.account, subject, sources, seen.now)
-        {
-            let charge = self.charge_of(attempt, Rule::AccountUnderAttack, sighting);
-            let about = (NoteKind::AccountUnderAttack, attempt.account);
-            self.note(place, about, (&charge, seen), findings);
-        }
-        let is_partner = self.is_partner(path, seen.now);
-        let is_own = self.accounts.is_of(attempt.account, subject, seen.now);
-        let is_stranger = strength == Strength::Proven && !is_protected && !is_partner && !is_own;
-        let standing = SourceFacts {
-            is_protected: is_protected || is_partner,
-            is_account_attacked: self.accounts.is_under_attack(attempt.account, sources, seen.now),
-            is_account_in_use: self.accounts.is_in_use(attempt.account, seen.now),
-            is_connected: attempt.is_proven,
-            is_own,
-        };
-        let struck = Struck { source: path.source, account: attempt.account, strength };
-        let policy = &self.setting.policy;
-        let is_on = |rule| policy.is_on_for(rule, path.victim);
-        self.bad_registrations.aim_at(policy.systems.get(&path.victim));
-        let outcome = self.bad_registrations.strike(struck, (attempt.source_port, standing), is_on, seen.now);
-        self.has_suspect |= outcome.is_near;
-        if outcome.is_stale {
-            let charge = self.charge_of(attempt, Rule::SlowGuessing, sighting);
-            let about = (NoteKind::StaleCredential, attempt.account);
-            self.note(place, about, (&charge, seen), findings);
-        }
-        if let Some(triggered) = outcome.triggered {
-            let charge = self.charge_of(attempt, triggered.rule, sighting);
-            let most = if triggered.is_soft { Sanction::SoftBlock } else { charge.most };
-            let charge = Charge {
-                evidence: triggered.evidence,
-                count: triggered.count,
-                scope: triggered.scope,
-                failures: outcome.failures,
-                guesses_at_many: outcome.guesses_at_many,
-                most,
-                ..charge
-            };
-            self.charge(place, charge, seen, findings);
-        } else if is_stranger {
-            let account = (attempt, standing.is_account_in_use);
-            self.strangers_failed(sighting, account, outcome.failures, findings);
-        }
-    }
-
-    /// An unknown source was rejected. If more of them fail than usual, each has only one try.
-    fn strangers_failed(
-        &mut self,
-        sighting: &Sighting<'_, '_>,
-        (attempt, is_in_use): (&Attempt, bool),
-        failures: u32,
-        findings: &mut Vec<Finding>,
-    ) {
-        let Sighting { path, seen, .. } = *sighting;
-        let limit = self.setting.policy.limits.strangers;
-        let Level::Raised { sources, is_news } =
-            self.targets.failed(path.source, path.victim, limit, seen.now)
-        else {
-            return;
-        };
-        let place = (path, attempt.source_port);
-        if is_news {
-            let charge = self.charge_of(attempt, Rule::DistributedGuessing, sighting);
-            self.alarm(place, &Charge { count: sources, ..charge }, seen, findings);
-        }
-        let tries = if is_in_use { TRIES_OF_OWNERS } else { 1 };
-        if tries < failures && self.setting.policy.is_on_for(Rule::DistributedGuessing, path.victim) {
-            let charge = self.charge_of(attempt, Rule::DistributedGuessing, sighting);
-            let charge = Charge { evidence: Evidence::Proven, count: sources, failures, ..charge };
-            self.charge(place, charge, seen, findings);
-        }
-    }
-
-    /// A charge for an earlier attempt.
-    fn charge_of(&self, attempt: &Attempt, rule: Rule, sighting: &Sighting<'_, '_>) -> Charge {
-        Charge {
-            agent: self.agents.name(attempt.agent),
-            ..Charge::new(rule, attempt.kind, false, 1).quoting(sighting)
-        }
-    }
-
-    /// The nonce of credentials, if it can prove anything.
-    fn repeated_nonce(&self, sighting: &Sighting<'_, '_>, credentials: &Credentials<'_>) -> Option<Repeated> {
-        let Sighting { path, seen, .. } = *sighting;
-        let nonce = credentials.nonce.filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
-        Some(self.proofs.repeated(path.source, path.victim, nonce))
-    }
-
-    /// What a nonce proves.
-    fn state_of(&mut self, nonce: Option<Repeated>, now: Timestamp) -> CredentialState {
-        nonce.map_or(CredentialState::Unknown, |nonce| self.proofs.proves(nonce, now).into())
-    }
-
-    fn attempt<'a>(
-        &mut self,
-        sighting: &Sighting<'_, '_>,
-        (parties, kind): (&Parties<'_>, AttackKind),
-        first: Option<(&Credentials<'a>, Option<Repeated>)>,
-        others: impl Iterator<Item = Credentials<'a>>,
-    ) -> Attempt {
-        let Sighting { message, path, source_port, is_proven, seen } = *sighting;
-        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        let agent = self.agents.id(message.user_agents.first());
-        let mut fingerprint = self.key.hash(Purpose::Attempt);
-        let (mut credentials, mut state) = (Credentials::default(), CredentialState::Unknown);
-        if let Some((first, nonce)) = first {
-            fingerprint = with_credentials(fingerprint, first);
-            (credentials, state) = (*first, self.state_of(nonce, seen.now));
-        }
-        for other in others {
-            let shown = self.state_of(self.repeated_nonce(sighting, &other), seen.now);
-            // Invented credentials at the front must not hide the ones that the victim checks.
-            if state < shown {
-                (credentials, state) = (other, shown);
-            }
-            fingerprint = with_credentials(fingerprint, &other);
-        }
-        if credentials.response.is_none() {
-            fingerprint = fingerprint
-                .bytes(message.call_id().unwrap_or_default())
-                .number(message.cseq().map_or(0, |cseq| cseq.number));
-        }
-        Attempt {
-            kind,
-            credentials: state,
-            realm: if kind == AttackKind::Register {
-                0
-            } else {
-                self.realm(credentials.realm.unwrap_or_default())
-            },
-            account: self.account(parties, path, credentials.username.unwrap_or_default()),
-            nonce: if is_heard { 0 } else { self.realm(credentials.nonce.unwrap_or_default()) },
-            fingerprint: fingerprint.finish(),
-            source_port,
-            is_proven,
-            is_tunnelled: seen.is_tunnelled,
-            is_reused: credentials.nc.is_some_and(|count| 1 < count),
-            is_challenged: false,
-            caller: if kind == AttackKind::Invite && is_foreign(parties.asked) {
-                self.callers.id(credentials.username)
-            } else {
-                AgentId::default()
-            },
-            agent,
-        }
-    }
-
-    /// Hash of the account whose password is tried at this victim.
-    fn account(&self, parties: &Parties<'_>, path: Path, username: &[u8]) -> u64 {
-        let owner = parties.owner.map(|owner| owner.parts());
-        self.key
-            .hash(Purpose::Account)
-            .address(path.victim)
-            .bytes(owner.map_or(&[], |owner| owner.user))
-            .lower_case(owner.map_or(&[], |owner| owner.host))
-            .bytes(username)
-            .finish()
-    }
-
-    pub(super) fn realm(&self, realm: &[u8]) -> u64 {
-        self.key.hash(Purpose::Account).bytes(realm).finish()
     }
 
     /// A scanner's packet with the address of an exempt source: an attempt to get that address
@@ -588,16 +367,6 @@ impl Engine {
     }
 }
 
-/// Adds credentials to the fingerprint of an attempt. The response differs with everything it is
-/// computed from (RFC 7616, 3.4.1), so it identifies an attempt.
-fn with_credentials(fingerprint: Hash<Folded>, credentials: &Credentials<'_>) -> Hash<Folded> {
-    let Credentials { response, nonce, username, .. } = *credentials;
-    match response {
-        Some(response) => fingerprint.bytes(response),
-        None => fingerprint.bytes(nonce.unwrap_or_default()).bytes(username.unwrap_or_default()),
-    }
-}
-
 /// Whether a request starts something new outside a dialog.
 fn opens(message: &Message<'_>) -> bool {
     let is_in_call = message.to().is_some_and(|to| to.tag().is_some());
@@ -617,18 +386,18 @@ pub(super) fn is_within_rate(
 
 /// The users and tags of a request, read once.
 #[derive(Clone, Copy)]
-struct Parties<'a> {
+pub(super) struct Parties<'a> {
     /// The user in the Request-URI.
-    called: &'a [u8],
+    pub(super) called: &'a [u8],
     /// The user in To.
-    asked: &'a [u8],
+    pub(super) asked: &'a [u8],
     /// The victim's tag, within a dialog.
-    tag: Option<&'a [u8]>,
+    pub(super) tag: Option<&'a [u8]>,
     /// The user in From.
-    sender: &'a [u8],
+    pub(super) sender: &'a [u8],
     sender_tag: &'a [u8],
     /// The owner of the password that would be tried: To in a REGISTER, From in any other request.
-    owner: Option<NameAddr<'a>>,
+    pub(super) owner: Option<NameAddr<'a>>,
 }
 
 impl<'a> Parties<'a> {

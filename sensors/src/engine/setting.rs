@@ -48,7 +48,9 @@ pub(super) struct Setting {
     /// Sorted.
     canaries: Vec<Box<[u8]>>,
     /// Sorted.
-    partners: Vec<IpAddr>,
+    partners: Vec<(IpAddr, IpAddr)>,
+    /// Sorted.
+    pub(super) guests: Vec<[u8; 6]>,
     /// Sorted and disjoint: the gaps between virtual servers are many.
     decoys: Vec<IpNet>,
 }
@@ -60,9 +62,9 @@ impl Setting {
         let mut canaries: Vec<Box<[u8]>> =
             policy.canary_users.iter().map(|user| user.as_bytes().into()).collect();
         canaries.sort_unstable();
-        let mut partners: Vec<IpAddr> =
-            policy.partners.iter().map(|address| address.to_canonical()).collect();
+        let (mut partners, mut guests) = (policy.partners.clone(), policy.guests.clone());
         partners.sort_unstable();
+        guests.sort_unstable();
         let tcp: Vec<PortRange> =
             [&policy.sip_ports[..], &policy.sip_tcp_ports, &policy.websocket_ports].concat();
         let watched: Vec<PortRange> = [&tcp[..], &policy.tls_ports].concat();
@@ -78,6 +80,7 @@ impl Setting {
             never,
             canaries,
             partners,
+            guests,
             policy,
         }
     }
@@ -104,9 +107,9 @@ impl Setting {
         self.is_never(address) || has(&self.policy.protected, address)
     }
 
-    /// Whether the cluster's log lists this address as a business partner.
-    pub(super) fn is_partner(&self, address: IpAddr) -> bool {
-        self.partners.binary_search(&address).is_ok()
+    /// Whether the cluster's log lists this address as a business partner of the system.
+    pub(super) fn is_partner(&self, system: IpAddr, address: IpAddr) -> bool {
+        self.partners.binary_search(&(system, address)).is_ok()
     }
 
     /// Whether the victim's address or the user is a decoy.

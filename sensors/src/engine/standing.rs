@@ -1,15 +1,18 @@
 //! Mitigating circumstances of a charge. The source may be one of our own systems, a business
-//! partner, or an address that honest phones share. Its offences then cost less, or nothing.
+//! partner, or an address that honest phones share. Its offences then cost less. Wrong passwords
+//! have a budget instead, in [`crate::detect::bad_registrations`].
 
 use std::net::IpAddr;
 
-use log_format::event::{Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Text};
+use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
+use sip::Message;
 
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
-use crate::detect::Subject;
-use crate::detect::protected::Sharing;
+use crate::detect::bad_registrations::CROWD;
+use crate::detect::{Subject, walks};
+use crate::keyed::Purpose;
 use crate::observation::{Finding, Note};
 use crate::transaction::Path;
 
@@ -36,79 +39,158 @@ impl Engine {
             // The allowlist takes effect later: the verdict is recorded without a sanction.
             return Consequence::Verdict(charge.scope);
         }
-        if self.is_own_system(path.source) {
+        if self.is_from_inside(path) {
             return Consequence::Note(NoteKind::RuleObserved);
+        }
+        if charge.is_over_budget {
+            return Consequence::Verdict(charge.scope);
         }
         let may_hurt = charge.most > Sanction::Shape;
         if is_unproven && may_hurt && self.has_business(path, seen) {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
-        if self.is_partner(path, seen.now) && !charge.guesses_at_many {
+        if self.is_partner(path, seen.now) || self.is_carriers_call(path, charge, seen.now) {
             return Consequence::Note(NoteKind::RuleObserved);
         }
         if is_unproven && may_hurt && self.targets.is_flooded(path.victim, seen.now) {
             return Consequence::Nothing;
         }
         let neighbours = self.protected.neighbours((path.source, source_port), path.victim, seen.now);
-        match neighbours.against(charge.failures) {
-            Sharing::Port if may_hurt => Consequence::Note(NoteKind::RuleObserved),
-            Sharing::Address if charge.scope == Scope::Address && may_hurt => {
-                Consequence::Verdict(Scope::AddressPort(source_port))
-            }
-            Sharing::Nothing | Sharing::Address | Sharing::Port => Consequence::Verdict(charge.scope),
+        if may_hurt && neighbours.share_port {
+            Consequence::Note(NoteKind::RuleObserved)
+        } else if may_hurt && 1 < neighbours.accounts && charge.scope == Scope::Address {
+            Consequence::Verdict(Scope::AddressPort(source_port))
+        } else {
+            Consequence::Verdict(charge.scope)
         }
     }
 
-    /// Whether the source sends only OPTIONS, at a steady pace.
-    pub(super) fn is_monitoring(&mut self, source: IpAddr) -> bool {
-        self.setting.policy.limits.spares_monitoring
-            && self.sources.get(source).is_some_and(|source| source.is_monitoring())
-    }
-
-    /// Whether this is the address of one of our own telephone systems.
+    /// Whether this is the address of one of our own telephone systems, as far as the sensor knows.
     pub(super) fn is_own_system(&self, address: IpAddr) -> bool {
         self.setting.is_protected(address) || self.visibility.is_system(address)
     }
 
+    /// Whether it is configured as such, or serves several clients.
+    fn is_surely_ours(&self, address: IpAddr) -> bool {
+        self.setting.is_protected(address) || self.visibility.has_clients(address)
+    }
+
+    /// Whether the source is one of our systems. An attacker becomes a registrar when a server that
+    /// he rents registers with him, so that is not enough against a system that is surely ours.
+    pub(super) fn is_from_inside(&self, path: Path) -> bool {
+        self.is_surely_ours(path.source)
+            || (self.visibility.is_system(path.source) && !self.is_surely_ours(path.victim))
+    }
+
+    /// Whether a protected system asks an address that is not. That makes no system of the address.
+    pub(super) fn goes_outside(&self, path: Path) -> bool {
+        self.setting.is_protected(path.source) && !self.setting.is_protected(path.victim)
+    }
+
     /// Whether the victim has business with the source: it registers there, calls it, or sends it
-    /// OPTIONS.
+    /// OPTIONS. A registrar with few clients, which may be ours, counts as a partner too.
     pub(super) fn is_partner(&self, path: Path, now: Timestamp) -> bool {
         let (system, address) = (path.victim, path.source);
         // Counters hold only the /64 of an IPv6 address, which source and victim may share.
         let are_apart = Subject::of(system) != Subject::of(address);
-        let is_known =
-            || self.partners.has(system, address, now) || self.protected.knows(system, address, now);
+        let is_known = (are_apart && self.partners.has(system, address, now))
+            || self.setting.is_partner(system, address)
+            || self.visibility.is_system(address);
         // A system also calls its phones. Their registrations decide what they may do.
-        let is_phone = || self.protected.has(address, system, now);
-        (are_apart && is_known() || self.setting.is_partner(address)) && !is_phone()
+        is_known
+            && !self.protected.has(address, system, now)
+            && !self.setting.policy.no_partners.contains(&address)
+    }
+
+    /// Whether the charge is about calls from the network in which the victim registers.
+    fn is_carriers_call(&self, path: Path, charge: &Charge, now: Timestamp) -> bool {
+        charge.attack == AttackKind::Invite
+            && matches!(charge.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
+            && self.partners.has_beside(path.victim, path.source, now)
+            && !self.protected.has(path.source, path.victim, now)
+            && !self.setting.policy.no_partners.contains(&path.source)
     }
 
     /// Notes a request outside a dialog to an address that is not known as one of our systems. If a
     /// telephone system sent it, the receiver may become a partner. A new source may be such a
     /// system.
-    pub(super) fn note_partner(&mut self, (path, is_new): (Path, bool), seen: Seen) {
+    pub(super) fn note_partner(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind, is_new: bool) {
+        let Sighting { message, path, seen, .. } = *sighting;
         let may_be_system =
             is_new || self.visibility.has_responded(path.source) || self.setting.is_protected(path.source);
-        if may_be_system && !seen.is_tunnelled && !self.setting.is_protected(path.victim) {
-            self.partners.asked(path.source, path.victim, seen.now);
+        if may_be_system
+            && kind != AttackKind::Other
+            && !seen.is_tunnelled
+            && !self.setting.is_protected(path.victim)
+        {
+            self.partners.asked(path.source, path.victim, self.branch(message), seen.now);
         }
+    }
+
+    /// Notes a final response of an address that is not known as one of our systems.
+    pub(super) fn partner_answered(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        kind: AttackKind,
+        findings: &mut Vec<Finding>,
+    ) {
+        let Sighting { message, path, seen, .. } = *sighting;
+        let request = (self.branch(message), kind == AttackKind::Register);
+        if !seen.is_tunnelled && self.partners.answered((path.source, path.victim), request, seen.now) {
+            self.report_partner(sighting, findings);
+        }
+    }
+
+    fn branch(&self, message: &Message<'_>) -> u32 {
+        self.key.hash(Purpose::Branch).bytes(message.branch().unwrap_or_default()).finish() as u32
+    }
+
+    /// Counts a user that does not exist for a source whose refused requests are excused one by
+    /// one.
+    #[cold]
+    pub(super) fn walk(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        (kind, user): (AttackKind, u32),
+        findings: &mut Vec<Finding>,
+    ) {
+        let Sighting { path, source_port, is_proven, seen, .. } = *sighting;
+        let Some(walked) = self.walks.refused((path.source, source_port), path.victim, user, seen.now) else {
+            return;
+        };
+        let neighbours = self.protected.neighbours((path.source, source_port), path.victim, seen.now);
+        let mut charge = Charge::new(Rule::Enumeration, kind, is_proven, walks::USERS);
+        let is_crowd = CROWD <= neighbours.accounts;
+        if walked.keeps_port && !(is_crowd && neighbours.share_port) {
+            charge.scope = Scope::AddressPort(source_port);
+        } else if is_crowd || (!is_proven && self.has_business(path, seen)) {
+            charge.most = Sanction::Observe;
+        }
+        let charge = Charge { is_over_budget: true, ..charge.quoting(sighting) };
+        self.charge((path, source_port), charge, seen, findings);
     }
 
     /// Reports a new business partner to the cluster and exempts it from country blocks.
     #[cold]
-    pub(super) fn report_partner(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
+    fn report_partner(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
         let Sighting { message, path, seen, .. } = *sighting;
-        if self.is_own_system(path.victim) {
+        if self.is_own_system(path.victim) || self.setting.policy.no_partners.contains(&path.victim) {
             return;
         }
         self.protected.report_address(path.victim);
         // A system also sends OPTIONS to its phones. They are known by their registrations.
         let is_phone = self.protected.has(path.victim, path.source, seen.now);
-        if is_phone || !self.is_own_system(path.source) {
+        let is_guest = self.outbound.has(path.source, path.victim, seen.now);
+        if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }
         self.partners.reported(path.source, path.victim, seen.now);
-        if !self.reports.note(Subject::of(path.victim), 0, NoteKind::BusinessPartner as u8, seen.now) {
+        if !self.reports.note(
+            Subject::of(path.victim),
+            Subject::of(path.source).number(),
+            NoteKind::BusinessPartner as u8,
+            seen.now,
+        ) {
             return;
         }
         self.statistics.notes += 1;
@@ -152,10 +234,13 @@ impl Engine {
     pub(super) fn new_source(
         &mut self,
         sighting: &Sighting<'_, '_>,
-        attack: log_format::event::AttackKind,
+        attack: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
         let Sighting { path, seen, .. } = *sighting;
+        if !self.setting.policy.is_on_for(Rule::Flood, path.victim) {
+            return;
+        }
         let limit = self.setting.policy.limits.flood;
         if let Some(count) = self.targets.new_source(path.victim, limit, seen.now) {
             let charge = Charge::new(Rule::Flood, attack, false, count).quoting(sighting);

@@ -7,7 +7,7 @@ use crate::table::Fill;
 impl Engine {
     /// Fill level of each table by name. The unit is bytes where the name says so.
     pub fn tables(&self) -> Vec<(&'static str, Fill)> {
-        let [proven, unproven, deltas] = self.bad_registrations.fill();
+        let [proven, unproven, known, deltas] = self.bad_registrations.fill();
         let [half_open, unsettled, settled, unsettled_bytes, settled_bytes] = self.streams.fill();
         let [fragments, fragment_bytes] = self.fragments.fill();
         let [one_way_accounts, one_way_calls] = self.one_way.fill();
@@ -20,6 +20,7 @@ impl Engine {
             ("nonces", self.proofs.fill()),
             ("strikes-proven", proven),
             ("strikes-unproven", unproven),
+            ("strikes-with-standing", known),
             ("strikes-unreported", deltas),
             ("accounts", self.accounts.fill()),
             ("protected", self.protected.fill()),
@@ -29,6 +30,9 @@ impl Engine {
             ("failing-networks", networks),
             ("far-callers", self.fraud.fill()),
             ("prefix-walks", self.prefix_walk.fill()),
+            ("user-walks", self.walks.fill()),
+            ("guests-outbound", self.outbound.fill()),
+            ("waiting-charges", self.waiting.fill()),
             ("tftp", self.tftp.fill()),
             ("dns", self.dns.fill()),
             ("one-way-accounts", one_way_accounts),

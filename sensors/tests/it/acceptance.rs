@@ -44,8 +44,7 @@ fn case_1_of_a_hundred_phones_behind_one_address_only_the_stale_one_is_blocked()
     assert_eq!(noted, [b"1000@pbx.example.net"], "reported once, with the phone's number");
     wire.wait(Duration::from_secs(5));
     let now = wire.now;
-    let reported: u32 =
-        wire.engine.drain_strikes(now).iter().map(|delta| delta.proven + delta.unproven).sum();
+    let reported: u32 = wire.strikes(now).iter().map(|delta| delta.proven + delta.unproven).sum();
     assert_eq!(reported, 0, "the cluster must not add up what this host excuses");
 }
 

@@ -619,7 +619,7 @@ fn a_registrar_that_fails_to_register_elsewhere_is_only_noted() {
     assert_eq!(reported(&wire), []);
     let rules: Vec<_> = wire.notes.iter().filter_map(|note| note.observed.rule).collect();
     assert_eq!(rules, [Rule::BadRegistrations]);
-    assert!(wire.engine.drain_strikes(wire.now).is_empty(), "the cluster gets no strikes either");
+    assert!(wire.strikes(wire.now).is_empty(), "the cluster gets no strikes either");
 }
 
 #[test]

@@ -204,6 +204,10 @@ fn foreign_calls_with_credentials_may_fail() {
     for status in [403, 404, 484, 486, 503] {
         let mut wire = wire();
         let caller = phone([203, 0, 113, 9], 5060, "200");
+        // Some servers refuse a wrong password with 403, too.
+        if status == 403 {
+            wire.try_to_register(&caller, PASSWORD, Registrar::Checks);
+        }
         for call in 0..20 {
             signed_call(&mut wire, &caller, &format!("00442079460{call:03}"), status);
         }

@@ -6,6 +6,8 @@
 #[cfg(test)]
 mod acceptance;
 #[cfg(test)]
+mod budgets;
+#[cfg(test)]
 mod captures;
 #[cfg(test)]
 mod catalogue;
@@ -18,7 +20,11 @@ mod corpus;
 #[cfg(test)]
 mod coverage;
 #[cfg(test)]
+mod crowds;
+#[cfg(test)]
 mod evasion;
+#[cfg(test)]
+mod forgeries;
 #[cfg(test)]
 mod generator;
 #[cfg(test)]
@@ -29,6 +35,8 @@ mod long_messages;
 mod not_run;
 #[cfg(test)]
 mod pipe;
+#[cfg(test)]
+mod pjsip;
 #[cfg(test)]
 mod playback;
 #[cfg(test)]

@@ -38,7 +38,7 @@ fn an_office_behind_one_address_is_never_blocked_and_leaves_no_strikes() {
     assert_eq!(wire.engine.statistics().strikes, 0);
     assert_eq!(wire.engine.statistics().sip_messages, 10 * 100 * 4);
     let now = wire.now;
-    assert_eq!(wire.engine.drain_strikes(now), []);
+    assert_eq!(wire.strikes(now), []);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn an_office_that_answers_with_old_nonces_first_is_not_blocked() {
     assert_eq!(wire.engine.striking_sources(), 0);
     wire.wait(Duration::from_secs(5));
     let now = wire.now;
-    assert_eq!(wire.engine.drain_strikes(now), []);
+    assert_eq!(wire.strikes(now), []);
 }
 
 #[test]
@@ -100,12 +100,12 @@ fn strikes_below_the_limit_are_sent_to_the_cluster_too() {
     guess(&mut wire, 9, Registrar::Checks);
     wire.wait(Duration::from_secs(2));
     let now = wire.now;
-    let deltas = wire.engine.drain_strikes(now);
+    let deltas = wire.strikes(now);
     assert_eq!(
         deltas.iter().map(|delta| (delta.source, delta.proven, delta.unproven)).collect::<Vec<_>>(),
         [(IpAddr::from(ATTACKER), 9, 0)]
     );
-    assert_eq!(wire.engine.drain_strikes(now), []);
+    assert_eq!(wire.strikes(now), []);
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn invented_nonces_prove_no_address() {
     assert_eq!(wire.verdicts[0].observed.evidence, Evidence::Unproven);
     assert_eq!(wire.verdicts[0].observed.sanction, Sanction::SoftBlock);
     assert_eq!(wire.verdicts[0].seconds, 300);
-    assert_eq!(wire.verdicts[0].observed.count, 20);
+    assert_eq!(wire.verdicts[0].observed.count, 10);
 }
 
 #[test]
@@ -241,6 +241,7 @@ fn a_guessed_password_does_not_clear_the_guesses_at_other_accounts() {
     wire.try_to_register(&phone(ATTACKER, 5060, "own"), PASSWORD, Registrar::Checks);
     assert_eq!(wire.verdicts, []);
     wire.try_to_register(&phone(ATTACKER, 5060, "victim9"), "wrong", Registrar::Checks);
+    wire.idle(Duration::from_secs(3));
     assert_eq!(wire.verdicts.len(), 1);
 }
 

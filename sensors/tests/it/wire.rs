@@ -3,9 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
+use log_format::event::StrikeDelta;
 use log_format::time::Timestamp;
 use sensors::hep::{self, Report, Transport};
-use sensors::{Engine, Finding, Frame, LinkType, Note, Policy, Verdict};
+use sensors::{Duplicates, Engine, Finding, Frame, LinkType, Note, Policy, Verdict};
 use sip::builder::{Request, Response};
 use sip::digest::{self, Answer};
 use sip::{Challenge, Message};
@@ -99,6 +100,11 @@ impl Wire {
         let mut findings = Vec::new();
         self.engine.idle(self.now, &mut findings);
         self.take(findings);
+    }
+
+    /// The strikes that the cluster is sent at this time.
+    pub(crate) fn strikes(&mut self, now: Timestamp) -> Vec<StrikeDelta> {
+        Duplicates::new([9; 16]).sum(0, &self.engine.drain_strikes(now), now)
     }
 
     /// Ends the recording.

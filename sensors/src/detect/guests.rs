@@ -1,0 +1,89 @@
+//! Requests that guests of a watched bridge send to the outside, such as registrations at their
+//! carriers. They are no attacks on this host's systems, whatever the answers are.
+//!
+//! A guest is known by its MAC address. It can write any source address, so this holds for the pair
+//! of source and destination only, and never at one of our own systems.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+
+use crate::frame::{Frame, LinkType};
+use crate::keyed::Key;
+use crate::table::{Fill, Table};
+
+/// How long after a request its responses may come: a phone may ring for three minutes.
+const LASTS: Duration = Duration::from_secs(200);
+/// Maximum number of pairs. A guest asks its carriers and each of its phones.
+const CAPACITY: usize = 16_384;
+
+pub(crate) struct Outbound {
+    pairs: Table<(IpAddr, IpAddr), Timestamp>,
+}
+
+impl Outbound {
+    pub(crate) fn new(key: Key) -> Self {
+        Self { pairs: Table::new(CAPACITY, key) }
+    }
+
+    pub(crate) fn note(&mut self, guest: IpAddr, destination: IpAddr, now: Timestamp) {
+        if let Some(at) = self.pairs.entry((guest, destination)) {
+            *at = now;
+        }
+    }
+
+    /// Whether a guest has lately sent a request from this address to that one.
+    #[inline]
+    pub(crate) fn has(&self, guest: IpAddr, destination: IpAddr, now: Timestamp) -> bool {
+        self.pairs.len() != 0
+            && self.pairs.get(&(guest, destination)).is_some_and(|at| now.since(*at) < LASTS)
+    }
+
+    /// Fill level.
+    pub(crate) fn fill(&self) -> Fill {
+        self.pairs.fill()
+    }
+}
+
+/// Whether the frame goes from one of these guests, which are sorted, to another machine. A guest
+/// that is a router passes on the packets of others: they have lost some of their usual hops.
+#[inline(never)]
+pub(crate) fn leaves(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
+    let is_guest = |address: &[u8]| guests.binary_search_by(|guest| guest.as_slice().cmp(address)).is_ok();
+    let Some((addresses, rest)) = frame.bytes.split_at_checked(12) else { return false };
+    let (to, from) = addresses.split_at(6);
+    let rest = if let [0x81, 0, _, _, tagged @ ..] = rest { tagged } else { rest };
+    let hops = match rest {
+        [0x08, 0, packet @ ..] => packet.get(8),
+        [0x86, 0xdd, packet @ ..] => packet.get(7),
+        _ => None,
+    };
+    frame.link == LinkType::Ethernet
+        && matches!(hops, Some(64 | 128 | 255))
+        && is_guest(from)
+        && !is_guest(to)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_guests_own_packets_to_other_machines_leave() {
+        let leaves_with = |(from, to): (u8, u8), tag: &[u8], hops: u8| {
+            let bytes = [&[to; 6][..], &[from; 6], tag, &[8, 0, 0x45, 0, 0, 0, 0, 0, 0, 0, hops]].concat();
+            let frame = Frame {
+                at: Timestamp::ZERO,
+                link: LinkType::Ethernet,
+                bytes: &bytes,
+                original_length: 0,
+                number: 1,
+            };
+            leaves(&frame, &[[2; 6], [4; 6]])
+        };
+        assert!(leaves_with((2, 9), &[], 64) && leaves_with((4, 9), &[0x81, 0, 0, 7], 128));
+        assert!(!leaves_with((2, 9), &[], 63), "the guest is a router");
+        assert!(!leaves_with((9, 2), &[], 64) && !leaves_with((2, 4), &[], 64));
+    }
+}

@@ -1,0 +1,77 @@
+//! Tells monitoring from scanning. Monitoring asks the same few systems again, slowly, and most of
+//! them answer. A scan asks ever new addresses, or several times a second.
+
+/// Seconds within which monitoring asks the same system again.
+pub(crate) const COMES_BACK: u32 = 600;
+/// Requests that monitoring may send at once, beyond one a second.
+const AT_ONCE: u32 = 16;
+/// Different addresses from which on a source that has not come back is scanning. About 40 set so
+/// many of 64 bits.
+const MANY: u32 = 30;
+/// Silent addresses that make a scan if they are the majority: asked at once, or slowly.
+const SILENT: (usize, usize) = (3, 6);
+/// Seconds between the checks of a trunk at most.
+const STEADY_GAP: u32 = 300;
+
+/// The requests of a source that may be monitoring: OPTIONS, and REGISTER without credentials.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Probes {
+    /// A bit for each address, by its hash.
+    addresses: [u32; 2],
+    /// In seconds.
+    first: u32,
+    last: u32,
+    count: u16,
+}
+
+/// Whether a source is monitoring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Monitoring {
+    No,
+    /// If it comes back.
+    Perhaps,
+    Yes,
+}
+
+impl Probes {
+    /// Notes a request to the address with this hash.
+    pub(super) fn note(&mut self, address: u32, now: u32) {
+        if self.count == 0 {
+            self.first = now;
+        }
+        if let Some(word) = self.addresses.get_mut(address as usize / 32 % 2) {
+            *word |= 1 << (address % 32);
+        }
+        (self.last, self.count) = (now, self.count.saturating_add(1));
+    }
+
+    /// Judges the requests. Of the last `asked` addresses, `silent` have never responded.
+    pub(super) fn judge(&self, (asked, silent): (usize, usize), are_options: bool) -> Monitoring {
+        let (count, lasts) = (u32::from(self.count), self.last.saturating_sub(self.first));
+        let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
+        let is_slow = self.are_slow();
+        let is_in_vain = asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
+        if count == 0 || lasts + AT_ONCE < count || is_in_vain {
+            Monitoring::No
+        } else if 2 * addresses <= count {
+            Monitoring::Yes
+        } else if MANY <= addresses || COMES_BACK <= lasts {
+            Monitoring::No
+        } else if is_slow && are_options {
+            Monitoring::Yes
+        } else {
+            Monitoring::Perhaps
+        }
+    }
+
+    /// Whether there was at most one request a second.
+    pub(super) fn are_slow(&self) -> bool {
+        u32::from(self.count) <= self.last.saturating_sub(self.first) + 1
+    }
+
+    /// Whether the requests have come regularly for ten minutes, as the checks of a trunk do.
+    pub(super) fn are_steady(&self) -> bool {
+        let (count, lasts) = (u32::from(self.count), self.last.saturating_sub(self.first));
+        COMES_BACK <= lasts && (lasts / STEADY_GAP..=lasts).contains(&count)
+    }
+}

@@ -1,0 +1,126 @@
+//! Counts once what several sensors of a host have seen: a message on a card and on its bridge,
+//! before and after its address is translated, and again in a telephone system's report.
+
+use std::collections::BTreeMap;
+use std::hash::BuildHasher;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{Rule, StrikeDelta, StrikesCounted};
+use log_format::time::Timestamp;
+
+use crate::detect::Strength;
+use crate::detect::deltas::Rejection;
+use crate::keyed::{Hashed, Key};
+use crate::observation::Finding;
+use crate::table::Table;
+
+/// How far apart two sensors report the same thing at most.
+const APART: Duration = Duration::from_secs(10);
+/// Maximum number of reports held: those of two seconds, when all strikes of a sensor wait.
+const CAPACITY: usize = 32_768;
+
+/// What the sensors of one host have reported lately. They are told apart by a number.
+pub struct Duplicates {
+    key: Key,
+    /// The sensor that was first, and when.
+    reported: Table<u64, (usize, Timestamp), Hashed>,
+}
+
+impl Duplicates {
+    /// `secret` keys the hashes.
+    pub fn new(secret: [u8; 16]) -> Self {
+        Self { key: Key::new(secret), reported: Table::new(CAPACITY, Hashed) }
+    }
+
+    /// Whether no other sensor has just reported this finding.
+    pub fn is_new(&mut self, sensor: usize, finding: &Finding, now: Timestamp) -> bool {
+        let hash = match finding {
+            Finding::Attack(verdict) => {
+                let seen = &verdict.observed;
+                self.key.hash_one((seen.source, seen.rule, seen.scope, seen.evidence, seen.sanction))
+            }
+            Finding::Note(note) => {
+                let seen = &note.observed;
+                self.key.hash_one((seen.source, seen.victim, seen.kind, seen.rule, seen.account.as_bytes()))
+            }
+        };
+        self.is_first(sensor, hash, now)
+    }
+
+    /// Sums the rejections that no other sensor has reported, ordered by source. If there are more
+    /// sources than one event holds, the proven ones come first. Two weak strikes make one.
+    pub fn sum(&mut self, sensor: usize, rejections: &[Rejection], now: Timestamp) -> Vec<StrikeDelta> {
+        let mut sums: BTreeMap<IpAddr, (u32, u32)> = BTreeMap::new();
+        for Rejection { source, message, strength } in rejections {
+            if self.is_first(sensor, self.key.hash_one((source, message)), now) {
+                let (proven, halves) = sums.entry(*source).or_default();
+                match strength {
+                    Strength::Proven => *proven += 1,
+                    Strength::Unproven => *halves += 2,
+                    Strength::Weak => *halves += 1,
+                }
+            }
+        }
+        let rule = Rule::BadRegistrations;
+        let mut deltas: Vec<StrikeDelta> = sums
+            .into_iter()
+            .map(|(source, (proven, halves))| StrikeDelta { source, rule, proven, unproven: halves / 2 })
+            .filter(|delta| delta.proven + delta.unproven > 0)
+            .collect();
+        if deltas.len() > StrikesCounted::MAX_DELTAS {
+            deltas.sort_by_key(|delta| std::cmp::Reverse((delta.proven, delta.unproven)));
+            deltas.truncate(StrikesCounted::MAX_DELTAS);
+            deltas.sort();
+        }
+        deltas
+    }
+
+    fn is_first(&mut self, sensor: usize, hash: u64, now: Timestamp) -> bool {
+        let known = self.reported.get(&hash);
+        if known.is_some_and(|(first, at)| *first != sensor && now.since(*at) < APART) {
+            return false;
+        }
+        self.reported.insert(hash, (sensor, now));
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    fn rejection(source: u32, message: u32, strength: Strength) -> Rejection {
+        Rejection { source: Ipv4Addr::from_bits(source).into(), message, strength }
+    }
+
+    #[test]
+    fn a_message_counts_once_whichever_sensors_saw_it() {
+        use Strength::{Proven, Unproven, Weak};
+        let mut duplicates = Duplicates::new([1; 16]);
+        let mut sum = |sensor, messages: &[(u32, Strength)], second| {
+            let seen: Vec<_> = messages.iter().map(|(message, kind)| rejection(1, *message, *kind)).collect();
+            let sums = duplicates.sum(sensor, &seen, Timestamp::from_seconds(second));
+            sums.first().map(|delta| (delta.proven, delta.unproven))
+        };
+        assert_eq!(
+            sum(0, &[(1, Proven), (1, Proven), (2, Unproven), (3, Weak), (4, Weak)], 10),
+            Some((2, 2))
+        );
+        assert_eq!(sum(1, &[(1, Proven), (2, Proven), (5, Proven)], 11), Some((1, 0)));
+        assert_eq!(sum(0, &[(5, Proven)], 12), None);
+        assert_eq!(sum(0, &[(5, Proven)], 30), Some((1, 0)), "this is a later message");
+    }
+
+    #[test]
+    fn proven_sources_come_first_when_there_are_too_many() {
+        let strength = |number| if number % 5 == 4 { Strength::Proven } else { Strength::Unproven };
+        let seen: Vec<Rejection> = (0..2_000).map(|number| rejection(number, 1, strength(number))).collect();
+        let sums = Duplicates::new([1; 16]).sum(0, &seen, Timestamp::from_seconds(10));
+        assert_eq!(sums.len(), StrikesCounted::MAX_DELTAS);
+        assert_eq!(sums.iter().filter(|delta| delta.proven == 1).count(), 400);
+        assert!(sums.is_sorted());
+    }
+}

@@ -1,0 +1,240 @@
+//! Requests with credentials: which account they try, and what their nonce proves.
+
+use log_format::event::{AttackKind, Rule};
+use log_format::time::Timestamp;
+use sip::{Credentials, Message};
+
+use super::answer::FOREIGN_CALL;
+use super::charge::Charge;
+use super::request::Parties;
+use super::{Engine, Sighting};
+use crate::detect::agents::AgentId;
+use crate::detect::one_way::Sent;
+use crate::detect::prefix_walk::is_foreign;
+use crate::detect::sources::{Callee, Count};
+use crate::detect::{Attempt, Cover, CredentialState, Doubt, Name, Realms, Strength};
+use crate::keyed::{Folded, Hash, Purpose};
+use crate::observation::Finding;
+use crate::proof::Repeated;
+use crate::transaction::Path;
+
+impl Engine {
+    /// A request with credentials, to be judged by its response.
+    pub(super) fn credentials(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        parties: &Parties<'_>,
+        attempt: Attempt,
+        findings: &mut Vec<Finding>,
+    ) {
+        let Sighting { path, seen, .. } = *sighting;
+        self.protected.prefetch(path.source, path.victim);
+        let Callee { user, victim, port: _ } = self.callee(sighting, parties.asked);
+        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
+        if let Some(source) = self.sources.get(path.source) {
+            // Invented credentials do not count as business. They can be recognised only where
+            // responses are seen.
+            let has_business = !is_heard || attempt.credentials != CredentialState::Unknown;
+            source.sign();
+            source.answer_challenge(user, has_business.then_some(victim));
+            let is_echo = attempt.credentials == CredentialState::Echoed;
+            if is_echo && !std::mem::replace(&mut source.has_proved, true) {
+                self.targets.proved(path.victim, self.setting.policy.limits.flood, seen.now);
+            }
+            if !attempt.caller.is_none() {
+                source.forgive(FOREIGN_CALL);
+            }
+        }
+        if is_heard && attempt.credentials == CredentialState::Unknown {
+            let limits = &self.setting.policy.limits;
+            let source = self.sources.enter(path.source, seen.now);
+            let needs_check = source.is_some_and(|source| {
+                source.approach(victim, limits, seen.now);
+                source.needs_check(limits)
+            });
+            if needs_check {
+                self.schedule_check(sighting, attempt.kind);
+            }
+        }
+        if self.await_response(sighting, &attempt, findings)
+            && attempt.kind == AttackKind::Register
+            && !is_heard
+        {
+            self.request_only(sighting, &attempt, findings);
+        }
+    }
+
+    /// Keeps an attempt for its response. Returns false for a retransmission.
+    #[inline]
+    pub(super) fn await_response(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        attempt: &Attempt,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
+        let Sighting { message, path, seen, .. } = *sighting;
+        let is_new = self.transactions.asked(path, message, *attempt, seen.now);
+        // Where no success is seen, nothing could take the strike back. An ACK has no response.
+        if is_new
+            && attempt.cover == Cover::OddVia
+            && self.visibility.has_responded(path.victim)
+            && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
+        {
+            self.strike(sighting, attempt, (attempt.strength(), Doubt::None), findings);
+        }
+        is_new
+    }
+
+    /// Credentials for a victim whose responses are not seen.
+    #[cold]
+    fn request_only(&mut self, sighting: &Sighting<'_, '_>, attempt: &Attempt, findings: &mut Vec<Finding>) {
+        let Sighting { path, seen, .. } = *sighting;
+        match self.one_way.sent(path.source, attempt.account, attempt.nonce.into(), seen.now) {
+            Sent::Once => return,
+            Sent::Again => {}
+            Sent::Rejected => self.strike(sighting, attempt, (Strength::Weak, Doubt::None), findings),
+        }
+        let limit = self.setting.policy.limits.volume;
+        let source = self.sources.enter(path.source, seen.now);
+        let count = source.and_then(|source| source.offend(Count::Unanswered, 1, limit, seen.now));
+        if let Some(count) = count {
+            let charge = Charge::new(Rule::Volume, attempt.kind, sighting.is_proven, count);
+            self.charge_message(sighting, charge, findings);
+        }
+    }
+
+    /// The nonce of credentials, if it can prove anything.
+    pub(super) fn repeated_nonce(
+        &self,
+        sighting: &Sighting<'_, '_>,
+        credentials: &Credentials<'_>,
+    ) -> Option<Repeated> {
+        let Sighting { path, seen, .. } = *sighting;
+        let nonce = credentials.nonce.filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
+        Some(self.proofs.repeated(path.source, path.victim, nonce))
+    }
+
+    /// What a nonce proves.
+    fn state_of(&mut self, nonce: Option<Repeated>, now: Timestamp) -> CredentialState {
+        nonce.map_or(CredentialState::Unknown, |nonce| self.proofs.proves(nonce, now).into())
+    }
+
+    pub(super) fn attempt<'a>(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        (parties, kind): (&Parties<'_>, AttackKind),
+        first: Option<(&Credentials<'a>, Option<Repeated>)>,
+        others: impl Iterator<Item = Credentials<'a>>,
+    ) -> Attempt {
+        let Sighting { message, path, source_port, is_proven, seen } = *sighting;
+        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
+        let agent = self.agents.id(message.user_agents.first());
+        let mut fingerprint = self.key.hash(Purpose::Attempt);
+        let (mut credentials, mut state) = (Credentials::default(), CredentialState::Unknown);
+        if let Some((first, nonce)) = first {
+            fingerprint = with_credentials(fingerprint, first);
+            (credentials, state) = (*first, self.state_of(nonce, seen.now));
+        }
+        let username = credentials.username.unwrap_or_default();
+        let first_realm = self.realm(credentials.realm.unwrap_or_default());
+        let owner = parties.owner.map(|owner| owner.parts()).unwrap_or_default();
+        let account = self.key.hash(Purpose::Account).address(path.victim).bytes(owner.user);
+        let mut account = account.lower_case(owner.host).bytes(username);
+        let login = (self.key.hash(Purpose::Name).number(first_realm).bytes(username).finish() as u16).max(1);
+        let mut name = Name { user: self.name(username), owner: self.name(owner.user), login };
+        let (mut realms, mut is_reused) =
+            (Realms::of(first_realm), credentials.nc.is_some_and(|count| 1 < count));
+        for other in others {
+            let shown = self.state_of(self.repeated_nonce(sighting, &other), seen.now);
+            let realm = self.realm(other.realm.unwrap_or_default());
+            // It is unknown which of several names the victim checks, so together they are another
+            // account: the success of one must not clear the guesses at the other.
+            if other.username.unwrap_or_default() != username {
+                account = account.number(first_realm).number(realm).bytes(other.username.unwrap_or_default());
+                name.user = 0;
+            }
+            // Invented credentials at the front must not hide the ones that the victim checks.
+            if state < shown {
+                (credentials, state) = (other, shown);
+            }
+            name.login = 0;
+            is_reused |= other.nc.is_some_and(|count| 1 < count);
+            (fingerprint, realms) = (with_credentials(fingerprint, &other), realms.and(realm));
+        }
+        if credentials.response.is_none_or(<[u8]>::is_empty) {
+            fingerprint = fingerprint
+                .bytes(message.call_id().unwrap_or_default())
+                .number(message.cseq().map_or(0, |cseq| cseq.number));
+        }
+        let is_registration = kind == AttackKind::Register;
+        let mut users = self.key.hash(Purpose::User).bytes(parties.sender).bytes(parties.asked);
+        if !is_registration {
+            let method = message.method().unwrap_or_default();
+            users = users.bytes(parties.called).bytes(method).number(parties.tag.is_some().into());
+        }
+        Attempt {
+            kind,
+            credentials: state,
+            realms,
+            account: account.finish(),
+            name,
+            users: users.finish() as u32,
+            nonce: if is_heard { 0 } else { self.nonce(credentials.nonce.unwrap_or_default()) },
+            fingerprint: fingerprint.finish(),
+            source_port,
+            is_proven,
+            is_tunnelled: seen.is_tunnelled,
+            is_reused,
+            is_challenged: !is_registration && self.proofs.is_marked(self.challenge_of(message, path, kind)),
+            cover: if message.has_odd_via() { Cover::OddVia } else { Cover::None },
+            caller: if kind == AttackKind::Invite && is_foreign(parties.asked) {
+                self.callers.id(credentials.username)
+            } else {
+                AgentId::default()
+            },
+            agent,
+        }
+    }
+
+    /// Hash of the fact that the victim challenges such requests of this sender. Servers tell by
+    /// From and To whether they want a password.
+    pub(super) fn challenge_of(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
+        let from = message.from().map(|from| from.parts()).unwrap_or_default();
+        let hash = self.key.hash(Purpose::Challenged).address(path.source).address(path.victim);
+        let method = message.cseq().filter(|_| kind == AttackKind::Other).map(|cseq| cseq.method);
+        let hash = hash.bytes(message.to().map(|to| to.user()).unwrap_or_default());
+        hash.number(kind as u32).bytes(method.unwrap_or_default()).bytes(from.user).bytes(from.host).finish()
+    }
+
+    /// Hash of a realm. Servers ignore its case.
+    pub(super) fn realm(&self, realm: &[u8]) -> u32 {
+        self.key.hash(Purpose::Account).lower_case(realm).finish() as u32
+    }
+
+    fn nonce(&self, nonce: &[u8]) -> u32 {
+        self.key.hash(Purpose::Nonce).bytes(nonce).finish() as u32
+    }
+
+    /// Hash of a user name without what servers may ignore: case, a domain, blanks and escapes.
+    #[inline]
+    pub(super) fn name(&self, name: &[u8]) -> u32 {
+        let hash = self.key.hash(Purpose::Name);
+        let hash = if name.iter().all(u8::is_ascii_alphanumeric) {
+            hash.lower_case(name)
+        } else {
+            let user = name.iter().copied().take_while(|byte| *byte != b'@');
+            hash.lower_case(&user.filter(u8::is_ascii_alphanumeric).collect::<Vec<u8>>())
+        };
+        (hash.finish() as u32).max(1)
+    }
+}
+
+/// Adds credentials to the fingerprint of an attempt. The response differs with everything it is
+/// computed from (RFC 7616, 3.4.1), so it identifies an attempt.
+fn with_credentials(fingerprint: Hash<Folded>, credentials: &Credentials<'_>) -> Hash<Folded> {
+    let Credentials { response, nonce, username, .. } = *credentials;
+    match response {
+        Some(response) => fingerprint.bytes(response),
+        None => fingerprint.bytes(nonce.unwrap_or_default()).bytes(username.unwrap_or_default()),
+    }
+}

@@ -1,0 +1,112 @@
+//! What the engine tells its host between frames, and the standing that it is told in return.
+
+use std::net::{IpAddr, SocketAddr};
+
+use log_format::event::{Rule, Standing};
+use log_format::time::Timestamp;
+
+use super::Engine;
+use crate::detect::deltas::Rejection;
+use crate::policy::Mode;
+use crate::statistics::Statistics;
+use crate::transaction::Path;
+
+/// Maximum number of telephone systems that [`Engine::systems`] returns.
+const MAX_SYSTEMS: usize = 256;
+
+impl Engine {
+    /// The protected systems that are flooded by sources with unproven addresses.
+    pub fn flooded(&mut self, at: Timestamp) -> Vec<IpAddr> {
+        let now = self.timeline.at(at);
+        let is_enforced =
+            |system: &IpAddr| self.setting.policy.mode_for(Rule::Flood, *system) == Mode::Enforce;
+        self.targets.flooded(now).filter(is_enforced).collect()
+    }
+
+    /// Telephone systems that answer many clients, with the port they answer from. Protected
+    /// systems come first.
+    pub fn systems(&self, at: Timestamp) -> Vec<SocketAddr> {
+        let now = self.timeline.clone().at(at);
+        let mut systems: Vec<SocketAddr> = self.visibility.systems(now).map(SocketAddr::from).collect();
+        systems.sort_unstable_by_key(|system| (!self.setting.is_protected(system.ip()), *system));
+        systems.truncate(MAX_SYSTEMS);
+        systems
+    }
+
+    /// Sources with a success since the last call, such as a good registration, and new business
+    /// partners. Each one is returned about once an hour.
+    pub fn drain_registered(&mut self) -> Vec<IpAddr> {
+        self.protected.drain()
+    }
+
+    /// New strikes since the last call that count towards the sum of all hosts. That sum blocks a
+    /// whole address, so those of a source that has gained standing meanwhile are left out.
+    pub fn drain_strikes(&mut self, at: Timestamp) -> Vec<Rejection> {
+        let now = self.timeline.at(at);
+        let counts = |engine: &Self, source, victim| {
+            let path = Path { source, victim, victim_port: 0 };
+            !engine.is_excused(path)
+                && !engine.protected.knows(source, victim, now)
+                && !engine.is_partner(path, now)
+        };
+        let strikes = self.bad_registrations.drain(now).into_iter();
+        strikes
+            .filter(|(strike, victim)| counts(self, strike.source, *victim))
+            .map(|(strike, _)| strike)
+            .collect()
+    }
+
+    /// Standings that have grown since the last call, and others twice a day.
+    pub fn drain_standing(&mut self, at: Timestamp) -> Vec<Standing> {
+        self.protected.drain_standing(self.timeline.at(at))
+    }
+
+    /// Takes over a standing that another sensor has seen, or this one before a restart. It lasts
+    /// until `until`, by a clock that shows `at` now.
+    pub fn restore_standing(&mut self, standing: &Standing, at: Timestamp, until: Timestamp) {
+        self.protected.restore(standing, until.since(at), self.timeline.at(at));
+    }
+
+    /// Forgets the working accounts and answered calls of a source.
+    pub fn withdraw_standing(&mut self, source: IpAddr) {
+        self.protected.withdraw(source.to_canonical());
+    }
+
+    /// Whether a source came near the limit of wrong passwords since the last call.
+    pub fn take_suspicion(&mut self) -> bool {
+        std::mem::take(&mut self.has_suspect)
+    }
+
+    /// Counters since the start.
+    pub fn statistics(&self) -> Statistics {
+        let evicted = self.transactions.evicted()
+            + self.bad_registrations.evicted()
+            + self.bad_registrations.unreported()
+            + self.proofs.lost()
+            + self.fragments.lost()
+            + self.streams.lost()
+            + self.sources.lost()
+            + self.protected.lost()
+            + self.partners.lost()
+            + self.targets.lost()
+            + self.fraud.lost()
+            + self.accounts.lost()
+            + self.prefix_walk.lost()
+            + self.tftp.lost()
+            + self.dns.lost()
+            + self.one_way.lost();
+        Statistics {
+            sources: self.counted.len() as u64,
+            unanswered: self.transactions.unanswered(),
+            suppressed: self.reports.suppressed(),
+            passed_over: self.blocked.skipped(),
+            evicted,
+            ..self.statistics
+        }
+    }
+
+    /// Number of sources that have strikes.
+    pub fn striking_sources(&self) -> usize {
+        self.bad_registrations.sources()
+    }
+}

@@ -1,0 +1,175 @@
+//! Whatever a guesser chooses, and whatever standing he gets himself, his budget ends.
+
+use std::net::SocketAddrV4;
+use std::time::Duration;
+
+use log_format::event::{Rule, Sanction, Scope, Standing};
+
+use crate::pjsip::{Ask, Scene, WHO, ask, dropped, line};
+use crate::wire::{PBX, Wire};
+
+/// A guess, made by its number.
+type Guess = fn(&mut Wire, u16);
+
+/// The guesses until the whole address is dropped; 200 at most.
+fn guesses(wire: &mut Wire, guess: impl Fn(&mut Wire, u16)) -> u16 {
+    let is_stopped = |wire: &Wire| dropped(wire).iter().any(|(scope, _)| *scope == Scope::Address);
+    let mut numbers = 1..200;
+    let stopped = numbers.find(|number| {
+        guess(wire, *number);
+        is_stopped(wire)
+    });
+    stopped.unwrap_or(200)
+}
+
+fn from_new_ports(wire: &mut Wire, number: u16) {
+    ask("REGISTER", 10_000 + number, 31).attempt(wire, 401);
+}
+
+#[test]
+fn a_stranger_has_ten_guesses_in_every_form() {
+    let forms: [(&str, Guess); 8] = [
+        ("from the port of DNS", |wire, _| ask("REGISTER", 53, 31).attempt(wire, 401)),
+        ("by calls that get 403", |wire, _| ask("INVITE", 7_000, 31).attempt(wire, 403)),
+        ("with a nonce count", |wire, number| {
+            let nonce = ask("OPTIONS", 7_000, 31).gets(wire, 401);
+            ask("OPTIONS", 7_000, 31).signed(wire, ("pbx", &nonce, 1 + u32::from(number))).gets(wire, 401);
+        }),
+        ("behind another realm", |wire, _| {
+            let nonce = ask("MESSAGE", 7_000, 31).gets(wire, 401);
+            ask("MESSAGE", 7_000, 31)
+                .signed(wire, ("x", &nonce, 1))
+                .signed(wire, ("PBX", &nonce, 1))
+                .gets(wire, 401);
+        }),
+        ("with a nonce of his own", |wire, _| {
+            _ = ask("INVITE", 7_000, 31).signed(wire, ("pbx", "x", 1)).gets(wire, 401)
+        }),
+        ("with the response sent elsewhere", |wire, number| {
+            let guess = ask("REGISTER", 7_000, 31).challenged(wire);
+            Ask { via: ";maddr=192.0.2.99", ..guess }.request(wire, 900_000 + u64::from(number));
+        }),
+        ("after a request with the same branch that is refused as bad", |wire, number| {
+            let (guess, branch) = (ask("REGISTER", 7_000, 31).challenged(wire), 900_000 + u64::from(number));
+            for status in [400, 401] {
+                guess.request(wire, branch);
+                guess.respond(wire, branch, status);
+            }
+        }),
+        ("after an answer that nobody asked for", |wire, number| {
+            Ask { from: PBX, to: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, 1) }
+                .respond(wire, 7, 200);
+            from_new_ports(wire, number);
+        }),
+    ];
+    for (name, form) in forms {
+        assert_eq!(guesses(&mut line(), form), 10, "{name}");
+    }
+}
+
+#[test]
+fn standing_that_he_gets_himself_buys_fifty() {
+    fn asked_by(wire: &mut Wire, from: SocketAddrV4, method: &'static str) -> Ask {
+        wire.wait(Duration::from_secs(1));
+        Ask { from, to: SocketAddrV4::new(WHO.into(), 5060), ..ask(method, 0, "trial") }
+    }
+    let ways: [(&str, Scene); 4] = [
+        ("one account", |wire| ask("REGISTER", 7_000, "trial").attempt(wire, 200)),
+        ("one account in five spellings", |wire| {
+            for (user, host) in
+                [("trial", "a"), ("Trial", "b"), ("trial@c", "c"), ("trial ", "d"), ("tri\\al", "e")]
+            {
+                Ask { host, ..ask("REGISTER", 7_000, user) }.attempt(wire, 200);
+            }
+        }),
+        ("the system checks him", |wire| _ = asked_by(wire, PBX, "OPTIONS").gets(wire, 200)),
+        ("a rented server registers with him", |wire| {
+            asked_by(wire, "198.51.100.99:5060".parse().unwrap(), "REGISTER").attempt(wire, 200);
+        }),
+    ];
+    for (name, way) in ways {
+        let mut wire = line();
+        way(&mut wire);
+        assert_eq!(guesses(&mut wire, from_new_ports), 50, "{name}");
+    }
+}
+
+#[test]
+fn his_own_success_with_the_same_branch_clears_no_guess() {
+    let mut wire = line();
+    ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
+    let count = guesses(&mut wire, |wire, number| {
+        let both = [(31.to_string(), 401), ("trial".to_owned(), 200)]
+            .map(|(user, status)| (ask("REGISTER", 10_000 + number, user).challenged(wire), status));
+        let branch = 900_000 + u64::from(number);
+        both.iter().for_each(|(request, _)| request.request(wire, branch));
+        both.iter().for_each(|(request, status)| _ = request.respond(wire, branch, *status));
+    });
+    assert_eq!(count, 50);
+}
+
+#[test]
+fn calls_that_need_no_password_make_no_account_work() {
+    let mut wire = line();
+    for user in 0..8 {
+        let nonce = Ask { called: "menu".to_owned(), ..ask("INVITE", 7_000, 31) }.gets(&mut wire, 401);
+        let public = Ask { called: "menu".to_owned(), ..ask("INVITE", 7_000, format!("guest{user}")) };
+        public.signed(&mut wire, ("pbx", &nonce, 1)).gets(&mut wire, 200);
+    }
+    assert_eq!(guesses(&mut wire, from_new_ports), 10);
+}
+
+#[test]
+fn a_partner_of_one_system_is_a_stranger_at_another() {
+    let other = "198.51.100.77".parse().unwrap();
+    let mut wire = line();
+    wire.engine.set_policy(sensors::Policy { partners: vec![(other, WHO.into())], ..Default::default() });
+    assert_eq!(guesses(&mut wire, from_new_ports), 10);
+}
+
+#[test]
+fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart() {
+    let mut before = line();
+    (50..56).for_each(|user| ask("REGISTER", 5060, user).attempt(&mut before, 200));
+    let standings: Vec<Standing> = before.engine.drain_standing(before.now);
+    let mut after = line();
+    for standing in &standings {
+        after.engine.restore_standing(standing, after.now, after.now.after(Duration::from_secs(3_600)));
+    }
+    for mut wire in [before, after] {
+        assert_eq!(
+            guesses(&mut wire, |wire, number| ask("REGISTER", 5060, 900 + number % 2).attempt(wire, 401)),
+            200
+        );
+        let reported: Vec<_> = wire.verdicts.iter().map(|verdict| &verdict.observed).collect();
+        assert_eq!(reported.iter().map(|seen| seen.sanction).collect::<Vec<_>>(), [Sanction::Observe]);
+        assert_eq!(reported[0].account.as_bytes(), b"901, 900");
+        assert_eq!(
+            wire.strikes(wire.now.after(Duration::from_secs(5))),
+            [],
+            "the leader would block the address"
+        );
+    }
+}
+
+#[test]
+fn a_registered_source_that_walks_the_users_loses_its_port() {
+    let mut wire = line();
+    ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
+    (0..60).for_each(|user| _ = ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404));
+    assert_eq!(dropped(&wire), []);
+    (60..200).for_each(|user| _ = ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404));
+    assert_eq!(dropped(&wire), [(Scope::AddressPort(7_000), Sanction::SoftBlock)]);
+}
+
+#[test]
+fn a_slow_scan_is_no_monitoring() {
+    let mut wire = line();
+    for last in 100..112 {
+        let number = wire.fresh();
+        Ask { to: SocketAddrV4::new([198, 51, 100, last].into(), 5060), ..ask("OPTIONS", 7_000, "x") }
+            .request(&mut wire, number);
+        wire.idle(Duration::from_secs(2));
+    }
+    assert_eq!(wire.verdicts.iter().map(|verdict| verdict.observed.rule).collect::<Vec<_>>(), [Rule::Sweep]);
+}

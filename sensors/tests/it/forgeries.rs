@@ -1,0 +1,60 @@
+//! What a sender could know or compute without a response proves nothing.
+
+use std::time::Duration;
+
+use log_format::event::{Sanction, Scope};
+
+use crate::pjsip::{Ask, ask, dropped, line};
+use crate::wire::Wire;
+
+/// Forged traffic, made by the number of its turn.
+type Forgery = fn(&mut Wire, u64);
+
+fn call(turn: u64) -> Ask {
+    Ask { called: format!("{}0044207946{turn:04}", turn % 9), ..ask("INVITE", 5060, "visitor") }
+}
+
+/// A refused call whose ACK has this tag.
+fn refused_with(wire: &mut Wire, turn: u64, (asked, tag): (&str, &str)) {
+    let (call, tag) = (call(turn), format!(";tag={tag}"));
+    wire.send(call.from, call.to, &call.text("INVITE sip:pbx SIP/2.0", turn, (asked, &[])));
+    wire.send(call.to, call.from, &call.text("SIP/2.0 404 Not Found", turn, (&tag, &[])));
+    wire.send(call.from, call.to, &call.text("ACK sip:pbx SIP/2.0", turn, (&tag, &[])));
+}
+
+const FORGERIES: [(&str, Forgery); 5] = [
+    ("the tag of a challenge", |wire, turn| _ = call(turn).gets(wire, 401)),
+    ("a tag that is the branch", |wire, turn| refused_with(wire, turn, ("", &format!("z9hG4bK{turn:06}")))),
+    ("a tag of his own", |wire, turn| {
+        refused_with(wire, turn, (&format!(";tag=mine{turn}"), &format!("mine{turn}")))
+    }),
+    ("invented nonces", |wire, turn| {
+        _ = ask("REGISTER", 5060, turn).signed(wire, ("pbx", "x", 1)).gets(wire, 401)
+    }),
+    ("a nonce that was also sent to him", |wire, _| {
+        let plain = ask("REGISTER", 5060, 31);
+        let nonce = plain.gets(wire, 401);
+        let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\"")];
+        Ask { from: "192.0.2.1:6000".parse().unwrap(), ..plain.clone() }.gets(wire, 401);
+        let diverted =
+            Ask { via: ";maddr=192.0.2.99", ..plain.clone() }.text("SIP/2.0 401 No", 1, ("", &challenge));
+        wire.send(plain.to, "192.0.2.99:5060".parse().unwrap(), &diverted);
+        plain.signed(wire, ("pbx", &nonce, 1)).gets(wire, 401);
+    }),
+];
+
+#[test]
+fn a_forger_gets_a_stranger_a_soft_block_at_most_and_a_registered_phone_nothing() {
+    for (name, forgery) in FORGERIES {
+        for is_registered in [false, true] {
+            let mut wire = line();
+            if is_registered {
+                ask("REGISTER", 5060, 44).attempt(&mut wire, 200);
+            }
+            (1_000..1_080).for_each(|turn| forgery(&mut wire, turn));
+            wire.idle(Duration::from_secs(10));
+            let is_soft = |dropped: &(Scope, Sanction)| !is_registered && dropped.1 == Sanction::SoftBlock;
+            assert!(dropped(&wire).iter().all(is_soft), "{name}, registered: {is_registered}");
+        }
+    }
+}

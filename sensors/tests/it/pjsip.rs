@@ -1,0 +1,137 @@
+//! Conversations with a system that answers as Asterisk's PJSIP does: 401 to all that it does not
+//! accept, with the request's branch as its tag.
+
+use std::net::SocketAddrV4;
+use std::time::Duration;
+
+use log_format::event::{Sanction, Scope};
+use sensors::Policy;
+
+use crate::wire::{PBX, Wire};
+
+/// The source under test.
+pub(crate) const WHO: [u8; 4] = [203, 0, 113, 44];
+
+/// Something that happens on a line.
+pub(crate) type Scene = fn(&mut Wire);
+
+/// A request, to be changed field by field.
+#[derive(Clone)]
+pub(crate) struct Ask {
+    pub(crate) from: SocketAddrV4,
+    pub(crate) to: SocketAddrV4,
+    pub(crate) method: &'static str,
+    pub(crate) user: String,
+    /// Empty: the user.
+    pub(crate) called: String,
+    pub(crate) host: &'static str,
+    /// Further parameters of the Via.
+    pub(crate) via: &'static str,
+    /// Of the response.
+    pub(crate) realm: &'static str,
+    pub(crate) headers: Vec<String>,
+}
+
+/// A line on which five customers have registered.
+pub(crate) fn line() -> Wire {
+    let mut wire = Wire::new(Policy::default());
+    serve(&mut wire, PBX);
+    wire
+}
+
+pub(crate) fn serve(wire: &mut Wire, system: SocketAddrV4) {
+    for last in 1..=5 {
+        let from = SocketAddrV4::new([192, 0, 2, last].into(), 6_000);
+        Ask { from, to: system, ..ask("REGISTER", 0, last) }.attempt(wire, 200);
+    }
+}
+
+/// A request from a port of [`WHO`] about its own user.
+pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> Ask {
+    let (from, user) = (SocketAddrV4::new(WHO.into(), port), user.to_string());
+    let (called, headers) = (String::new(), Vec::new());
+    Ask { from, to: PBX, method, user, called, host: "pbx.example.net", via: "", realm: "pbx", headers }
+}
+
+impl Ask {
+    /// The same with credentials.
+    pub(crate) fn signed(mut self, wire: &mut Wire, (realm, nonce, count): (&str, &str, u32)) -> Self {
+        let (user, response) = (&self.user, wire.fresh());
+        self.headers.push(format!(
+            "Authorization: Digest username=\"{user}\", realm=\"{realm}\", nonce=\"{nonce}\", \
+             response=\"{response:032x}\", nc={count:08x}"
+        ));
+        self
+    }
+
+    pub(crate) fn text(&self, first_line: &str, number: u64, (tag, more): (&str, &[String])) -> Vec<u8> {
+        let Self { from, method, user, host, via, .. } = self;
+        let called = if self.called.is_empty() { user } else { &self.called };
+        let method = if first_line.starts_with("ACK") { "ACK" } else { method };
+        let more: String = more.iter().flat_map(|line| [line, "\r\n"]).collect();
+        format!(
+            "{first_line}\r\nVia: SIP/2.0/UDP {from};branch=z9hG4bK{number:06}{via}\r\n\
+             From: <sip:{user}@{host}>;tag=f\r\nTo: <sip:{called}@{host}>{tag}\r\n\
+             Call-ID: c{number}\r\nCSeq: 1 {method}\r\n{more}\r\n"
+        )
+        .into_bytes()
+    }
+
+    /// Sends the request with the branch of this number.
+    pub(crate) fn request(&self, wire: &mut Wire, number: u64) {
+        let first_line = format!("{} sip:{}@{} SIP/2.0", self.method, self.called, self.host);
+        wire.send(self.from, self.to, &self.text(&first_line, number, ("", &self.headers)));
+        wire.wait(Duration::from_millis(2));
+    }
+
+    /// Sends the response, and the ACK of a call. Returns the nonce.
+    pub(crate) fn respond(&self, wire: &mut Wire, number: u64, status: u16) -> String {
+        let nonce = format!("{:016x}", wire.fresh().wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let challenge = [format!("WWW-Authenticate: Digest realm=\"{}\",nonce=\"{nonce}\"", self.realm)];
+        let (tag, more) = match status {
+            401 => (format!(";tag=z9hG4bK{number:06}"), &challenge[..]),
+            _ => (format!(";tag={nonce}"), &[][..]),
+        };
+        wire.send(
+            self.to,
+            self.from,
+            &self.text(&format!("SIP/2.0 {status} Response"), number, (&tag, more)),
+        );
+        if self.method == "INVITE" {
+            wire.send(self.from, self.to, &self.text("ACK sip:pbx.example.net SIP/2.0", number, (&tag, &[])));
+        }
+        wire.wait(Duration::from_millis(2));
+        nonce
+    }
+
+    /// The request and its response. Returns the nonce.
+    pub(crate) fn gets(&self, wire: &mut Wire, status: u16) -> String {
+        let number = wire.fresh();
+        self.request(wire, number);
+        self.respond(wire, number, status)
+    }
+
+    /// The request with credentials for the challenge that it gets without them.
+    pub(crate) fn challenged(&self, wire: &mut Wire) -> Self {
+        let nonce = self.gets(wire, 401);
+        self.clone().signed(wire, (self.realm, &nonce, 1))
+    }
+
+    /// A challenge, credentials, and this response.
+    pub(crate) fn attempt(&self, wire: &mut Wire, status: u16) {
+        self.challenged(wire).gets(wire, status);
+    }
+}
+
+/// What is dropped of [`WHO`].
+pub(crate) fn dropped(wire: &Wire) -> Vec<(Scope, Sanction)> {
+    let of_who = wire
+        .verdicts
+        .iter()
+        .map(|verdict| &verdict.observed)
+        .filter(|seen| seen.source == std::net::IpAddr::from(WHO));
+    of_who
+        .filter(|seen| Sanction::SoftBlock <= seen.sanction)
+        .map(|seen| (seen.scope, seen.sanction))
+        .collect()
+}
