@@ -1,6 +1,7 @@
 //! Sensors: the processes that watch packets and reports, and the policy that they follow.
 
 pub(crate) mod coverage;
+pub(crate) mod guests;
 pub(crate) mod hep;
 mod messages;
 pub(crate) mod partners;
@@ -8,3 +9,4 @@ pub(crate) mod policy;
 pub(crate) mod process;
 pub(crate) mod relay;
 pub(crate) mod sensor;
+mod standing;

@@ -433,6 +433,7 @@ impl Startup<'_> {
             surroundings: self.config.surroundings.clone(),
             servers: Servers::default(),
             vicinity: Default::default(),
+            guests: Default::default(),
         });
         self.start_task(StatusReporter {
             host: host(),

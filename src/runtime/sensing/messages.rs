@@ -2,11 +2,12 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::event::StrikeDelta;
+use log_format::event::Standing;
 use log_format::time::Timestamp;
-use sensors::{Coverage, Finding, Policy};
+use sensors::{Coverage, Finding, Policy, Rejection};
 use serde::{Deserialize, Serialize};
 
+use super::standing::News;
 use crate::runtime::firewall::enforced::BlockUpdate;
 
 /// What a sensor starts with.
@@ -17,6 +18,8 @@ pub(super) struct Settings {
     pub(super) secret: [u8; 16],
     /// The host's wall clock.
     pub(super) now: Timestamp,
+    /// The phones and trunks that are known to work.
+    pub(super) standing: News,
     /// What reports of telephone systems must carry.
     pub(super) key: Option<Vec<u8>>,
     /// The name of a capture file, for errors.
@@ -28,6 +31,7 @@ pub(super) struct Settings {
 pub(super) enum Order {
     Policy(Box<Policy>),
     Blocks(BlockUpdate),
+    Standing(News),
 }
 
 /// From a sensor.
@@ -36,14 +40,16 @@ pub(super) enum Report {
     /// The capture is open, with a buffer of so many MiB.
     Capturing(i32),
     Found(Box<Finding>),
-    Strikes(Vec<StrikeDelta>),
+    Strikes(Vec<Rejection>),
+    Standing(Vec<Standing>),
     Registered(Vec<IpAddr>),
     Counts(Counts),
     Systems {
         active: Vec<SocketAddr>,
         flooded: Vec<IpAddr>,
     },
-    /// So many packets made a reader panic since the last such report; the last one with this message.
+    /// So many packets made a reader panic since the last such report; the last one with this
+    /// message.
     Panicked {
         count: u64,
         message: String,

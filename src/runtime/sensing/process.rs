@@ -66,9 +66,12 @@ impl Sensor {
         std::thread::Builder::new()
             .name("orders".to_owned())
             .spawn(move || take(from_host, &queue, &flag))?;
+        let ports = settings.policy.watched_ports();
+        let mut engine = Engine::new(settings.policy, settings.secret);
+        settings.standing.apply(&mut engine, settings.now);
         Ok(Self {
-            ports: settings.policy.watched_ports(),
-            engine: Engine::new(settings.policy, settings.secret),
+            ports,
+            engine,
             host,
             orders,
             has_orders,
@@ -101,6 +104,7 @@ impl Sensor {
         for order in self.orders.try_iter() {
             match order {
                 Order::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
+                Order::Standing(news) => news.apply(&mut self.engine, self.clocks.now().wall),
                 Order::Policy(policy) => {
                     self.ports = policy.watched_ports();
                     self.engine.set_policy(*policy);
@@ -136,6 +140,10 @@ impl Sensor {
         let (strikes, registered) = (self.engine.drain_strikes(now), self.engine.drain_registered());
         if !strikes.is_empty() {
             self.host.send(&Report::Strikes(strikes))?;
+        }
+        let standings = self.engine.drain_standing(now);
+        if !standings.is_empty() {
+            self.host.send(&Report::Standing(standings))?;
         }
         if !registered.is_empty() {
             self.host.send(&Report::Registered(registered))?;

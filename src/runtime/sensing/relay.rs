@@ -7,24 +7,26 @@ use std::fs::{self, File};
 use std::net::UdpSocket;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use actuators::geo::Geo;
 use anyhow::{Context, anyhow};
-use log_format::event::{AttackEvent, AttackObserved, Sanction, Scope, StrikesCounted};
+use log_format::event::{AttackEvent, AttackObserved, Sanction, Scope, StandingSeen, StrikesCounted};
 use node::wire::Warning;
 use node::{Input, Observation};
-use sensors::{Fill, Finding, Verdict};
+use sensors::{Duplicates, Fill, Finding, Verdict};
 
 use super::messages::{Counts, Order, Report, Settings};
 use super::sensor::SensorState;
+use super::standing::{Exchange, News, Reader};
 use crate::config::{Config, SensorConfig};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
 use crate::runtime::firewall::warnings::Warnings;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
 use crate::runtime::urgent::Urgent;
 use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::job::Job;
@@ -37,7 +39,7 @@ const RATIONED: Duration = Duration::from_secs(30);
 const START_EVERY: Duration = Duration::from_secs(5);
 /// How often a new policy is looked for.
 const POLICY_EVERY: Duration = Duration::from_millis(250);
-/// Tables of a sensor that are shown; it has 33.
+/// Tables of a sensor that are shown; it has 37.
 const MAX_TABLES: usize = 64;
 /// A device's counters of frames that it had no room for.
 const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
@@ -63,7 +65,15 @@ pub(crate) fn start(
     tools: &SensorTools,
     urgent: &Urgent,
 ) -> std::io::Result<()> {
-    let relay = |job| Relay::new(job, tools.clone());
+    let together = Arc::new(Together {
+        duplicates: Mutex::new(Duplicates::new(tools.secret)),
+        exchange: Mutex::default(),
+    });
+    let mut number = 0;
+    let mut relay = |job| {
+        number += 1;
+        Relay::new((job, number), tools.clone(), Arc::clone(&together))
+    };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     if let Some(socket) = reports {
         let key = config.hep.as_ref().and_then(|hep| hep.key.as_ref()).map(|key| key.as_bytes().to_vec());
@@ -87,9 +97,18 @@ pub(crate) fn start(
     Ok(())
 }
 
+/// What makes the sensors of this host count as one.
+struct Together {
+    duplicates: Mutex<Duplicates>,
+    exchange: Mutex<Exchange>,
+}
+
 struct Relay {
     job: Job,
+    /// Tells this sensor from the others of the host.
+    number: usize,
     tools: SensorTools,
+    together: Arc<Together>,
     key: Option<Vec<u8>>,
     file: String,
     /// The last counts of the running process.
@@ -99,8 +118,17 @@ struct Relay {
 }
 
 impl Relay {
-    fn new(job: Job, tools: SensorTools) -> Self {
-        Self { job, tools, key: None, file: String::new(), counts: Counts::default(), missed: 0 }
+    fn new((job, number): (Job, usize), tools: SensorTools, together: Arc<Together>) -> Self {
+        Self {
+            job,
+            number,
+            tools,
+            together,
+            key: None,
+            file: String::new(),
+            counts: Counts::default(),
+            missed: 0,
+        }
     }
 
     /// The watched device; `None`: the packets do not come live.
@@ -144,12 +172,25 @@ impl Relay {
     fn run(&mut self, file: Option<BorrowedFd<'_>>, subscriber: &mut Subscriber) -> anyhow::Result<()> {
         let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
         let ((number, policy), now) = (shared.policy(), host.clocks.now().wall);
-        let settings = Settings { policy, secret, now, key: self.key.clone(), file: self.file.clone() };
+        let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
+        let mut news = || {
+            let mut news = reader.read(&host.views().standing, host.clocks.now().wall);
+            news.standings.extend(lock(&together.exchange).hear(sensor));
+            news
+        };
+        let settings = Settings {
+            policy,
+            secret,
+            now,
+            standing: news(),
+            key: self.key.clone(),
+            file: self.file.clone(),
+        };
         let Worker { orders, reports, .. } = &mut workers.start(&self.job, &settings, file)?;
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
         let has_ended = AtomicBool::new(false);
         std::thread::scope(|threads| {
-            let inform = || inform(orders, subscriber, &shared, number, &has_ended);
+            let inform = || inform(orders, (subscriber, news), &shared, number, &has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
             let ended = loop {
                 match reports.receive().context("hear the sensor's process") {
@@ -168,7 +209,9 @@ impl Relay {
     fn follow(&mut self, report: Report) {
         let SensorTools { host, shared, actuator, .. } = &self.tools;
         let (device, now) = (self.device(), host.clocks.now().wall);
+        let duplicates = || lock(&self.together.duplicates);
         match report {
+            Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
             Report::Found(finding) => match *finding {
                 Finding::Attack(verdict) => self.act_on(verdict),
                 Finding::Note(note) => {
@@ -178,10 +221,19 @@ impl Relay {
                     });
                 }
             },
-            Report::Strikes(mut deltas) => {
-                deltas.truncate(StrikesCounted::MAX_DELTAS);
-                let fact = AttackEvent::StrikesCounted(StrikesCounted { deltas });
-                self.observe(Observation { observed_at: now, fact });
+            Report::Strikes(rejections) => {
+                let deltas = duplicates().sum(self.number, &rejections, now);
+                if !deltas.is_empty() {
+                    let fact = AttackEvent::StrikesCounted(StrikesCounted { deltas });
+                    self.observe(Observation { observed_at: now, fact });
+                }
+            }
+            Report::Standing(standings) => {
+                lock(&self.together.exchange).tell(self.number, &standings, now);
+                for pairs in standings.chunks(StandingSeen::MAX_PAIRS) {
+                    let fact = AttackEvent::StandingSeen(StandingSeen { pairs: pairs.to_vec() });
+                    self.observe(Observation { observed_at: now, fact });
+                }
             }
             Report::Registered(sources) => {
                 host.state.registered.note(&sources, now);
@@ -262,10 +314,10 @@ impl Relay {
     }
 }
 
-/// Sends a sensor the blocks and the policies after this number, until it has ended.
+/// Sends a sensor the blocks, the standings and the policies after this number, until it has ended.
 fn inform(
     orders: &mut Sender,
-    subscriber: &mut Subscriber,
+    (subscriber, mut news): (&mut Subscriber, impl FnMut() -> News),
     shared: &SensorState,
     mut number: u64,
     has_ended: &AtomicBool,
@@ -273,6 +325,9 @@ fn inform(
     while !has_ended.load(Ordering::Relaxed) {
         if let Some(update) = subscriber.next(POLICY_EVERY) {
             orders.send(&Order::Blocks(update))?;
+        }
+        if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
+            orders.send(&Order::Standing(news))?;
         }
         if let Some((newer, policy)) = shared.policy_after(number) {
             number = newer;

@@ -16,7 +16,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{Next, Ran, Task};
 use crate::runtime::sensing::partners::{LOOK_EVERY, Partners};
 use crate::runtime::sensing::policy::{Servers, policy_of};
-use crate::runtime::sensing::sensor;
+use crate::runtime::sensing::{guests, sensor};
 
 /// How often the machine's addresses and routes are read.
 const VICINITY_EVERY: Duration = Duration::from_secs(30);
@@ -36,9 +36,19 @@ pub(crate) struct SensorPolicy {
     pub(crate) servers: Servers,
     /// Where this machine is, and when that is read again.
     pub(crate) vicinity: (Vicinity, Duration),
+    /// The MAC addresses of its guests, and when they are read again.
+    pub(crate) guests: (Vec<[u8; 6]>, Duration),
 }
 
 impl SensorPolicy {
+    fn guests(&mut self) -> Vec<[u8; 6]> {
+        let now = self.host.clocks.now().monotonic;
+        if self.guests.1 <= now {
+            self.guests = (guests::addresses(), now + LOOK_EVERY / 2);
+        }
+        self.guests.0.clone()
+    }
+
     fn vicinity(&mut self) -> Vicinity {
         let now = self.host.clocks.now().monotonic;
         if self.vicinity.1 <= now
@@ -71,8 +81,9 @@ impl Task for SensorPolicy {
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
         let policy = Policy { vicinity: self.vicinity(), ..policy };
-        let (partners, protected) = (self.partners.known(), self.protected.clone());
-        self.sensors.set_policy(Policy { partners, protected, ..policy });
+        let ((partners, no_partners), protected) = (self.partners.known(), self.protected.clone());
+        let guests = self.guests();
+        self.sensors.set_policy(Policy { partners, no_partners, protected, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.
         Ran::well(Next::OnLogOrAfter(LOOK_EVERY))
     }

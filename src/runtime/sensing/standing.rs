@@ -1,0 +1,88 @@
+//! Keeps the sensors of this host informed of the phones and trunks that work: from the log, which
+//! outlasts a restart and knows what other hosts have seen, and at once from each other.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use log_format::event::Standing;
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use projections::decide::{STANDING_LASTS, Standings};
+use sensors::Engine;
+use serde::{Deserialize, Serialize};
+
+/// Standings that wait for one sensor at most. It gets further ones through the log.
+const MAX_WAITING: usize = 4_096;
+
+/// What a sensor has not heard yet.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct News {
+    /// Sources whose standing an administrator has removed. It comes before the rest.
+    pub(super) removed: Vec<IpAddr>,
+    /// Each with its end.
+    pub(super) standings: Vec<(Standing, Timestamp)>,
+}
+
+impl News {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.removed.is_empty() && self.standings.is_empty()
+    }
+
+    pub(super) fn apply(&self, engine: &mut Engine, now: Timestamp) {
+        self.removed.iter().for_each(|source| engine.withdraw_standing(*source));
+        self.standings.iter().for_each(|(standing, until)| engine.restore_standing(standing, now, *until));
+    }
+}
+
+/// How far a sensor has read the log's standings.
+#[derive(Default)]
+pub(super) struct Reader {
+    revision: Option<LogIndex>,
+    /// The end of the newest standing, and the time of the newest removal.
+    newest: (Timestamp, Timestamp),
+}
+
+impl Reader {
+    /// What has changed since the last call.
+    pub(super) fn read(&mut self, log: &Standings, now: Timestamp) -> News {
+        if self.revision.replace(log.revision()) == Some(log.revision()) {
+            return News::default();
+        }
+        let (last_end, last_removal) = self.newest;
+        let mut news = News::default();
+        for removal in log.removals(now).filter(|removal| last_removal < removal.at) {
+            self.newest.1 = self.newest.1.max(removal.at);
+            news.removed.push(removal.source);
+        }
+        for pair in log.pairs(now) {
+            // Two entries may have the same time.
+            let Some(until) = pair.phones_until.filter(|until| last_end <= *until) else { continue };
+            let (source, system, shared_port) = (pair.source, pair.system, pair.shared_port);
+            self.newest.0 = self.newest.0.max(until);
+            let standing =
+                Standing { source, system, accounts: pair.accounts, shared_port, is_trunk: pair.is_trunk };
+            news.standings.push((standing, until));
+        }
+        news
+    }
+}
+
+/// The standings that each sensor of this host, by its number, is to hear from the others. This
+/// also works without a majority.
+#[derive(Default)]
+pub(super) struct Exchange(BTreeMap<usize, Vec<(Standing, Timestamp)>>);
+
+impl Exchange {
+    pub(super) fn tell(&mut self, sensor: usize, standings: &[Standing], now: Timestamp) {
+        for (_, waiting) in self.0.iter_mut().filter(|(other, _)| **other != sensor) {
+            let room = MAX_WAITING.saturating_sub(waiting.len());
+            waiting
+                .extend(standings.iter().take(room).map(|standing| (*standing, now.after(STANDING_LASTS))));
+        }
+    }
+
+    /// What the others have seen since this sensor's last call.
+    pub(super) fn hear(&mut self, sensor: usize) -> Vec<(Standing, Timestamp)> {
+        std::mem::take(self.0.entry(sensor).or_default())
+    }
+}
