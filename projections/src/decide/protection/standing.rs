@@ -45,7 +45,6 @@ pub struct Standings {
     phones: Reports<Phones>,
     partners: Reports<()>,
     removals: BTreeMap<IpAddr, StandingRemoval>,
-    /// Not in the state's hash: it may be the index of a report that was erased.
     revision: LogIndex,
 }
 
@@ -114,7 +113,8 @@ impl Standings {
         self.removals.get(&canonical(source)).filter(|removal| now < removal.until)
     }
 
-    /// The last entry that changed the standing. A pair that merely reaches its end changes nothing.
+    /// The last entry that changed the standing or erased attack data. A pair that merely reaches
+    /// its end changes nothing.
     pub fn revision(&self) -> LogIndex {
         self.revision
     }
@@ -176,8 +176,9 @@ impl Standings {
                 true
             }
             Event::Chapter(ChapterEvent::Erased(cut)) => {
-                self.phones.forget_while(|report| report.index <= cut.last)
-                    | self.partners.forget_while(|note| note.index <= cut.last)
+                self.phones.forget_while(|report| report.index <= cut.last);
+                self.partners.forget_while(|note| note.index <= cut.last);
+                true // A host that never saw the erased reports must get the same revision.
             }
             _ => false,
         };
@@ -324,10 +325,11 @@ impl Canonical for StandingRemoval {
 
 impl Canonical for Standings {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { phones, partners, removals, revision: _ } = self;
+        let Self { phones, partners, removals, revision } = self;
         phones.by_pair.put(out);
         partners.by_pair.put(out);
         removals.put(out);
+        revision.put(out);
     }
 }
 
