@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     AddressDenied, AttackEvent, DenyReason, DenylistEvent, EnforcementMode, Event, HostEvent, HostInactive,
-    HostSwitched, NoteKind, NoteObserved, ProtectionTested, Rule, SpoolDropped, TestOutcome,
+    HostSwitched, NoteKind, NoteObserved, ProtectionTested, Rule, Sanction, SpoolDropped, TestOutcome,
 };
 use log_format::ids::HostId;
 
@@ -146,6 +146,18 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
     }
 }
 
+/// Whether a sensor saw password guessing and asked for no block. Unless the source is exempt, that
+/// means that phones work from its address, and that no block could spare them.
+pub(crate) const fn is_unblocked_guessing(rule: Rule, sanction: Sanction) -> bool {
+    matches!(sanction, Sanction::Observe)
+        && matches!(rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing)
+}
+
+/// Whether a note reports calls that suggest a stolen account.
+pub(crate) const fn is_account_fraud(noted: &NoteObserved) -> bool {
+    matches!((noted.kind, noted.rule), (NoteKind::RuleObserved, Some(Rule::AccountFraud)))
+}
+
 /// Notes that an administrator must act on; most need no action.
 fn of_note(noted: &NoteObserved) -> Option<Incident> {
     let NoteObserved { kind, source, victim, rule, account, count, .. } = noted;
@@ -165,7 +177,7 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
             format!("{victim} is under attack from many addresses: {rule}"),
         );
     }
-    if *kind == NoteKind::RuleObserved && *rule == Some(Rule::AccountFraud) {
+    if is_account_fraud(noted) {
         let account = account.visible();
         let text = format!("account {account} made {count} calls to countries that it had never called");
         return about(IncidentKind::AccountFraud, source, text);

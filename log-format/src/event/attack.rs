@@ -149,7 +149,7 @@ named! {
         StaleCredential = "stale-credential",
         /// Packets with this source address seem to be forged.
         SpoofSuspected = "spoof-suspected",
-        /// A rule in observe mode was triggered.
+        /// A rule was triggered that only observes, or by a protected system or a business partner.
         RuleObserved = "rule-observed",
         /// The victim does not answer what the source sends.
         VictimSilent = "victim-silent",

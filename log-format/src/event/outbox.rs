@@ -86,6 +86,26 @@ pub enum Topic {
         /// Why.
         reason: Text,
     },
+    /// Abuse of a telephone system's accounts that no block stops. It needs level 6.
+    Abuse {
+        /// The event.
+        ordinal: u16,
+        /// Its kind.
+        kind: Abuse,
+        /// The telephone system. Its next mail of this kind waits for a while.
+        system: IpAddr,
+    },
+}
+
+named! {
+    /// Abuse that only the administrator of the telephone system can stop.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Abuse {
+        /// An account makes calls that suggest that its password is stolen.
+        AccountFraud = "account-fraud",
+        /// Passwords are guessed from an address with working phones.
+        Guessing = "guessing",
+    }
 }
 
 impl Topic {
@@ -100,7 +120,7 @@ impl Topic {
             Self::Security { .. } => "security-change",
             Self::ReplicationFailed { .. } => "replication-failed",
             Self::ReplicationRecovered { .. } => "replication-recovered",
-            Self::Incident { .. } | Self::FirewallFailing { .. } => "incident",
+            Self::Incident { .. } | Self::FirewallFailing { .. } | Self::Abuse { .. } => "incident",
         }
     }
 }

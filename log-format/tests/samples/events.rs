@@ -12,18 +12,18 @@ mod mail;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use log_format::event::{
-    Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    AttackCount, AttackEvent, AttackKind, AttackObserved, AttackRolledUp, AuthorityAdded, AuthorityRetired,
-    BlockReason, BlockScope, ChangeRequested, ChapterCut, ChapterEvent, ChapterSealed, ClusterForced,
-    Country, Credential, CredentialKind, DenyReason, DenylistEvent, EndpointNamed, EndpointUnnamed,
-    EnforcementMode, Event, Evidence, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed,
-    FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection, HostActive, HostEnrolled, HostEvent,
-    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched, JoinTokenIssued,
-    JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent, NoteKind, NoteObserved, PortRange,
-    ProtectionTested, ReleaseCause, RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd,
-    SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn,
-    SpoolDropped, Standing, StandingRemoved, StandingSeen, StrikeDelta, StrikesCounted, TailLossAccepted,
-    TestOutcome, Text,
+    Abuse, Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
+    AddressReleased, Addressees, AttackCount, AttackEvent, AttackKind, AttackObserved, AttackRolledUp,
+    AuthorityAdded, AuthorityRetired, BlockReason, BlockScope, ChangeRequested, ChapterCut, ChapterEvent,
+    ChapterSealed, ClusterForced, Country, Credential, CredentialKind, DenyReason, DenylistEvent,
+    EndpointNamed, EndpointUnnamed, EnforcementMode, Event, Evidence, FeedEvent, FeedFailed, FeedRefreshed,
+    FeedSubscribed, FeedUnsubscribed, FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection, HostActive,
+    HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole,
+    HostSwitched, JoinTokenIssued, JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent,
+    MessagesQueued, NoteKind, NoteObserved, PortRange, ProtectionTested, ReleaseCause, RetentionCut, Rule,
+    RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange, SettingsChanged,
+    SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, Standing, StandingRemoved,
+    StandingSeen, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text, Topic,
 };
 use log_format::ids::{
     BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
@@ -50,6 +50,9 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(license::events());
     events.extend(mail::events());
     events.extend(compute::events());
+    let topics = Abuse::ALL.map(|kind| Topic::Abuse { ordinal: 0, kind, system: v4(18) }).into();
+    let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
+    events.push(("-abuse".to_owned(), MessagesQueued { topics, to }.into()));
     events.extend(standing().map(|event| (String::new(), event)));
     events
 }

@@ -80,6 +80,7 @@ impl Writer<'_> {
                 "Victim",
                 self.views.endpoints.of(victim).map(|named| named.name.visible()).unwrap_or_default(),
             )
+            .fact("Account", observed.map(|seen| seen.account.visible()).unwrap_or_default())
             .fact("Country", observed.and_then(|seen| seen.country).map(country_name).unwrap_or_default())
             .fact("User Agent", observed.map(|seen| seen.user_agent.visible()).unwrap_or_default())
             .link(
@@ -126,7 +127,7 @@ fn unblocked(observed: &AttackObserved) -> [String; 2] {
         }
         (Sanction::Shape, _) => format!("SIP requests from IP address {source} limited"),
         _ => {
-            let note = "It is allowed or exempt, or its rule only observes";
+            let note = "It is allowed or exempt, phones work from it, or its rule only observes";
             return [format!("IP address {source} is not blocked"), note.to_owned()];
         }
     };

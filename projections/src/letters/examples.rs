@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AddressBlocked, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country, Event,
-    Evidence, Narrowing, Person, Rule, Sanction, Scope, Text, TotpRemoved,
+    Evidence, Narrowing, NoteKind, NoteObserved, Person, Rule, Sanction, Scope, Text, TotpRemoved,
 };
 use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId};
 use log_format::time::Timestamp;
@@ -14,10 +14,12 @@ use log_format::time::Timestamp;
 use super::{DayOfAttacks, Letter, Writer};
 
 /// The names of the examples.
-pub const EXAMPLES: [&str; 11] = [
+pub const EXAMPLES: [&str; 13] = [
     "test",
     "sip-attack",
     "tftp-attack",
+    "account-fraud",
+    "unblocked-guessing",
     "daily-summary",
     "no-attacks",
     "token-created",
@@ -53,6 +55,8 @@ impl Writer<'_> {
                 block(now),
             ])?,
             "tftp-attack" => of_attack(&[attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
+            "account-fraud" => self.abuse(&self.entry(&[], now), &fraud().into())?,
+            "unblocked-guessing" => self.abuse(&self.entry(&[], now), &guessing().into())?,
             "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
             "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
             "token-created" => {
@@ -112,6 +116,32 @@ pub(crate) fn attack_from(
         account: Text::default(),
         line: Text::default(),
         country: Country::read("AU"),
+    }
+}
+
+pub(crate) fn fraud() -> NoteObserved {
+    NoteObserved {
+        kind: NoteKind::RuleObserved,
+        source: ATTACKER,
+        source_port: 5060,
+        victim: VICTIM,
+        victim_port: 5060,
+        attack: AttackKind::Invite,
+        rule: Some(Rule::AccountFraud),
+        account: Text::new(b"1001@pbx.example.net"),
+        user_agent: Text::default(),
+        count: 10,
+        line: Text::default(),
+    }
+}
+
+pub(super) fn guessing() -> AttackObserved {
+    let attack = attack_from(ATTACKER, AttackKind::Register, Rule::BadRegistrations, Sanction::Observe);
+    AttackObserved {
+        account: Text::new(b"1001, 1002, 1003"),
+        user_agent: Text::default(),
+        count: 60,
+        ..attack
     }
 }
 

@@ -3,6 +3,7 @@
 //! Text of attackers and users appears only in the body, never in the subject, and is made visible
 //! and escaped there.
 
+mod abuse;
 mod account;
 mod attack;
 mod examples;
@@ -19,7 +20,7 @@ use log_format::time::Timestamp;
 
 pub use examples::EXAMPLES;
 #[cfg(test)]
-pub(crate) use examples::attack_from;
+pub(crate) use examples::{attack_from, fraud};
 pub use layout::Letter;
 pub use summary::DayOfAttacks;
 
@@ -88,6 +89,9 @@ impl<'a> Writer<'a> {
             }
             Topic::Incident { ordinal } => {
                 cause(ordinal).and_then(|(entry, event)| self.of_copies(entry, event, at))
+            }
+            Topic::Abuse { ordinal, .. } => {
+                cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event))
             }
             Topic::FirewallFailing { .. } => None,
         }

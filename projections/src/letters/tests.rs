@@ -1,6 +1,6 @@
 //! What letters say, and what an attacker cannot make them say.
 
-use log_format::event::{AttackKind, AttackObserved, Rule, Sanction};
+use log_format::event::{AttackKind, AttackObserved, Evidence, Rule, Sanction};
 
 use super::*;
 
@@ -28,6 +28,26 @@ fn an_attack_is_told_in_the_words_that_users_know() {
     assert!(!text.contains("only watches"));
     let watching = Writer::new(&views(), "").only_watching().example("sip-attack", NOW).unwrap();
     assert!(watching.text().contains("no host drops packets"));
+}
+
+#[test]
+fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
+    let views = views();
+    let writer = Writer::new(&views, "https://pbx.example.net");
+    let forged = AttackObserved { evidence: Evidence::Unproven, ..examples::guessing() };
+    for (event, lines) in [
+        (Event::from(fraud()), ["- Account: 1001@pbx.example.net\n", "change the account's password"]),
+        (examples::guessing().into(), ["- Accounts: 1001, 1002, 1003\n", "a proxy or an office"]),
+        (forged.into(), ["- Accounts: 1001, 1002, 1003\n", "may be forged"]),
+    ] {
+        let letter = writer.abuse(&writer.entry(&[], NOW), &event).unwrap();
+        let text = letter.text();
+        let common = ["- Telephone system: 192.0.2.10\n- Source: 203.0.113.66\n", "Nothing was blocked"];
+        for line in lines.into_iter().chain(common) {
+            assert!(text.contains(line), "no {line:?} in {text}");
+        }
+        assert!(!letter.subject.contains("1001"), "an attacker chooses the account's name");
+    }
 }
 
 #[test]

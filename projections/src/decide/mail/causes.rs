@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor, MailChoice,
-    MailEvent, MessagesQueued, Person, Privilege, Topic,
+    Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor,
+    Kind, MailChoice, MailEvent, MessagesQueued, Person, Privilege, Topic,
 };
 use log_format::time::Timestamp;
 
 use super::rules::MAX_SUBSCRIBERS;
 use crate::decide::{CommandBody, Model, User, Verdict};
-use crate::incidents::incident;
+use crate::incidents::{incident, is_account_fraud, is_unblocked_guessing};
 
 /// Appends the messages that a decision causes.
 pub(in crate::decide) fn queue_messages(
@@ -28,8 +28,12 @@ pub(in crate::decide) fn queue_messages(
         let topics = incidents.map(|(ordinal, _)| Topic::Incident { ordinal }).collect();
         queued.push(MessagesQueued { topics, to: Addressees::Webhook });
     }
-    if mail.is_notifying() && mail.notifications.each_attack && matches!(asked, CommandBody::Observe(_)) {
-        queued.extend(of_attacks(model, events, at));
+    if mail.is_notifying() && matches!(asked, CommandBody::Observe(_)) {
+        queued.extend(match events.first().and_then(|first| abuse(model, first, at)) {
+            Some((kind, system)) => of_abuse(model, kind, system, at),
+            None if mail.notifications.each_attack => of_attacks(model, events, at),
+            None => None,
+        });
     }
     if mail.server.is_some()
         && let Some((topic, addresses)) = events.first().and_then(|first| of_account(model, asked, first))
@@ -49,6 +53,36 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
     let subscribers = chosen.filter_map(|(id, _)| accounts.user(*id)).filter(may_know);
     addresses.extend(subscribers.take(MAX_SUBSCRIBERS).map(|user| &user.profile.email));
     addresses.into_iter().cloned().collect()
+}
+
+/// The abuse that an observation shows, and the abused system.
+fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
+    // The topic came with this level, and an older host would stop at it.
+    if model.level() < Kind::StandingSeen.level() {
+        return None;
+    }
+    let Event::Attack(event) = event else { return None };
+    let is_exempt =
+        |source| matches!(model.verdict(source, at), Verdict::Allowed { .. } | Verdict::NeverBlocked(_));
+    match event {
+        AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
+        AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
+            && !is_exempt(attack.source))
+        .then_some((Abuse::Guessing, attack.victim)),
+        AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => None,
+    }
+}
+
+/// No block stops abuse, so the recipients get its mail even if they want none for each attack.
+fn of_abuse(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option<MessagesQueued> {
+    if !model.mail.may_mail(kind, system, at) {
+        return None;
+    }
+    let mut addresses = BTreeSet::from_iter(addresses_for(model, |choice| choice.each_attack));
+    addresses.extend(model.mail.notifications.recipients.iter().cloned());
+    let topics = vec![Topic::Abuse { ordinal: 0, kind, system }];
+    (!addresses.is_empty())
+        .then(|| MessagesQueued { topics, to: Addressees::Mail(Vec::from_iter(addresses)) })
 }
 
 /// One mail for each new block, or else for the attack, within the rations.

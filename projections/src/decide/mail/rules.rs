@@ -135,6 +135,7 @@ fn queue(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
         | Topic::TokenCreated { .. }
         | Topic::Login { .. }
         | Topic::Security { .. }
+        | Topic::Abuse { .. }
         | Topic::Incident { .. } => None,
     };
     Some(MessagesQueued { topics: vec![topic], to: to? }.into())

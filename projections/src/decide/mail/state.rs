@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    AccountEvent, ApiTokenId, Event, Kind, MailChoice, MailEvent, MailServer, MembershipEvent, Notifications,
-    SettingChange, SettingsEvent, Topic,
+    Abuse, AccountEvent, ApiTokenId, Event, Kind, MailChoice, MailEvent, MailServer, MembershipEvent,
+    Notifications, SettingChange, SettingsEvent, Topic,
 };
 use log_format::ids::{HostId, LogIndex, SecretId, UserId};
 use log_format::time::Timestamp;
@@ -19,11 +19,14 @@ use crate::decide::{Accounts, ApiToken, User};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Attacks that are mailed within a time, at most: some at once, and many in a day.
-const RATIONS: [(usize, Duration); 2] =
-    [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, Duration::from_secs(86_400))];
+const RATIONS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, DAY)];
 const ATTACKS_A_DAY: usize = 100;
 /// How long an address gets no second mail.
 const INCIDENT_LASTS: Duration = Duration::from_secs(3_600);
+/// Mails about each kind of abuse in a day, at most. Attacks do not count, so that a flood of them
+/// cannot hide a stolen account.
+const ABUSES_A_DAY: usize = 24;
+const DAY: Duration = Duration::from_secs(86_400);
 /// Summaries that follow after the cluster was down; older days get none.
 const SUMMARIES_MADE_UP: u32 = 7;
 /// Days before a token's end on which its owner is warned.
@@ -41,6 +44,8 @@ pub struct Mail {
     pub(super) choices: BTreeMap<UserId, MailChoice>,
     /// The last [`ATTACKS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
+    /// The abuse that was mailed within a day before the last such mail, with its system.
+    abuses: Vec<(Timestamp, Abuse, IpAddr)>,
     /// Since when summaries are on.
     summaries_since: Option<Timestamp>,
     last_summary: u32,
@@ -117,6 +122,21 @@ impl Mail {
         self.attacks.iter().any(|(at, mailed)| *mailed == group && now.since(*at) < INCIDENT_LASTS)
     }
 
+    /// Whether this abuse of a system may be mailed now.
+    pub(super) fn may_mail(&self, kind: Abuse, system: IpAddr, now: Timestamp) -> bool {
+        let recent = || self.abuses.iter().filter(|(at, mailed, _)| *mailed == kind && now.since(*at) < DAY);
+        recent().count() < ABUSES_A_DAY
+            && !recent().any(|(at, _, mailed)| *mailed == system && now.since(*at) < Self::pause_after(kind))
+    }
+
+    /// How long a system gets no second mail about this abuse. Guessing can go on for days.
+    pub(crate) const fn pause_after(kind: Abuse) -> Duration {
+        match kind {
+            Abuse::AccountFraud => INCIDENT_LASTS,
+            Abuse::Guessing => Duration::from_secs(6 * 3_600),
+        }
+    }
+
     /// Folds any event: others end the webhook, mark the days, remove users and raise the level.
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         if let Event::Mail(event) = event {
@@ -173,6 +193,10 @@ impl Mail {
                     self.attacks.pop_front();
                 }
                 self.attacks.push_back((at, group));
+            }
+            Topic::Abuse { kind, system, .. } => {
+                self.abuses.retain(|(mailed_at, ..)| at.since(*mailed_at) < DAY);
+                self.abuses.push((at, kind, system));
             }
             Topic::Summary { day } => self.last_summary = day,
             Topic::TokenEnds { token, until, days, .. } => {

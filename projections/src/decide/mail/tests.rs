@@ -8,7 +8,7 @@ use log_format::ids::*;
 use log_format::time::Timestamp;
 
 use super::*;
-use crate::decide::{Caller, Command, CommandBody, Decision, HOUSEKEEPING, Model, decide};
+use crate::decide::{Caller, Command, CommandBody, Decision, Expiry, HOUSEKEEPING, ListItem, Model, decide};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -39,6 +39,49 @@ fn an_incident_has_one_mail_and_no_event_keeps_an_unblocked_source() {
     let group =
         |message: &Message| if let Topic::Attack { group, .. } = message.topic { Some(group) } else { None };
     assert_eq!(world.mails().filter_map(group).collect::<Vec<_>>(), [source(1), VICTIM]);
+}
+
+#[test]
+fn a_stolen_account_is_mailed_during_a_flood_once_an_hour_and_24_times_a_day() {
+    let mut world = World::new();
+    (0..20).for_each(|number| world.attack(number, Sanction::Block));
+    world.notify(|set| set.each_attack = false);
+    let fraud = |world: &mut World, victim| {
+        world.run(1, CommandBody::Observe(NoteObserved { victim, ..crate::letters::fraud() }.into()));
+        world
+            .mails()
+            .filter(|mail| matches!(mail.topic, Topic::Abuse { kind: Abuse::AccountFraud, .. }))
+            .count()
+    };
+    assert_eq!([fraud(&mut world, VICTIM), fraud(&mut world, VICTIM)], [1, 1]);
+    world.now = world.now.after(HOUR + SECOND);
+    assert_eq!(fraud(&mut world, VICTIM), 2);
+    assert_eq!((0..40).map(|number| fraud(&mut world, source(number))).max(), Some(24));
+    world.now = world.now.after(25 * HOUR);
+    assert_eq!(fraud(&mut world, VICTIM), 25);
+}
+
+#[test]
+fn guessing_among_working_phones_has_its_own_mail_unless_the_source_is_exempt() {
+    let guessing = Topic::Abuse { ordinal: 0, kind: Abuse::Guessing, system: VICTIM };
+    let ordinary = Topic::Attack { ordinal: 0, group: VICTIM, is_last: false };
+    let topics = |world: &World| world.mails().map(|mail| mail.topic.clone()).collect::<Vec<_>>();
+    let mut world = World::new();
+    for _ in 0..7 {
+        world.attack(1, Sanction::Observe);
+        world.now = world.now.after(HOUR + SECOND);
+    }
+    assert_eq!(topics(&world), [guessing.clone(), guessing]);
+
+    let mut allowed = World::new();
+    let item = ListItem { network: source(1).into(), expiry: Expiry::Never, note: Text::default() };
+    allowed.run(1, CommandBody::ListNetworks { list: AddressList::Allow, items: vec![item] });
+    let mut with_an_older_host = World::new();
+    with_an_older_host.run(1, CommandBody::RaiseLevel(LevelRaised { level: Level::new(5) }));
+    for mut world in [allowed, with_an_older_host] {
+        world.attack(1, Sanction::Observe);
+        assert_eq!(topics(&world), std::slice::from_ref(&ordinary));
+    }
 }
 
 #[test]

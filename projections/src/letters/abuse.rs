@@ -1,0 +1,87 @@
+//! Mails about abuse that no block stops: a stolen account, and guessing among working phones.
+
+use std::net::IpAddr;
+
+use log_format::envelope::Envelope;
+use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteObserved};
+
+use super::{Letter, Writer};
+use crate::decide::Mail;
+use crate::read::describe_attack;
+
+impl Writer<'_> {
+    pub(super) fn abuse(&self, entry: &Envelope, cause: &Event) -> Option<Letter> {
+        let Event::Attack(cause) = cause else { return None };
+        let (letter, kind, source) = match cause {
+            AttackEvent::Noted(noted) => (self.fraud(entry, noted), Abuse::AccountFraud, noted.source),
+            AttackEvent::Observed(attack) => (self.guessing(entry, attack), Abuse::Guessing, attack.source),
+            AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => return None,
+        };
+        let pause = match Mail::pause_after(kind).as_secs() / 3_600 {
+            1 => "an hour".to_owned(),
+            hours => format!("{hours} hours"),
+        };
+        let pause = format!(
+            "This system gets no further mail of this kind for {pause}; the console shows every case."
+        );
+        let letter = letter.fact("Seen by", self.host_of(entry)).note(pause);
+        Some(letter.link("Open the page of this address", self.url(&format!("/ip/{source}"))))
+    }
+
+    fn fraud(&self, entry: &Envelope, noted: &NoteObserved) -> Letter {
+        let NoteObserved { source, victim, account, count, user_agent, .. } = noted;
+        let lead = format!(
+            "An account on {victim} made {count} calls to countries that it had never called. Its password may be stolen."
+        );
+        self.begin("Possible Toll Fraud", entry.accepted_at, lead)
+            .about(&format!("an account on {victim}"))
+            .fact("Account", account.visible())
+            .fact("Telephone system", self.system(*victim))
+            .fact("Source", source.to_string())
+            .fact("User Agent", user_agent.visible())
+            .fact("Action", "Nothing was blocked: the calls may be real")
+            .note(format!(
+                "Ask the account's owner about these calls. If they are not the owner's, change the account's password \
+                 on the telephone system, end its calls, and tell your carrier. If no phone of yours is at that \
+                 address, block it too: palisade block {source}"
+            ))
+    }
+
+    fn guessing(&self, entry: &Envelope, attack: &AttackObserved) -> Letter {
+        let AttackObserved { source, victim, account, rule, count, evidence, user_agent, .. } = attack;
+        let (lead, why, advice) = match evidence {
+            Evidence::Unproven => (
+                format!(
+                    "Wrong passwords reach {victim} in packets with the address {source}, from which phones work."
+                ),
+                "The packets may be forged in the name of a working phone, and a block would cut that phone off",
+                "Make sure that these accounts have strong passwords, and check the phones at that address for a \
+                 wrong one. Do not block the address for these packets alone.",
+            ),
+            Evidence::Proven | Evidence::Corroborated => (
+                format!(
+                    "Passwords on {victim} are being guessed from {source}, an address from which phones work."
+                ),
+                "The address is a proxy or an office with several working accounts, and a block would cut them off",
+                "Make sure that these accounts have strong passwords, and have the operator of that proxy or office \
+                 find the device that guesses.",
+            ),
+        };
+        self.begin("Password Guessing Not Blocked", entry.accepted_at, lead)
+            .about(&format!("{source} to {victim}"))
+            .fact("Accounts", account.visible())
+            .fact("Telephone system", self.system(*victim))
+            .fact("Source", source.to_string())
+            .fact("Reason", format!("The sender {}", describe_attack(*rule, *count)))
+            .fact("User Agent", user_agent.visible())
+            .fact("Action", "Nothing was blocked")
+            .fact("Action Note", why)
+            .note(advice)
+    }
+
+    /// A system's address, with its name if it has one.
+    fn system(&self, address: IpAddr) -> String {
+        let named = self.views.endpoints.of(address);
+        named.map_or_else(|| address.to_string(), |named| format!("{} ({address})", named.name.visible()))
+    }
+}
