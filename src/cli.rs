@@ -37,6 +37,7 @@ mod manual;
 mod notifications;
 mod panic_open;
 mod partition;
+mod partners;
 mod policy;
 mod projections;
 mod recover;
@@ -137,6 +138,9 @@ enum Command {
     /// Subscribe to public blocklists (feeds), or manage them
     #[command(subcommand)]
     Feeds(feeds::Command),
+    /// List the phones, trunks and business partners that have standing, or remove one
+    #[command(subcommand)]
+    Partners(partners::Command),
     /// Explain why an address is blocked, or why not
     Explain(explain::Arguments),
     /// Create, run, clone and move virtual servers
@@ -343,6 +347,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Allow(arguments) => lists::run(AddressList::Allow, &arguments),
         Command::Deny(arguments) => lists::run(AddressList::Deny, &arguments),
         Command::Feeds(command) => feeds::run(&command),
+        Command::Partners(command) => partners::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Vps(command) => compute::vps::run(&command),
         Command::Storage(command) => compute::storage::run(&command),

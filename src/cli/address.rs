@@ -25,6 +25,9 @@ pub(super) struct Block {
     /// Reason, shown with the block
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
+    /// Block an address even if it is your own or that of a virtual server
+    #[arg(long)]
+    confirm: bool,
     #[command(flatten)]
     host: Host,
 }
@@ -114,7 +117,7 @@ pub(super) fn block(arguments: &Block) -> Result<(), Failure> {
 }
 
 fn item(address: IpAddr, arguments: &Block) -> Value {
-    let mut item = json!({ "address": address, "note": arguments.note });
+    let mut item = json!({ "address": address, "note": arguments.note, "confirm": arguments.confirm });
     if let (Some(seconds), Some(fields)) = (arguments.duration, item.as_object_mut()) {
         fields.insert("seconds".to_owned(), seconds.into());
     }

@@ -76,6 +76,7 @@ fn text(explained: &Value) -> Vec<String> {
         let (network, by) = (plain(&allowed["network"]), plain(&allowed["by"]));
         lines.push(format!("Allowed: {network} by {by}{}", note(&allowed["note"])));
     }
+    lines.extend(section("Standing", &explained["standing"], None, standing));
     lines.extend(section("Feeds that list it", &explained["feeds"], None, feed));
     lines.extend(section("Blocks", &explained["blocks"], None, block));
     lines.extend(section("Attacks", &explained["attacks"], explained["attacks_total"].as_u64(), attack));
@@ -94,6 +95,12 @@ fn section(title: &str, items: &Value, total: Option<u64>, line: fn(&Value) -> S
         Ok(_) | Err(_) => format!("{title}:"),
     };
     std::iter::once(title).chain(each(items).map(|item| format!("  {}", line(item)))).collect()
+}
+
+fn standing(standing: &Value) -> String {
+    let system = standing["system"].as_str().unwrap_or("all systems");
+    let name = standing["system_name"].as_str().map(|name| format!(" ({name})")).unwrap_or_default();
+    format!("at {system}{name} until {}  {}", plain(&standing["until"]), plain(&standing["why"]))
 }
 
 fn feed(feed: &Value) -> String {
@@ -195,6 +202,7 @@ mod tests {
             "sentence": "192.0.2.1 is blocked.", "step": "block",
             "passed": [{ "step": "lists", "reason": "nobody has allowed or denied it" }],
             "allowed": null,
+            "standing": [{ "system": "10.0.0.1", "system_name": "Office", "until": "U", "why": "1 account works from it" }],
             "blocks": [{
                 "address": "192.0.2.1", "port": 5071, "sanction": "block", "since": "S", "until": "U",
                 "rule": "bad-registrations", "evidence": "proven", "count": 10, "victim": "10.0.0.1", "strikes": 2,
@@ -221,6 +229,8 @@ mod tests {
                 "",
                 "Decided by: block",
                 "  not lists: nobody has allowed or denied it",
+                "Standing:",
+                "  at 10.0.0.1 (Office) until U  1 account works from it",
                 "Blocks:",
                 "  192.0.2.1 port 5071  block since S until U  bad-registrations, proven, count 10, victim 10.0.0.1, block 2 within 30 days",
                 "  192.0.2.0/24  permanent since S until a person removes it  by ada: bad network",

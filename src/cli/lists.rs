@@ -43,7 +43,7 @@ struct Add {
     /// Reason, shown on the list; up to 256 characters
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
-    /// Deny a network even if it contains your own address
+    /// Deny a network even if it contains your own address or that of a virtual server
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
@@ -68,7 +68,7 @@ struct Remove {
     /// list, none is removed
     #[arg(required = true, value_name = "NETWORK", value_parser = network)]
     networks: Vec<IpNet>,
-    /// Remove it even if you would be blocked without it
+    /// Remove it even if you or a virtual server would be blocked without it
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
@@ -92,7 +92,7 @@ struct Import {
     /// Show what would change, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Also take host addresses with a prefix, and deny private networks and your own address
+    /// Also take host addresses with a prefix, and deny private networks, virtual servers and your own address
     #[arg(long)]
     confirm: bool,
     /// Take only this set, jail or address list of the file
@@ -289,8 +289,10 @@ fn report(answer: &Value) -> Vec<String> {
     lines.extend(
         (0 < count("doubtful")).then(|| "add --confirm to take the doubtful lines as well".to_owned()),
     );
-    let warning = "this would block your own address; add --confirm to do it anyway";
-    lines.extend((!would.is_empty() && answer["would_lock_out"] == true).then(|| warning.to_owned()));
+    let server = answer["server"]["name"].as_str().map(|name| format!("the virtual server {name}"));
+    let blocked = server.as_deref().unwrap_or("your own address");
+    let warning = format!("this would block {blocked}; add --confirm to do it anyway");
+    lines.extend((!would.is_empty() && answer["would_lock_out"] == true).then_some(warning));
     lines
 }
 

@@ -1,6 +1,9 @@
 //! Telephone systems: their names, and how often they are attacked.
 
+use std::net::IpAddr;
+
 use ipnet::IpNet;
+use log_format::event::Text;
 use projections::decide;
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +58,19 @@ impl Named {
             name: text(&endpoint.name),
             customer: text(&endpoint.customer),
         })
+    }
+}
+
+/// One of the cluster's virtual servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct OwnServer {
+    pub(crate) name: String,
+    pub(crate) address: IpAddr,
+}
+
+impl OwnServer {
+    pub(crate) fn new(address: IpAddr, vps: &decide::Vps) -> Self {
+        Self { name: shown(&Text::new(vps.profile.name.as_bytes())), address }
     }
 }
 

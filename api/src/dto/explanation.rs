@@ -4,13 +4,15 @@ use log_format::event::NoteObserved;
 use log_format::ids::HostId;
 use projections::decide::Verdict;
 use projections::decide::precedence::{Passed, Step};
-use projections::read::{AllowedRow, Explanation, NoteRow, PanicOpened, ReadModels};
+use projections::read::{AllowedRow, Explanation, MAX_SHOWN, NoteRow, PanicOpened, ReadModels};
 use serde::Serialize;
 
 use super::attack::{Attack, HostName, host_name};
 use super::block::{Block, Facts, Surroundings, actor_name, address_text};
+use super::endpoint::{Named, OwnServer};
 use super::page::Behind;
 use super::shown;
+use super::standing::Standing;
 use crate::ports::{ClusterView, ExemptNetwork, NamedBy};
 
 /// The answer to `GET /ip/{address}`.
@@ -42,6 +44,12 @@ pub(crate) struct Explained {
     victims: Vec<String>,
     notes: Vec<Note>,
     notes_total: usize,
+    /// The cluster's virtual server that has the address.
+    server: Option<OwnServer>,
+    /// The name of the telephone system that has the address.
+    system_name: Option<String>,
+    standing: Vec<Standing>,
+    standing_total: usize,
     /// What this host lacks; `None`: it is up to date.
     behind: Option<Behind>,
 }
@@ -129,6 +137,7 @@ impl Explained {
         let name = |host: &HostId| host_name(*host, around.view);
         let passed = |(step, why): &(Step, Passed)| PassedStep { step: step.name(), reason: why.to_string() };
         let attacks = explanation.attacks.iter().map(|row| Attack::new(row, around.view, &views.endpoints));
+        let standing = explanation.standing.iter().take(MAX_SHOWN);
         let (decision, until) = decision(explanation.ruling.verdict);
         Self {
             address: explanation.address.to_string(),
@@ -163,6 +172,10 @@ impl Explained {
             victims: explanation.victims.iter().map(ToString::to_string).collect(),
             notes: explanation.notes.iter().map(|row| Note::new(row, around.view)).collect(),
             notes_total: explanation.notes_total,
+            server: explanation.server.map(|vps| OwnServer::new(explanation.address, vps)),
+            system_name: Named::new(explanation.system).name,
+            standing: standing.map(|row| Standing::new(row, &views.endpoints)).collect(),
+            standing_total: explanation.standing.len(),
             behind: None,
         }
     }

@@ -149,7 +149,12 @@ pub(crate) struct Imported {
     pub(crate) doubtful: usize,
     /// The first lines that are left out.
     left_out: Vec<LeftOut>,
+    /// Whether it would block the caller or a virtual server.
     pub(crate) would_lock_out: bool,
+    #[serde(skip)]
+    pub(crate) blocks_caller: bool,
+    /// The first virtual server that it would block.
+    pub(crate) server: Option<super::endpoint::OwnServer>,
     pub(crate) log_index: Option<u64>,
 }
 

@@ -22,6 +22,7 @@ pub(crate) mod selftest;
 pub(crate) mod session;
 pub(crate) mod settings;
 pub(crate) mod setup;
+pub(crate) mod standing;
 pub(crate) mod summary;
 pub(crate) mod task;
 pub(crate) mod user;

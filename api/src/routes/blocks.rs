@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{DenylistEvent, Event, Privilege};
+use log_format::event::{AddressList, DenylistEvent, Event, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::{BlockItem, CommandBody, block_id};
 use projections::read::{EntryFilter, SortOrder};
@@ -15,11 +15,12 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::route::Route;
-use super::{consistency, past, respond};
+use super::{consistency, lock_out, past, respond};
 use crate::app::App;
 use crate::dto::block::{BatchBlocked, Blocked, PostBatch, PostBlock, PostUnblocked, Unblocked};
+use crate::dto::endpoint::OwnServer;
 use crate::dto::list_entry::parse_network;
-use crate::error::{ApiError, Code};
+use crate::error::ApiError;
 use crate::ports::{At, EntryQuery, Reads, Tail};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -32,7 +33,8 @@ pub(super) const ROUTES: &[Route] = &[
 async fn block(mut call: Call) -> Result<Response, ApiError> {
     let posted = call.json().await?;
     let own = own_address(&call.app, call.request.address());
-    let BlockItem { source, seconds, note } = block_item("", posted, own)?;
+    let BlockItem { source, seconds, note } =
+        block_item("", posted, own, |source| server_at(&call.app, source))?;
     let write = call.write()?;
     let command = CommandBody::BlockAddress { source, seconds, note };
     let index = write.submit(&call.app.ports, command).await?;
@@ -45,7 +47,9 @@ async fn block_all(mut call: Call) -> Result<Response, ApiError> {
     let own = own_address(&call.app, call.request.address());
     let places = 0..u16::try_from(items.len()).unwrap_or(u16::MAX);
     let posted = places.clone().zip(items);
-    let items = posted.map(|(place, posted)| block_item(&format!("items[{place}]."), posted, own));
+    let items = posted.map(|(place, posted)| {
+        block_item(&format!("items[{place}]."), posted, own, |source| server_at(&call.app, source))
+    });
     let items = items.collect::<Result<Vec<BlockItem>, ApiError>>()?;
     let write = call.write()?;
     let command = CommandBody::BlockAddresses { items };
@@ -61,8 +65,20 @@ fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
     never.is_none().then_some(remote)
 }
 
-/// Reads one block. `place` is the prefix of its field names; `own` is blocked only with `confirm`.
-fn block_item(place: &str, posted: PostBlock, own: Option<IpAddr>) -> Result<BlockItem, ApiError> {
+/// The virtual server that a block of this address would cut off.
+fn server_at(app: &App, source: IpAddr) -> Option<OwnServer> {
+    let now = app.ports.reads.now();
+    lock_out::dropped_server(&app.ports.reads.views(), (AddressList::Deny, &[source.into()]), now)
+}
+
+/// Reads one block. `place` is the prefix of its field names. `own` and a virtual server are
+/// blocked only with `confirm`.
+fn block_item(
+    place: &str,
+    posted: PostBlock,
+    own: Option<IpAddr>,
+    server_at: impl Fn(IpAddr) -> Option<OwnServer>,
+) -> Result<BlockItem, ApiError> {
     let PostBlock { address, seconds, note, confirm } = posted;
     let source = parse_address(&format!("{place}address"), &address)?;
     if note.contains(['\u{202d}', '\u{202e}']) {
@@ -70,9 +86,9 @@ fn block_item(place: &str, posted: PostBlock, own: Option<IpAddr>) -> Result<Blo
         return Err(ApiError::invalid_field(&format!("{place}note"), reason));
     }
     let note = log_format::event::Text::note(&note);
-    if Some(source) == own && !confirm {
-        let advice = format!("you are connected from {source}; repeat with confirm to block it anyway");
-        return Err(ApiError::new(Code::WouldLockOut, advice).with("address", source.to_string()));
+    if !confirm {
+        let own = own.filter(|own| *own == source).map(|own| (own, format!("you are connected from {own}")));
+        lock_out::check(own, server_at(source), "block it anyway")?;
     }
     Ok(BlockItem { source, seconds, note })
 }
@@ -159,7 +175,7 @@ mod tests {
         let own = IpAddr::from([192, 0, 2, 7]);
         let item = |address: &str, confirm| {
             let (address, note) = (address.to_owned(), String::new());
-            block_item("", PostBlock { address, seconds: None, note, confirm }, Some(own))
+            block_item("", PostBlock { address, seconds: None, note, confirm }, Some(own), |_| None)
         };
         assert_eq!(item("::ffff:192.0.2.7", false).unwrap_err().code(), "would_lock_out");
         assert_eq!(item("192.0.2.7", true).unwrap().source, own);

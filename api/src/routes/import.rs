@@ -22,6 +22,7 @@ use warp::reply::Response;
 use self::file::{File, FileEntry, Options, capacity};
 use super::call::Call;
 use super::lists::parse_list;
+use super::lock_out;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
@@ -71,10 +72,9 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     if answer.would_lock_out && !confirm {
         let is_more = doubtful.is_none() && 0 < answer.doubtful;
         let more = if is_more { ", with the doubtful lines that a dry run shows" } else { "" };
-        let advice = format!(
-            "the file denies {remote}, from which you are connected; repeat with confirm to import it anyway{more}"
-        );
-        return Err(ApiError::new(Code::WouldLockOut, advice).with("address", remote.to_string()));
+        let harm = format!("the file denies {remote}, from which you are connected");
+        let own = answer.blocks_caller.then_some((remote, harm));
+        lock_out::check(own, answer.server.clone(), &format!("import it anyway{more}"))?;
     }
     call.set_body_hash(hash);
     let write = call.write()?;
@@ -140,6 +140,7 @@ fn count(
     (views, list): (&ReadModels, AddressList),
     (remote, now): (IpAddr, Timestamp),
 ) {
+    let mut networks = Vec::new();
     for (line, entry) in batch {
         let (count, item) = match effect(entry, (views, list), now) {
             Effect::New(item) => (&mut answer.new, item),
@@ -154,8 +155,13 @@ fn count(
             }
         };
         *count += 1;
-        answer.would_lock_out |=
-            list == AddressList::Deny && views.would_drop(remote, (list, &[item.network]), now);
+        networks.push(item.network);
+    }
+    if list == AddressList::Deny {
+        answer.blocks_caller |= views.would_drop(remote, (list, &networks), now);
+        answer.server =
+            answer.server.take().or_else(|| lock_out::dropped_server(views, (list, &networks), now));
+        answer.would_lock_out = answer.blocks_caller || answer.server.is_some();
     }
 }
 

@@ -15,6 +15,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
+use super::lock_out;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
@@ -168,21 +169,20 @@ fn check_length(length: usize, instead: &str) -> Result<(), ApiError> {
     Err(ApiError::invalid_field("items", reason))
 }
 
-/// Refuses a change that would block the caller's own address: these networks denied, or no longer
-/// allowed.
+/// Refuses a change that would block the caller's own address or a virtual server: these networks
+/// denied, or no longer allowed.
 fn check_lock_out(app: &App, remote: IpAddr, list: AddressList, networks: &[IpNet]) -> Result<(), ApiError> {
     let now = app.ports.reads.now();
-    let is_locked_out = app.ports.reads.views().would_drop(remote, (list, networks), now);
+    let views = app.ports.reads.views();
+    let is_locked_out = views.would_drop(remote, (list, networks), now);
     let cause = networks.iter().find(|network| is_locked_out && network.contains(&remote));
-    let Some(network) = cause else { return Ok(()) };
     let change = match list {
         AddressList::Allow => "removing",
         AddressList::Deny => "denying",
     };
-    let advice = format!(
-        "{change} {network} would block {remote}, from which you are connected; repeat with confirm to do it"
-    );
-    Err(ApiError::new(Code::WouldLockOut, advice).with("address", remote.to_string()))
+    let harm = |network| format!("{change} {network} would block {remote}, from which you are connected");
+    let own = cause.map(|network| (remote, harm(network)));
+    lock_out::check(own, lock_out::dropped_server(&views, (list, networks), now), "do it")
 }
 
 /// The list in the path.

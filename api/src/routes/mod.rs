@@ -23,6 +23,7 @@ mod hosts;
 mod import;
 mod license;
 mod lists;
+mod lock_out;
 mod log;
 mod lookup;
 mod mail;
@@ -32,6 +33,7 @@ mod notifications;
 mod openapi;
 mod outbox;
 mod partitions;
+mod partners;
 mod past;
 mod preview;
 mod processes;
@@ -69,7 +71,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 42] = [
+const RESOURCES: [&[Route]; 43] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -86,6 +88,7 @@ const RESOURCES: [&[Route]; 42] = [
     attacks::ROUTES,
     stats::ROUTES,
     endpoints::ROUTES,
+    partners::ROUTES,
     explain::ROUTES,
     feeds::ROUTES,
     compute::vps::ROUTES,

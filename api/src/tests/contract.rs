@@ -99,7 +99,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 54] = [
+const READS: [(&str, &str); 57] = [
     ("/vps", "VpsList"),
     ("/vps/pbx1", "VpsWithUsage"),
     ("/vps/pbx1/points", "PointList"),
@@ -138,6 +138,9 @@ const READS: [(&str, &str); 54] = [
     ("/stats/customers", "CustomerCountList"),
     ("/stats/countries", "CountryCountList"),
     ("/endpoints", "EndpointList"),
+    ("/partners", "StandingList"),
+    ("/ip/192.0.2.31", "Explanation"),
+    ("/ip/10.1.0.2", "Explanation"),
     ("/stats/rate", "RateBucketList"),
     ("/ip/192.0.2.1", "Explanation"),
     ("/ip/192.0.2.200?port=5060", "Explanation"),
@@ -171,6 +174,8 @@ async fn answers_have_exactly_the_documented_members() {
     }
     super::feeds::follow(&host).await;
     super::endpoints::name(&client).await;
+    super::partners::report(&host);
+    client.delete("/api/v1/partners/192.0.2.33").await.ok();
     let document = document();
     let applied = client.post("/api/v1/license/fetch", &json!({ "key": "D14D7D0E" })).await.ok();
     check(&document, &document["components"]["schemas"]["LicenseApplied"], &applied, "POST /license/fetch");

@@ -42,7 +42,9 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "networks" | "storage" | "schedules" | "links" | "datasets" => (by_method(VIEW, "A"), true),
         "license" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
-        "blocks" | "lists" | "cluster" | "projections" | "selftest" => (by_method(VIEW, OPERATE), true),
+        "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
+            (by_method(VIEW, OPERATE), true)
+        }
         "summary" | "attacks" | "stats" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks"
         | "processes" | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox"
         | "webhook" => (by_method(VIEW, "A"), true),

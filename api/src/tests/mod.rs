@@ -24,6 +24,7 @@ mod mail;
 mod matrix;
 mod membership;
 mod metrics;
+mod partners;
 mod past;
 mod people;
 mod preview;

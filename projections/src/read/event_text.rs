@@ -17,8 +17,11 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::HostsView;
-use super::protection::sentence::{describe_attack, moment, quoted, times, who, words};
+use super::protection::sentence::{
+    describe_attack, moment, quoted, times, who, why_guessing_is_not_blocked, words,
+};
 use crate::address::shown;
+use crate::incidents::is_unblocked_guessing;
 
 impl HostsView {
     /// Describes an event for readers who are new to the product.
@@ -209,6 +212,7 @@ fn attack(event: &AttackEvent) -> String {
             victim_port,
             rule,
             evidence,
+            sanction,
             user_agent,
             count,
             account,
@@ -216,11 +220,18 @@ fn attack(event: &AttackEvent) -> String {
         }) => {
             let agent =
                 if user_agent.is_empty() { String::new() } else { format!(" as {}", quoted(user_agent)) };
+            let is_spared = is_unblocked_guessing(*rule, *sanction);
+            let noun = if is_spared && account.visible().contains(", ") { "accounts" } else { "account" };
             let account =
-                if account.is_empty() { String::new() } else { format!(" for account {}", quoted(account)) };
+                if account.is_empty() { String::new() } else { format!(" for {noun} {}", quoted(account)) };
+            let why = if is_spared {
+                format!(" {}", why_guessing_is_not_blocked(*evidence))
+            } else {
+                String::new()
+            };
             let victim = std::net::SocketAddr::new(*victim, *victim_port);
             format!(
-                "{source} {}{account} on {victim}{agent} ({}, {}).",
+                "{source} {}{account} on {victim}{agent} ({}, {}).{why}",
                 describe_attack(*rule, *count),
                 rule.name(),
                 evidence.name()
@@ -261,7 +272,10 @@ fn note(NoteObserved { kind, source, victim, account, rule, count, .. }: &NoteOb
         NoteKind::RuleObserved => {
             let did =
                 rule.map_or_else(|| "triggered a rule".to_owned(), |rule| describe_attack(rule, *count));
-            format!("{source} {did} on {victim}; the rule only observes, so the source is not blocked.")
+            format!(
+                "{source} {did} on {victim}. It is not blocked: the rule only observes, or the source is a \
+                 protected system or a business partner."
+            )
         }
         NoteKind::VictimSilent => format!("{victim} does not answer {source}."),
         NoteKind::AccountUnderAttack => format!("Many sources guess the password of {account} on {victim}."),

@@ -45,6 +45,7 @@ pub use protection::order::BlockKey;
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::sentence::moment;
 pub use protection::settings::{LastChange, SettingsView};
+pub use protection::standing::{StandingKind, StandingQuery, StandingRow};
 pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summary, SummaryView};
 
 pub use crate::block_table::network_of;
@@ -104,7 +105,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 14;
+    pub(crate) const STATE_VERSION: u32 = 15;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {

@@ -253,6 +253,11 @@ impl Compute {
         self.servers.values()
     }
 
+    /// The servers that have a network card, each with its address.
+    pub fn servers_with_address(&self) -> impl Iterator<Item = (IpAddr, &Vps)> {
+        self.servers().filter_map(|vps| Some((vps.profile.nic.as_ref()?.address, vps)))
+    }
+
     /// A virtual server.
     pub fn vps(&self, id: VpsId) -> Option<&Vps> {
         self.servers.get(&id)

@@ -149,7 +149,7 @@ pub enum Passed {
 impl fmt::Display for Passed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotProtected => f.write_str("it is neither an address of this cluster nor a special one"),
+            Self::NotProtected => f.write_str("it is neither the address of a host nor a special one"),
             Self::OnNoList => f.write_str("it is on neither list"),
             Self::NoPortBlock => f.write_str("none of its ports is blocked"),
             Self::OtherPorts(1) => f.write_str("one of its ports is blocked, the others are not"),

@@ -11,9 +11,10 @@ use log_format::time::Timestamp;
 use super::attacks::{AttackFilter, AttackOrder, AttackRow, Dimension};
 use super::denylist::{AllowedRow, DenylistRow};
 use super::notes::NoteRow;
+use super::standing::StandingRow;
 use crate::address::canonical;
 use crate::decide::precedence::{self, Border, Held, Ruling};
-use crate::decide::{Exclusion, Verdict};
+use crate::decide::{Endpoint, Exclusion, Verdict, Vps};
 use crate::read::{Page, ReadModels};
 
 /// Maximum attacks and notes of an explanation: the newest, enough to see what an address does.
@@ -78,6 +79,12 @@ pub struct Explanation<'a> {
     pub notes: Vec<&'a NoteRow>,
     /// The number of all its notes.
     pub notes_total: usize,
+    /// The cluster's virtual server that has the address.
+    pub server: Option<&'a Vps>,
+    /// The named telephone system that has the address.
+    pub system: Option<&'a Endpoint>,
+    /// The removal of its standing, then its standing at each telephone system.
+    pub standing: Vec<StandingRow<'a>>,
     pub(in crate::read) views: &'a ReadModels,
 }
 
@@ -131,6 +138,9 @@ impl ReadModels {
             attacks,
             notes_total: notes.len(),
             notes: notes.into_iter().take(MAX_SHOWN).collect(),
+            server: self.compute.servers_with_address().find(|(own, _)| *own == address).map(|(_, vps)| vps),
+            system: self.endpoints.of(address),
+            standing: self.standing_of(address, now).collect(),
             views: self,
         }
     }

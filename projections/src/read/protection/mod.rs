@@ -13,4 +13,5 @@ mod published;
 pub(super) mod search;
 pub(super) mod sentence;
 pub(super) mod settings;
+pub(super) mod standing;
 pub(super) mod summary;

@@ -3,14 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Actor, EnforcementMode, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text};
+use log_format::event::{Actor, EnforcementMode, Evidence, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
 use super::denylist::{AttackReason, DenylistRow, Reason};
 use super::explain::{Explanation, PanicOpened};
+use super::standing::StandingRow;
 use crate::address::NeverBlocked;
 use crate::decide::precedence::{Border, Step};
 use crate::decide::{Exclusion, Verdict};
+use crate::incidents::is_unblocked_guessing;
 
 impl Explanation<'_> {
     /// The explanation as text.
@@ -39,7 +41,38 @@ impl Explanation<'_> {
         if self.notes.iter().any(|row| row.noted.kind == NoteKind::SpoofSuspected) {
             text.push_str(" Other senders seem to forge packets with this address.");
         }
+        text.extend(self.owner());
+        text.extend(self.standing_in_words());
         text
+    }
+
+    /// The virtual server or the named telephone system that has the address.
+    fn owner(&self) -> Option<String> {
+        let server = self.server.map(|vps| quoted(&Text::new(vps.profile.name.as_bytes())));
+        let server =
+            server.map(|name| format!(" It is the address of this cluster's virtual server {name}."));
+        server
+            .or_else(|| Some(format!(" It belongs to the telephone system {}.", quoted(&self.system?.name))))
+    }
+
+    fn standing_in_words(&self) -> Vec<String> {
+        let (mut sentences, mut pairs) = (Vec::new(), Vec::new());
+        for row in &self.standing {
+            match row {
+                StandingRow::Pair(pair) => pairs.push((pair.system, row)),
+                StandingRow::Removal(removal) => sentences.push(format!(
+                    " Its standing was {}; it cannot become a business partner until {}.",
+                    row.why(),
+                    moment(removal.until)
+                )),
+            }
+        }
+        sentences.extend(match pairs.as_slice() {
+            [] => None,
+            [(system, row)] => Some(format!(" It has standing at {system} ({}).", row.why())),
+            many => Some(format!(" It has standing at {} telephone systems.", many.len())),
+        });
+        sentences
     }
 
     /// Why nothing is blocked at all, if so: by an order at this host or about it, or by the
@@ -206,6 +239,12 @@ impl Explanation<'_> {
                 let ports = ports.join(", ");
                 format!("{subject} is not blocked, but its {noun} {ports} {verb} {}.", self.block(row))
             }
+            (None, Some(last)) if is_unblocked_guessing(last.rule, last.sanction) => format!(
+                "{subject} is not blocked; its last attack was at {}: it {}. {}",
+                moment(last.at),
+                describe_attack(last.rule, last.count),
+                why_guessing_is_not_blocked(last.evidence)
+            ),
             (None, Some(last)) => format!(
                 "{subject} is not blocked; its last attack was at {}: it {}.",
                 moment(last.at),
@@ -255,6 +294,18 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
         Rule::Reflection => format!("sent {count} answers without a request"),
         Rule::AccountFraud => {
             format!("made {count} calls to countries that its account never called before")
+        }
+    }
+}
+
+/// The event of such an attack does not say whether its source was exempt at that time.
+pub(in crate::read) const fn why_guessing_is_not_blocked(evidence: Evidence) -> &'static str {
+    match evidence {
+        Evidence::Unproven => {
+            "Nothing was blocked: the packets may be forged, and the address has working phones or is exempt."
+        }
+        Evidence::Proven | Evidence::Corroborated => {
+            "Nothing was blocked: the address has working phones that a block would cut off, or is exempt."
         }
     }
 }

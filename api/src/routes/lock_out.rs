@@ -1,0 +1,53 @@
+//! The guard against lock-outs: a change that would block the caller, or one of the cluster's
+//! virtual servers, needs `confirm`.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::AddressList;
+use log_format::time::Timestamp;
+use projections::read::ReadModels;
+
+use crate::dto::endpoint::OwnServer;
+use crate::error::{ApiError, Code};
+
+/// A virtual server that would be dropped with these networks denied, or no longer allowed.
+pub(super) fn dropped_server(
+    views: &ReadModels,
+    (list, networks): (AddressList, &[IpNet]),
+    now: Timestamp,
+) -> Option<OwnServer> {
+    let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
+    let mut held = networks.iter().flat_map(|network| servers.range(network.network()..=network.broadcast()));
+    let (address, vps) = held.find(|(address, _)| views.would_drop(**address, (list, networks), now))?;
+    Some(OwnServer::new(*address, vps))
+}
+
+/// Refuses a change that would block the caller, given with the words for that, or a server.
+/// `action` ends the advice, as in `block it anyway`.
+pub(super) fn check(
+    own: Option<(IpAddr, String)>,
+    server: Option<OwnServer>,
+    action: &str,
+) -> Result<(), ApiError> {
+    let refusal = |address: IpAddr, harm: String| {
+        let advice = format!("{harm}; repeat with confirm to {action}");
+        ApiError::new(Code::WouldLockOut, advice).with("address", address.to_string())
+    };
+    let cut_off = |OwnServer { name, address }: &OwnServer| {
+        format!("cut off this cluster's virtual server {name} at {address} from its phones")
+    };
+    match (own, server) {
+        (None, None) => Ok(()),
+        (Some((address, harm)), None) => Err(refusal(address, harm)),
+        // One confirmation covers both, so the refusal names both.
+        (Some((address, harm)), Some(server)) => {
+            Err(refusal(address, format!("{harm}, and it would {}", cut_off(&server))))
+        }
+        (None, Some(server)) => {
+            Err(refusal(server.address, format!("that would {}", cut_off(&server)))
+                .with("server", server.name))
+        }
+    }
+}

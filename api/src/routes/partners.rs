@@ -1,0 +1,72 @@
+//! Which sources have standing at which telephone system, and its removal.
+
+use http::StatusCode;
+use log_format::event::{Privilege, StandingRemoved};
+use log_format::ids::LogIndex;
+use projections::decide::CommandBody;
+use projections::read::{StandingKind, StandingQuery, TextFilter};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::blocks::parse_address;
+use super::call::Call;
+use super::read_context::ReadContext;
+use super::respond;
+use super::route::Route;
+use crate::dto::page::{self, List};
+use crate::dto::standing::Standing;
+use crate::error::ApiError;
+
+pub(super) const ROUTES: &[Route] = &[
+    Route::get("/partners", |call| Box::pin(list(call))).may(Privilege::SipRead),
+    Route::delete("/partners/{address}", |call| Box::pin(remove(call))).may(Privilege::SipLists),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    q: Option<String>,
+    kind: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+    as_of: Option<u64>,
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of(&mut call).await?;
+    let Query { q, kind, page, per, as_of } = call.query()?;
+    let (page, text) = (page::parse(page, per)?, q.as_deref().and_then(TextFilter::new));
+    let kind = kind.as_deref().filter(|name| !name.is_empty()).map(parse_kind).transpose()?;
+    // A report replaces its row, so leaving out newer rows would hide pairs that were there before.
+    context.catch_up(as_of.map(LogIndex::new)).await?;
+    let now = context.now();
+    context.json(&context.view(|views| {
+        let found = views.find_standing(StandingQuery { text: text.as_ref(), kind, page }, now);
+        List {
+            items: found.items.iter().map(|row| Standing::new(row, &views.endpoints)).collect(),
+            total: found.total,
+            as_of: views.applied().get(),
+            now: now.to_string(),
+        }
+    }))
+}
+
+fn parse_kind(name: &str) -> Result<StandingKind, ApiError> {
+    match name {
+        "accounts" => Ok(StandingKind::Accounts),
+        "trunk" => Ok(StandingKind::Trunk),
+        "partner" => Ok(StandingKind::Partner),
+        "removed" => Ok(StandingKind::Removed),
+        _ => {
+            let advice =
+                format!("'{name}' is not a kind of standing; use accounts, trunk, partner or removed");
+            Err(ApiError::invalid_parameter("kind", advice))
+        }
+    }
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    let source = parse_address("address", call.path_value("address"))?;
+    let removed = StandingRemoved { source, by: call.actor()? };
+    respond::written(StatusCode::OK, call.submit(CommandBody::RemoveStanding(removed)).await?)
+}

@@ -1,0 +1,116 @@
+//! The list of standing: its rows, their search, and their reasons in plain words.
+
+use std::net::IpAddr;
+
+use log_format::event::Standing;
+use log_format::time::Timestamp;
+
+use super::sentence::who;
+use crate::decide::{PairStanding, StandingRemoval};
+use crate::read::{Found, Page, ReadModels, TextFilter};
+
+/// A row of the list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StandingRow<'a> {
+    /// A source has standing at a telephone system.
+    Pair(PairStanding),
+    /// An administrator removed a source's standing.
+    Removal(&'a StandingRemoval),
+}
+
+/// The reason for a row. A pair can have several.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StandingKind {
+    /// Accounts work from the source.
+    Accounts,
+    /// The source is a trunk.
+    Trunk,
+    /// The source is a business partner.
+    Partner,
+    /// Its standing was removed.
+    Removed,
+}
+
+/// A query of the list.
+#[derive(Debug, Clone, Copy)]
+pub struct StandingQuery<'a> {
+    /// Part of the source, the system, or the system's name or customer.
+    pub text: Option<&'a TextFilter>,
+    /// Only rows with this reason.
+    pub kind: Option<StandingKind>,
+    /// The page.
+    pub page: Page,
+}
+
+impl ReadModels {
+    /// A page of the list at `now`, in order of source and system; a source's removal comes first.
+    pub fn find_standing(&self, query: StandingQuery<'_>, now: Timestamp) -> Found<StandingRow<'_>> {
+        let StandingQuery { text, kind, page } = query;
+        let removals = self.standing.removals(now).map(StandingRow::Removal);
+        let mut rows: Vec<StandingRow<'_>> = removals
+            .chain(self.standing.pairs(now).map(StandingRow::Pair))
+            .filter(|row| kind.is_none_or(|kind| row.is(kind)))
+            .filter(|row| text.is_none_or(|text| self.standing_fits(row, text)))
+            .collect();
+        rows.sort_by_key(StandingRow::source);
+        Found { total: rows.len(), items: rows.into_iter().skip(page.skip).take(page.take).collect() }
+    }
+
+    /// The rows of one source at `now`.
+    pub fn standing_of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = StandingRow<'_>> {
+        let removal = self.standing.removal(source, now).map(StandingRow::Removal);
+        removal.into_iter().chain(self.standing.of(source, now).map(StandingRow::Pair))
+    }
+
+    fn standing_fits(&self, row: &StandingRow<'_>, text: &TextFilter) -> bool {
+        let system_fits = |system| {
+            let named = self.endpoints.of(system);
+            text.matches_address(system)
+                || named
+                    .is_some_and(|named| text.matches_text(&named.name) || text.matches_text(&named.customer))
+        };
+        text.matches_address(row.source())
+            || matches!(row, StandingRow::Pair(pair) if system_fits(pair.system))
+    }
+}
+
+impl StandingRow<'_> {
+    /// The source.
+    pub const fn source(&self) -> IpAddr {
+        match self {
+            Self::Pair(pair) => pair.source,
+            Self::Removal(removal) => removal.source,
+        }
+    }
+
+    /// Why the row is in the list, such as `3 accounts work from it`.
+    pub fn why(&self) -> String {
+        let PairStanding { accounts, shared_port, is_trunk, is_partner, .. } = match self {
+            Self::Pair(pair) => *pair,
+            Self::Removal(removal) => return format!("removed by {}", who(&removal.by)),
+        };
+        let port = shared_port.map(|port| format!(", several from port {port}")).unwrap_or_default();
+        let reasons = [
+            match accounts {
+                0 => None,
+                1 => Some("1 account works from it".to_owned()),
+                Standing::MAX_ACCOUNTS.. => Some(format!("{accounts} or more accounts work from it{port}")),
+                _ => Some(format!("{accounts} accounts work from it{port}")),
+            },
+            is_trunk.then(|| "a trunk whose calls the system answers".to_owned()),
+            is_partner.then(|| {
+                "a business partner: the system registers there, calls it or sends it OPTIONS".to_owned()
+            }),
+        ];
+        reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
+    }
+
+    const fn is(&self, kind: StandingKind) -> bool {
+        match kind {
+            StandingKind::Accounts => matches!(self, Self::Pair(PairStanding { accounts: 1.., .. })),
+            StandingKind::Trunk => matches!(self, Self::Pair(PairStanding { is_trunk: true, .. })),
+            StandingKind::Partner => matches!(self, Self::Pair(PairStanding { is_partner: true, .. })),
+            StandingKind::Removed => matches!(self, Self::Removal(_)),
+        }
+    }
+}
