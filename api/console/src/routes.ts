@@ -9,6 +9,7 @@ import Box from '@lucide/svelte/icons/box';
 import Copy from '@lucide/svelte/icons/copy';
 import Database from '@lucide/svelte/icons/database';
 import Grid from '@lucide/svelte/icons/grid-2x2';
+import Handshake from '@lucide/svelte/icons/handshake';
 import History from '@lucide/svelte/icons/history';
 import KeyRound from '@lucide/svelte/icons/key-round';
 import LayoutDashboard from '@lucide/svelte/icons/layout-dashboard';
@@ -60,6 +61,7 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
       { path: '/blocks', name: words.blocks.title, Icon: Timer, load: withWords(['lists'], () => import('./pages/Blocks.svelte')), key: 'b', needs: 'sip.read' },
       { path: '/deny', name: words.titles.deny, Icon: ShieldBan, load: withWords(['lists'], () => import('./pages/lists/Denylist.svelte')), key: 'n', needs: 'sip.read' },
       { path: '/allow', name: words.titles.allow, Icon: ListChecks, load: withWords(['lists'], () => import('./pages/lists/Allowlist.svelte')), key: 'a', needs: 'sip.read' },
+      { path: '/partners', name: words.titles.partners, Icon: Handshake, load: withWords(['partners'], () => import('./pages/partners/Partners.svelte')), key: 'z', needs: 'sip.read' },
     ],
   },
   {
@@ -105,7 +107,7 @@ const PLACES = GROUPS.flatMap(({ places }) => places);
 
 /** Pages that other pages lead to. */
 const OTHERS: readonly (Page & { path: RegExp })[] = [
-  { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log'], () => import('./pages/ip/Ip.svelte')), needs: 'sip.read' },
+  { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log', 'partners'], () => import('./pages/ip/Ip.svelte')), needs: 'sip.read' },
   { path: /^\/vps\/[^/]+$/, load: withWords(['compute', 'vps'], () => import('./pages/vps/Server.svelte')), needs: 'vps.read' },
   { path: /^\/setup$/, load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')), needs: 'settings.edit' },
   { path: /^\/users\/[^/]+$/, load: withWords(['access', 'users', 'tokens'], () => import('./pages/users/User.svelte')), needs: 'user.read' },

@@ -1,9 +1,10 @@
-<!-- The form for a manual block. Blocking the user's own address needs confirmation. -->
+<!-- The form for a manual block. Blocking the user's own address or a virtual server needs confirmation. -->
 <script lang="ts">
   import { words } from '../words';
   import { isAddress } from '../lib/address';
   import * as api from '../lib/api';
   import { Problem } from '../lib/problem';
+  import { serverWarning } from '../state/attempt';
   import { toasts } from '../state/toasts.svelte';
   import DialogForm from './DialogForm.svelte';
 
@@ -50,7 +51,7 @@
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
       const lockOut = cause.code === 'would_lock_out';
-      problem = { text: lockOut ? text.lockOutWarning(wanted) : cause.message, of: 'form', lockOut };
+      problem = { text: lockOut ? (serverWarning(cause) ?? text.lockOutWarning(wanted)) : cause.message, of: 'form', lockOut };
       if (lockOut) key = api.newIdempotencyKey();
     } finally {
       busy = false;

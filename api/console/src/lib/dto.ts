@@ -26,6 +26,7 @@ export type PostBlock = Schemas['PostBlock'];
 export type Explanation = Schemas['Explanation'];
 export type Endpoint = Schemas['Endpoint'];
 export type EndpointCount = Schemas['EndpointCount'];
+export type Standing = Schemas['Standing'];
 export type CustomerCount = Schemas['CustomerCount'];
 export type BlockedCountry = Schemas['BlockedCountry'];
 export type Unblocked = Schemas['Unblocked'];

@@ -8,8 +8,8 @@ import { questions } from './questions.svelte';
 import { toasts } from './toasts.svelte';
 
 /**
- * Runs `write`. A change that would lock the user out is asked about, then repeated with `confirm`. Returns null if it
- * was refused; the user has read why.
+ * Runs `write`. A change that would lock out the user or a virtual server is asked about, then repeated with `confirm`.
+ * Returns null if it was refused; the user has read why.
  */
 export async function attempt<Answer>(about: string, write: (confirm: boolean) => Promise<Answer>): Promise<Answer | null> {
   if (hosts.writesRefused !== null) {
@@ -21,8 +21,9 @@ export async function attempt<Answer>(about: string, write: (confirm: boolean) =
   } catch (problem) {
     if (!(problem instanceof Problem)) throw problem;
     if (problem.code !== 'would_lock_out') return complain(about, problem);
-    const { title, yes } = words.lockOut;
-    if (!(await questions.ask({ title, text: visible(problem.message), yes }))) return null;
+    const server = serverWarning(problem);
+    const title = server === null ? words.lockOut.title : words.lockOut.serverTitle;
+    if (!(await questions.ask({ title, text: server ?? visible(problem.message), yes: words.lockOut.yes }))) return null;
   }
   try {
     return await write(true);
@@ -30,6 +31,11 @@ export async function attempt<Answer>(about: string, write: (confirm: boolean) =
     if (!(problem instanceof Problem)) throw problem;
     return complain(about, problem);
   }
+}
+
+/** The warning for a change that would cut off a virtual server; null if the refusal is about something else. */
+export function serverWarning({ members: { server, address } }: Problem): string | null {
+  return typeof server === 'string' ? words.lockOut.server(visible(server), String(address)) : null;
 }
 
 function complain(about: string, problem: Problem): null {

@@ -10,7 +10,7 @@ test('every language has the same files', () => {
 
 /** Members of the texts that a page reads, and the file that must come with it. */
 const PARTS = {
-  attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', notifications: 'notifications', setup: 'setup',
+  attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', notifications: 'notifications', partners: 'partners', setup: 'setup',
   access: 'access', audit: 'audit', partitions: 'partitions', profile: 'profile', roles: 'roles', signIn: 'sign-in', tokens: 'tokens', users: 'users',
   backups: 'backups', compute: 'compute', jobs: 'jobs', storage: 'storage', vps: 'vps',
 };

@@ -11,6 +11,8 @@
 
   const host = $derived(hosts.cluster?.hosts.find(({ id }) => id === attack.host.id));
   const find = (field: string, value: string) => `/attacks?q=${encodeURIComponent(term(field, value))}`;
+  /** Guessing for which the sensor asked no block. It names several accounts. */
+  const isSpared = $derived(attack.sanction === 'observe' && ['bad-registrations', 'slow-guessing', 'very-slow-guessing'].includes(attack.rule));
 </script>
 
 <dl>
@@ -31,7 +33,11 @@
   </div>
   <div>
     <dt title={words.attackLog.doneTitle}>{words.attackLog.done}</dt>
-    <dd>{words.attackLog.sanctions[attack.sanction]} <a class="small more" href="/ip/{attack.source}">{words.attackLog.verdict}</a></dd>
+    <dd>
+      {words.attackLog.sanctions[attack.sanction]}
+      {#if isSpared}<span class="dim small more">{attack.evidence === 'unproven' ? words.attackLog.sparedForged : words.attackLog.spared}</span>{/if}
+      <a class="small more" href="/ip/{attack.source}">{words.attackLog.verdict}</a>
+    </dd>
   </div>
   <div>
     <dt title={words.attackLog.countedTitle}>{words.attackLog.counted}</dt>

@@ -39,20 +39,23 @@
   const about = $derived(
     [
       it === null || it.port === null ? null : words.ip.port(it.port),
+      it?.server ? words.ip.server(visible(it.server.name)) : it?.system_name ? words.ip.system(visible(it.system_name)) : null,
       country === null ? null : (names.of(country) ?? country),
       history === undefined ? null : words.ip.attacksSince(history.attacks, shortTime(history.first_at, clock.now)),
     ].filter((text) => text !== null),
   );
-  const isUnknown = $derived(it !== null && it.decision === 'free' && it.attacks_total + it.notes_total + it.blocks.length === 0);
+  const isUnknown = $derived(it !== null && it.decision === 'free' && it.server === null && it.system_name === null && it.attacks_total + it.notes_total + it.standing_total + it.blocks.length === 0);
 
   // Few addresses have these parts.
   const hasBlocks = $derived(it !== null && (it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)));
   const blocks = new Later(() => import('./Blocks.svelte'));
   const notes = new Later(() => import('./Notes.svelte'));
+  const standing = new Later(() => import('./Standing.svelte'));
 
   $effect(() => {
     if (hasBlocks) void blocks.load();
     if (it?.notes.length) void notes.load();
+    if (it?.standing.length) void standing.load();
   });
   $effect(() => (isRight ? told.follow() : undefined));
   $effect(() => (isRight ? seen.follow() : undefined));
@@ -82,6 +85,7 @@
     <Head title={address} about={about.join(' · ')}>
       {#if it !== null}
         {#if it.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
+        {#if it.server !== null && route.at === null && may('vps.read')}<a class="button" href="/vps/{encodeURIComponent(it.server.name)}">{words.ip.openServer}</a>{/if}
         {#if may('audit.read')}<a class="button" href="/audit?q={encodeURIComponent(address)}&automatic=true">{words.ip.audit}</a>{/if}
         <button type="button" class="button" onclick={() => void copy(it)}><Copy size={16} strokeWidth={1.75} />{words.ip.copy}</button>
       {/if}
@@ -103,6 +107,7 @@
         <Chain told={it} />
         {#if block !== null && route.at === null && may('host.read')}<Enforced {block} />{/if}
         {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={it.blocks} />{/if}
+        {#if it.standing.length > 0 && standing.Component !== null}<standing.Component told={it} />{/if}
         {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
         {#if it.notes.length > 0 && notes.Component !== null}<notes.Component notes={it.notes} />{/if}
       </div>

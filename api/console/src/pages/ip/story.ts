@@ -6,7 +6,7 @@ export type Entry = components['schemas']['Entry'];
 type Event = components['schemas']['EntryEvent'];
 
 /** Kinds that decide something; the attacks that led to it stand in the same entry. */
-export const DECISIONS = ['AddressBlocked', 'AddressReleased', 'AddressDenied', 'AddressAllowed', 'AddressDelisted', 'NoteObserved'];
+export const DECISIONS = ['AddressBlocked', 'AddressReleased', 'AddressDenied', 'AddressAllowed', 'AddressDelisted', 'NoteObserved', 'StandingRemoved'];
 
 /** One entry of the log, or several with nothing but attacks. */
 export interface Scene {

@@ -22,7 +22,7 @@
 <div class="effect">
   <p role="status"><strong class="figures">{parts.map((part) => part.text(part.n)).join(' · ')}</strong></p>
   {#if note !== ''}<p class="dim small">{note}</p>{/if}
-  {#if found.would_lock_out}<p class="warn">{text.lockOut}</p>{/if}
+  {#if found.would_lock_out}<p class="warn">{found.server === null ? text.lockOut : text.server(visible(found.server.name))}</p>{/if}
   {#if missing > 0}
     {#if missing > found.left_out.length}<p class="dim small">{text.first(found.left_out.length)}</p>{/if}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex: the keyboard scrolls it -->

@@ -79,6 +79,8 @@ export const attackLog: Words['attackLog'] = {
     block: 'für eine Zeit sperren',
     permanent: 'dauerhaft sperren',
   },
+  spared: 'Eine Sperre träfe funktionierende Telefone an dieser Adresse, oder die Adresse ist ausgenommen.',
+  sparedForged: 'Die Pakete können gefälscht sein, und die Adresse hat funktionierende Telefone oder ist ausgenommen.',
   verdict: 'Was jetzt gilt',
   counted: 'Gezählt',
   times: (n) => `${count.format(n)}-mal`,

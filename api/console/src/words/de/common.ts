@@ -295,6 +295,8 @@ export const common: typeof english = {
 
   lockOut: {
     title: 'Das könnte Sie aussperren',
+    serverTitle: 'Das trennt einen Ihrer Server',
+    server: (name, address) => `${address} ist der virtuelle Server ${name} dieses Clusters. Solange er gesperrt ist, fallen seine Telefone aus.`,
     yes: 'Trotzdem ausführen',
   },
 

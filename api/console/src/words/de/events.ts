@@ -22,7 +22,7 @@ const OUTCOMES: Record<string, string> = {
 const NOTES: Record<string, (event: Told) => string> = {
   'stale-credential': ({ of }) => `Ein Telefon unter ${of('source')} versucht es auf ${of('victim')} weiter mit einem alten Passwort.`,
   'spoof-suspected': ({ of }) => `Pakete an ${of('victim')} tragen vermutlich die gefälschte Adresse ${of('source')}.`,
-  'rule-observed': ({ of, rule }) => `${of('source')} löste auf ${of('victim')} eine Regel aus, die nur beobachtet: ${rule(of('rule'))}.`,
+  'rule-observed': ({ of, rule }) => `${of('source')} löste auf ${of('victim')} eine Regel aus: ${rule(of('rule'))}. Keine Sperre: Die Regel beobachtet nur, oder die Quelle ist eine geschützte Anlage oder ein Geschäftspartner.`,
   'victim-silent': ({ of }) => `${of('victim')} antwortet ${of('source')} nicht.`,
   'account-under-attack': ({ of }) => `Viele Absender raten das Passwort eines Kontos auf ${of('victim')}.`,
   'call-from-unknown': ({ of }) => `Der unbekannte Anrufer ${of('source')} rief ${of('victim')} an, und der Anruf wurde angenommen.`,
@@ -87,6 +87,8 @@ export const events: Words['events'] = {
     ChangeRequested: ({ of }) => (of('credential') === 'session' ? `Verlangt in einer Sitzung von ${of('address')} aus.` : 'Verlangt an der Kommandozeile des Hosts.'),
     AttackObserved: ({ of, rule }) => `${of('source')} griff ${of('victim')} an: ${rule(of('rule'))}, ${times(of('count'))}.`,
     NoteObserved: (event) => NOTES[event.of('note')]?.(event) ?? null,
+    StandingSeen: () => 'Ein Sensor meldete den Vertrauensstatus von Quellen.',
+    StandingRemoved: (event) => `${who(event)} entfernte den Vertrauensstatus von ${event.of('source')} bei allen Telefonanlagen.`,
     AddressBlocked: (event) => {
       const { of, rule } = event;
       const why = of('rule') === '' ? `durch ${of('by')}${note(event)}` : `wegen: ${rule(of('rule'))}`;

@@ -27,6 +27,9 @@ export const ip: Words['ip'] = {
   wrongMore: 'Eine sieht aus wie 203.0.113.9 oder 2001:db8::1. Ein Netz hat keine eigene Seite; das Angriffsprotokoll findet seine Angriffe.',
   searchInstead: (text) => `„${text}“ im Angriffsprotokoll suchen`,
   port: (port) => `Port ${port}`,
+  server: (name) => `virtueller Server ${name} dieses Clusters`,
+  system: (name) => `Telefonanlage ${name}`,
+  openServer: 'Server öffnen',
   allPorts: 'Alle Ports',
   attacksSince: (n, time) => `${many(n, 'Angriff', 'Angriffe')} seit ${time}`,
   failed: 'Diese Adresse konnte nicht nachgeschlagen werden.',
@@ -43,7 +46,7 @@ export const ip: Words['ip'] = {
   ending: (verdict) => `${verdict}, endet gleich`,
   reason,
   passed: {
-    'it is neither an address of this cluster nor a special one': 'sie gehört weder zum Cluster, noch ist sie eine besondere Adresse',
+    'it is neither the address of a host nor a special one': 'sie gehört weder einem Host, noch ist sie eine besondere Adresse',
     'it is on neither list': 'sie steht auf keiner der beiden Listen',
     'none of its ports is blocked': 'keiner ihrer Ports ist gesperrt',
     'one of its ports is blocked, the others are not': 'einer ihrer Ports ist gesperrt, die anderen nicht',
@@ -103,7 +106,7 @@ export const ip: Words['ip'] = {
   noteKinds: {
     'stale-credential': 'Ein Telefon versucht ein altes Passwort',
     'spoof-suspected': 'Andere Absender scheinen Pakete mit dieser Adresse zu fälschen',
-    'rule-observed': 'Eine Regel, die nur beobachtet, wurde ausgelöst',
+    'rule-observed': 'Eine Regel wurde ohne Sperre ausgelöst: Sie beobachtet nur, oder dies ist eine geschützte Anlage oder ein Partner',
     'victim-silent': 'Die angegriffene Anlage antwortet ihr nicht',
     'account-under-attack': 'Viele Quellen versuchen das Passwort eines Kontos',
     'call-from-unknown': 'Ein Anruf einer unbekannten Quelle wurde angenommen',

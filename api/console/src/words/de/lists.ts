@@ -98,6 +98,7 @@ export const lists: Words['lists'] = {
     leftOut: (n) => `${count.format(n)} ausgelassen`,
     line: (n) => `Zeile ${count.format(n)}`,
     first: (n) => `Die ersten ${count.format(n)}:`,
+    server: (name) => `Die Adresse des virtuellen Servers ${name} ist darunter. Sie werden noch einmal gefragt.`,
     lockOut: 'Die Adresse, von der aus Sie verbunden sind, ist darunter. Sie werden noch einmal gefragt.',
   },
 };

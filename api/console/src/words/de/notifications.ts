@@ -88,6 +88,8 @@ export const notifications: Words['notifications'] = {
   examples: {
     'sip-attack': 'SIP-Angriff',
     'tftp-attack': 'TFTP-Angriff',
+    'account-fraud': 'Möglicher Gebührenbetrug',
+    'unblocked-guessing': 'Passwortraten nicht gesperrt',
     'daily-summary': 'Tagesbericht',
     'no-attacks': 'Ein Tag ohne Angriffe',
     'token-created': 'Neues API-Token',

@@ -3,6 +3,7 @@ export const titles = {
   attacks: 'Angriffsprotokoll',
   deny: 'Sperrliste',
   allow: 'Erlaubnisliste',
+  partners: 'Partner',
   servers: 'Server',
   replication: 'Replikation',
   backups: 'Sicherungen',

@@ -80,6 +80,8 @@ export const attackLog = {
     block: 'block it for a time',
     permanent: 'deny it for good',
   } satisfies Record<Attack['sanction'], string>,
+  spared: 'The address has working phones that a block would cut off, or is exempt.',
+  sparedForged: 'The packets may be forged, and the address has working phones or is exempt.',
   verdict: 'What holds now',
   counted: 'Counted',
   times: (n: number) => many(n, 'time', 'times'),

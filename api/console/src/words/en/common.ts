@@ -297,6 +297,8 @@ export const common = {
 
   lockOut: {
     title: 'This could lock you out',
+    serverTitle: 'This cuts off one of your servers',
+    server: (name: string, address: string) => `${address} is the virtual server ${name} of this cluster. While it is blocked, its phones fail.`,
     yes: 'Do it anyway',
   },
 

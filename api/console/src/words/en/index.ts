@@ -18,6 +18,7 @@ import type { jobs } from './jobs';
 import type { lists } from './lists';
 import type { notifications } from './notifications';
 import type { partitions } from './partitions';
+import type { partners } from './partners';
 import type { profile } from './profile';
 import type { roles } from './roles';
 import type { sessions } from './sessions';
@@ -35,6 +36,7 @@ export type Words = typeof common & {
   ip: typeof ip;
   firewall: typeof firewall;
   endpoints: typeof endpoints;
+  partners: typeof partners;
   hosts: typeof hosts;
   health: typeof health;
   events: typeof events;

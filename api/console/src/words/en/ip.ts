@@ -9,6 +9,9 @@ export const ip = {
   wrongMore: 'One looks like 203.0.113.9 or 2001:db8::1. A network has no page of its own; the attack log finds its attacks.',
   searchInstead: (text: string) => `Search the attack log for “${text}”`,
   port: (port: number) => `port ${port}`,
+  server: (name: string) => `virtual server ${name} of this cluster`,
+  system: (name: string) => `phone system ${name}`,
+  openServer: 'Open the server',
   allPorts: 'All ports',
   attacksSince: (n: number, time: string) => `${many(n, 'attack', 'attacks')} since ${time}`,
   failed: 'This address could not be looked up.',
@@ -79,7 +82,7 @@ export const ip = {
   noteKinds: {
     'stale-credential': 'A phone keeps trying an old password',
     'spoof-suspected': 'Other senders seem to forge packets with this address',
-    'rule-observed': 'A rule that only observes was triggered',
+    'rule-observed': 'A rule was triggered without a block: it only observes, or this is a protected system or a partner',
     'victim-silent': 'The attacked system does not answer it',
     'account-under-attack': 'Many sources try the password of one account',
     'call-from-unknown': 'A call from an unknown source was answered',

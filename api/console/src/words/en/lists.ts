@@ -98,6 +98,7 @@ export const lists = {
     leftOut: (n: number) => `${count.format(n)} left out`,
     line: (n: number) => `Line ${count.format(n)}`,
     first: (n: number) => `The first ${count.format(n)}:`,
+    server: (name: string) => `The address of the virtual server ${name} is among them. You will be asked again.`,
     lockOut: 'The address from which you are connected is among them. You will be asked again.',
   },
 };

@@ -87,6 +87,8 @@ export const notifications = {
   examples: {
     'sip-attack': 'SIP attack',
     'tftp-attack': 'TFTP attack',
+    'account-fraud': 'Possible toll fraud',
+    'unblocked-guessing': 'Password guessing not blocked',
     'daily-summary': 'Daily summary',
     'no-attacks': 'A day without attacks',
     'token-created': 'New API token',

@@ -3,6 +3,7 @@ export const titles = {
   attacks: 'Attack log',
   deny: 'Denylist',
   allow: 'Allowlist',
+  partners: 'Partners',
   servers: 'Servers',
   replication: 'Replication',
   backups: 'Backups',

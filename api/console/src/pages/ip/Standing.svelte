@@ -1,0 +1,43 @@
+<!-- The standing of an address at telephone systems. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Explanation } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import Victim from '../../components/Victim.svelte';
+  import { reasonOf } from '../partners/reason';
+
+  const { told }: { told: Explanation } = $props();
+</script>
+
+<section>
+  <h2>{words.partners.standing}</h2>
+  <ul>
+    {#each told.standing as row (row.system)}
+      <li>
+        <span>{reasonOf(row)}</span>
+        {#if row.system !== null}<Victim address={row.system} name={row.system_name} customer={row.customer} />{/if}
+        <time class="dim" datetime={row.until}>{words.partners.untilTime(shortTime(row.until, clock.now))}</time>
+      </li>
+    {/each}
+  </ul>
+  <p class="small"><a href="/partners?q={encodeURIComponent(told.address)}">{words.partners.showList}</a></p>
+</section>
+
+<style>
+  li {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 2px 16px;
+    padding-block: 8px;
+    border-bottom: 1px solid var(--line);
+  }
+
+  li span {
+    flex: 1 1 280px;
+  }
+
+  p {
+    padding-top: 8px;
+  }
+</style>

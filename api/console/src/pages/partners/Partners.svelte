@@ -1,0 +1,47 @@
+<!-- Which sources have standing at which telephone system. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import type { Standing } from '../../lib/dto';
+  import { Listing } from '../../state/listing.svelte';
+  import { route } from '../../state/route.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Head from '../../components/Head.svelte';
+  import ListEnd from '../../components/ListEnd.svelte';
+  import Search from '../../components/Search.svelte';
+  import Rows from './Rows.svelte';
+
+  const text = words.partners;
+  const list = new Listing<Standing>(() => '/partners', { params: ['q', 'kind'] });
+
+  $effect(() => {
+    void route.search;
+    return untrack(() => list.follow());
+  });
+
+  const total = $derived(list.answer?.total ?? null);
+  const rows = $derived(list.answer?.items ?? []);
+</script>
+
+<Head title={words.titles.partners} about={total === null ? '' : text.results(total)} />
+<p class="dim lead">{text.about}</p>
+
+{#if total !== 0 || list.filtered}
+  <search class="filters">
+    <Search hint={text.searchHint} />
+    <Choice name="kind" label={text.why} choices={[{ value: '', text: text.allKinds }, ...Object.entries(text.kinds).map(([value, name]) => ({ value, text: name }))]} />
+  </search>
+{/if}
+
+{#if rows.length > 0}<Rows {rows} onchange={() => list.reload()} />{/if}
+<ListEnd {list}>
+  <h2>{text.none}</h2>
+  <p class="dim">{text.noneMore}</p>
+</ListEnd>
+
+<style>
+  .lead {
+    max-width: 76ch;
+    margin-top: 12px;
+  }
+</style>

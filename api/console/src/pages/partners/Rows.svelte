@@ -1,0 +1,60 @@
+<!-- Rows of standing. Removing one removes its source's standing at all systems. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Standing, Written } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { attempt } from '../../state/attempt';
+  import { clock } from '../../state/clock.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { may } from '../../state/session.svelte';
+  import { toasts } from '../../state/toasts.svelte';
+  import Act from '../../components/Act.svelte';
+  import Victim from '../../components/Victim.svelte';
+  import When from '../../components/When.svelte';
+  import { reasonOf } from './reason';
+
+  const { rows, onchange }: { rows: readonly Standing[]; onchange: () => unknown } = $props();
+
+  const text = words.partners;
+
+  /** It cannot be undone, so it asks first. */
+  async function remove(source: string): Promise<void> {
+    if (!(await questions.ask({ title: text.question(source), text: text.questionMore, yes: text.remove }))) return;
+    if ((await attempt(source, () => api.write<Written>('DELETE', `/partners/${encodeURIComponent(source)}`))) === null) return;
+    toasts.say(source, text.removed(source));
+    await onchange();
+  }
+</script>
+
+<table class="rows">
+  <caption class="unseen">{text.caption}</caption>
+  <thead>
+    <tr>
+      <th scope="col">{text.source}</th>
+      <th scope="col">{text.system}</th>
+      <th scope="col">{text.why}</th>
+      <th scope="col">{text.since}</th>
+      <th scope="col">{text.until}</th>
+      <th scope="col"><span class="unseen">{words.blocks.actions}</span></th>
+    </tr>
+  </thead>
+  <tbody>
+    {#each rows as row (`${row.source} ${row.system}`)}
+      <tr>
+        <th scope="row" class="first"><a class="mono" href="/ip/{row.source}">{row.source}</a></th>
+        <td data-label={text.system}>
+          {#if row.system === null}{text.allSystems}{:else}<Victim address={row.system} name={row.system_name} customer={row.customer} />{/if}
+        </td>
+        <td>{reasonOf(row)}</td>
+        <td data-label={text.since}><When at={row.since} /></td>
+        <td data-label={text.until}><time class="nowrap" datetime={row.until}>{shortTime(row.until, clock.now)}</time></td>
+        <td class="act">
+          {#if row.system !== null && may('sip.lists')}
+            <Act kind="small" label={text.removeNamed(row.source)} onclick={() => remove(row.source)}>{text.remove}</Act>
+          {/if}
+        </td>
+      </tr>
+    {/each}
+  </tbody>
+</table>
