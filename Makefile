@@ -13,7 +13,7 @@ help:
 	@echo 'make build    the binary, optimised: target/release/palisade'
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
-	@echo 'make test-hosting  copies, moves and restores a telephone system on every store (as root)'
+	@echo 'make test-hosting  searches for holes with real Asterisk and Kamailio; copies, moves and restores a telephone system on every store (as root)'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make test-systems  Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot (as root)'
 	@echo 'make check    formatting, linters and advisories, without any test'
@@ -211,6 +211,7 @@ latency: setup-test measured
 	    PALISADE_LATENCY_LOSS=$$lost PALISADE_LATENCY_RUNS=50 PALISADE_BINARY=$(CURDIR)/$(MEASURED) scripts/cargo.sh test --locked --workspace --test hosts latency:: -- --nocapture --test-threads=1; \
 	done
 	tests/bench/latency.py --palisade $(MEASURED)
+	tests/bench/loaded.py --palisade $(MEASURED) --attacks 300
 
 clean:
 	cargo clean

@@ -59,6 +59,8 @@ def select(files: list[str], folders: dict[str, str]) -> tuple[set[str], set[str
             modules.add("browser::")
         elif file.startswith("tests/guest/"):
             modules.add("servers::")
+        elif file.startswith("tests/protection/") or file == "docs/integrations/asterisk.md":
+            modules.add("real_systems::")
         elif file.startswith("tests/it/"):
             modules.add(Path(Path(file).parts[2]).stem + "::")
         elif file.startswith("docs/reference/"):

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Tests of virtual servers that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
-# Each row copies, moves and restores the reference guest on one store, with one version of its tools.
+# Tests with real telephone systems that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
+# The rows asterisk and kamailio search for holes in the protection, with the seed in SEED.
+# Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
+rows=(asterisk kamailio btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -28,6 +29,14 @@ telephone() {
 
 row() {
     case $1 in
+    asterisk | kamailio)
+        local kind status=0
+        for kind in guesses forgeries; do
+            python3 -B tests/protection/search.py --palisade "$PALISADE_BINARY" --server "$1" --kind $kind \
+                --seed "${SEED:-1}" --cases 2000 || status=1
+        done
+        return $status
+        ;;
     btrfs-6.2)
         needs 6.2 btrfs --version
         telephone btrfs

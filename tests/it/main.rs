@@ -31,6 +31,7 @@ mod openapi;
 mod packages;
 mod projections;
 mod protection;
+mod real_systems;
 mod recover;
 mod selftest;
 mod servers;

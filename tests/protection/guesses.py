@@ -6,6 +6,9 @@ see: unless the server tells a right password from a wrong one there, the case s
 At most three guesses are under way at once: nothing can stop packets that were sent before the
 first answer. A guesser whose budget is used up waits until the kernel drops his address, for
 `--patience` seconds at most, and then goes on in either case. So a slow machine fails no case.
+
+One kind cannot be dropped: guesses of a source with standing that a blind forger could send in its
+name. Those must be reported as an attack instead.
 """
 
 import asyncio
@@ -20,6 +23,8 @@ from lab import LONG, SetupError, within
 from wire import Line
 
 STRANGER_BUDGET, STANDING_BUDGET, MOST_GUESSES = 12, 60, 80
+# One guess for each account with an unknown nonce looks like an office that starts with old nonces.
+CROWD_BUDGET = 32
 # The first digit tells Kamailio how to refuse.
 TARGETS = {refusal: [f"{digit}{number:03}" for number in range(22)] for refusal, digit in (("401", 2), ("403", 3))}
 IN_USE, REHEARSED = 20, 21
@@ -58,24 +63,31 @@ class Guesses:
     async def run(self, case):
         form = case.form
         system, group = self.server.systems[form["nonces"]], form["standing"]
-        is_excused = self.options.excuse_forgeable and could_be_forged(form)
-        outcome = Outcome("could be forged" if is_excused else group)
+        is_forgeable = could_be_forged(form)
+        outcome = Outcome("could be forged" if is_forgeable else group)
         if not await self.rehearse(case, system):
             outcome.empty = "the server checks no password in this form"
             return outcome
         budget = STRANGER_BUDGET if group == "none" else STANDING_BUDGET
+        if group == "none" and form["targets"] == "many" and form["nonce"] in ("made-up", "from-other-address"):
+            budget, outcome.group = CROWD_BUDGET, "none, many accounts with unknown nonces"
         guesser = Guesser(case, system, (case.address(), case.address(1)), self.host.drops)
         with contextlib.closing(guesser):
             if not await self.gain_standing(guesser):
                 outcome.empty = "the source did not get its standing"
                 return outcome
-            outcome.waited = await self.attack(guesser, budget, 0 if is_excused else self.options.patience)
+            outcome.waited = await self.attack(guesser, budget, 0 if is_forgeable else self.options.patience)
         outcome.count = await self.server.checked(guesser.address)
         if not outcome.count:
             outcome.empty = "no guess reached the server"
-        elif budget < outcome.count and not is_excused:
+        elif budget < outcome.count and not is_forgeable:
             outcome.fault = f"{outcome.count} passwords checked, {budget} allowed"
+        elif budget < outcome.count and not await within(LONG, lambda: self.is_reported(guesser.address), 0.5):
+            outcome.fault = f"{outcome.count} passwords checked, and no attack is reported"
         return outcome
+
+    async def is_reported(self, address):
+        return address in await self.host.command("attacks", f"from:{address}", "--format", "jsonl")
 
     async def rehearse(self, case, system):
         async def never(*_):

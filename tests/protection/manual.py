@@ -128,10 +128,10 @@ class Trial:
         # The leader adds up what the sensors send twice a second.
         await asyncio.sleep(1)
 
-    async def await_host(self):
+    async def await_host(self, transports=("tls", "udp")):
         """Waits until the host has read all reports and packets so far."""
         self.scanners += 1
-        for place, transport in enumerate(("tls", "udp")):
+        for place, transport in enumerate(transports):
             address = f"10.{9 + place}.{self.scanners}.7"
             with Line(address, SYSTEM, transport) as line:
                 scan = line.request("OPTIONS", "100")

@@ -37,8 +37,6 @@ def read_options():
     add("--at-once", type=int, default=100, metavar="N", help="cases that run at the same time")
     add("--patience", type=float, default=15, metavar="SECONDS",
         help="how long a guesser at the end of his budget waits for the drop; with 0 speed counts")
-    add("--excuse-forgeable", action="store_true",
-        help="only count guesses of a source with standing that a blind forger could have sent")
     add("--verbose", action="store_true", help="print every case")
     options = parser.parse_args()
     if not 0 < options.cases <= MOST_CASES or not 0 <= (options.case or 0) < MOST_CASES:

@@ -1,0 +1,43 @@
+//! Protection of a real Asterisk and a real Kamailio, by the programs in `tests/protection`. These
+//! are small shares of the searches; `make test-hosting` runs 2,000 cases of each.
+
+#![cfg(test)]
+
+use std::process::{Child, Command, Stdio};
+
+use crate::support::may_make_namespaces;
+use crate::wire_cluster::binary;
+
+const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/protection");
+
+/// Runs these command lines side by side.
+fn run(lines: &[&str]) {
+    let start = |line: &&str| {
+        let mut python = Command::new("python3");
+        python.current_dir(PROGRAMS).arg("-B").args(line.split(' ')).arg("--palisade").arg(binary());
+        python.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    };
+    let started: Vec<Child> = lines.iter().map(start).collect();
+    let ended: Vec<_> = started.into_iter().map(|child| child.wait_with_output().unwrap()).collect();
+    for (line, ended) in lines.iter().zip(ended) {
+        let said = [ended.stdout, ended.stderr].concat();
+        assert!(ended.status.success(), "{line}:\n{}", String::from_utf8_lossy(&said));
+    }
+}
+
+#[test]
+fn the_page_on_asterisk_works_and_honest_crowds_are_spared() {
+    if may_make_namespaces("the_page_on_asterisk_works_and_honest_crowds_are_spared") {
+        run(&["manual.py", "crowds.py"]);
+    }
+}
+
+#[test]
+fn no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone() {
+    if may_make_namespaces("no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone") {
+        for server in ["asterisk", "kamailio"] {
+            let search = |kind| format!("search.py --server {server} --kind {kind} --seed 1 --cases 16");
+            run(&[&search("guesses"), &search("forgeries")]);
+        }
+    }
+}

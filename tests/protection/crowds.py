@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+"""Honest crowds at a real Asterisk, through a whole host: its leader adds up strikes, too.
+
+Needs root. Exits with 1 if a check fails, and with 2 if it cannot run.
+"""
+
+import argparse
+import asyncio
+import json
+
+import lab
+from lab import SYSTEM, within
+from manual import PATIENCE, Trial
+from wire import Line
+
+PROXY, GATEWAY = "10.5.0.7", "10.6.0.7"
+
+
+async def rows(trial, *words):
+    said = await trial.host.command(*words, "--format", "jsonl")
+    return [json.loads(line) for line in said.splitlines() if line.startswith("{")]
+
+
+async def is_spared(trial, line, account):
+    # The leader adds up what the sensors send twice a second, a second later.
+    await asyncio.sleep(2)
+    await trial.await_host(("udp",))
+    is_listed = line.source[0] in {block["address"] for block in await trial.host.blocks()}
+    return not is_listed and await trial.register(line, account) == 200
+
+
+async def guess_behind(trial, proxy):
+    for number in range(24):
+        await trial.register(proxy, 10 + number % 2, f"wrong{number}")
+
+
+async def gateway(trial):
+    with Line(GATEWAY, SYSTEM) as line:
+        for account in range(10):
+            await trial.register(line, account, "removed")
+        await trial.register(line, 10)
+        trial.check("a gateway whose first ten lines are dead keeps the others", await is_spared(trial, line, 11))
+
+
+async def crowds(place, program):
+    trial = Trial(place, program)
+    await trial.start()
+    with Line(PROXY, SYSTEM) as proxy:
+        works = [await trial.register(proxy, account) == 200 for account in range(10)]
+        trial.check("ten phones register through one port of a proxy", all(works))
+
+        async def is_listed():
+            return any(row["accounts"] == 8 for row in await rows(trial, "partners", "list", PROXY))
+
+        trial.check("partners list shows its standing", await within(PATIENCE, is_listed))
+        await trial.host.restart()
+        await guess_behind(trial, proxy)
+        trial.check("after a restart, a guesser behind it cuts nobody off", await is_spared(trial, proxy, 0))
+        named = [(row["sanction"], row["account"]) for row in await rows(trial, "attacks", f"from:{PROXY}")]
+        trial.check("one attack names the accounts", named == [("observe", "110, 111")], str(named))
+
+        await trial.host.command("partners", "remove", PROXY)
+
+        async def is_dropped():
+            await trial.register(proxy, 10, "wrong")
+            return await trial.host.drops(PROXY)
+
+        trial.check("without its standing, the address is dropped", await within(PATIENCE, is_dropped))
+    await gateway(trial)
+    trial.host.check()
+    print(f"{trial.checks} checks, {trial.failed} failed")
+    return 1 if trial.failed else 0
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--palisade", required=True, metavar="PATH")
+    options = parser.parse_args()
+    lab.main(lambda place: crowds(place, options.palisade))
