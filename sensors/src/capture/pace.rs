@@ -16,12 +16,13 @@ const BUSY: u32 = 6;
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
 /// The pause in a lasting one: it delays a block by half a millisecond on average.
 const LONG_PAUSE: Duration = Duration::from_millis(1);
-/// The longest pause in a calm one. A guesser with 1,000 passwords a second is noticed before its
-/// tenth.
-const CALM_PAUSE: Duration = Duration::from_millis(8);
+/// The longest pause in a calm one. With it, any attacker is dropped within 3 ms.
+const CALM_PAUSE: Duration = Duration::from_millis(2);
+/// How long a load is not calm after an alarm: the slowest guesser's time to the limit of a minute.
+const ALARMED: Duration = Duration::from_secs(60);
 /// Frames for which a calm pause waits: a small part of the buffer, in case the load leaps.
 const BATCH: u32 = 256;
-/// Pauses in a row after which a load is lasting, and after which it is calm without an alarm.
+/// Pauses in a row after which a load is lasting, and after which it is calm.
 const LASTING: u32 = 100;
 const CALM: u32 = 200;
 
@@ -36,6 +37,8 @@ pub(super) struct Pace {
     news: u32,
     pauses: u32,
     last_pause: Duration,
+    /// The time of the frames at the last alarm.
+    alarmed: Option<Timestamp>,
 }
 
 impl Pace {
@@ -54,7 +57,7 @@ impl Pace {
 
     /// A source has reached a limit or is near one, so the load is not calm.
     pub(super) fn hurry(&mut self) {
-        self.pauses = self.pauses.min(LASTING);
+        self.alarmed = Some(self.since);
     }
 
     /// How long to pause now that all frames are read; `None`: wake for the next frame.
@@ -67,7 +70,7 @@ impl Pace {
         self.pauses = self.pauses.saturating_add(1);
         self.last_pause = if self.pauses <= LASTING {
             SHORT_PAUSE
-        } else if self.pauses <= CALM {
+        } else if self.pauses <= CALM || self.alarmed.is_some_and(|at| self.since.since(at) < ALARMED) {
             LONG_PAUSE
         } else {
             (self.last_pause * BATCH / news).clamp(LONG_PAUSE, CALM_PAUSE)
@@ -89,7 +92,7 @@ mod tests {
                 pace.note(Timestamp::from_seconds(9).after(next));
                 next += Duration::from_micros(every);
             }
-            if has_alarms && wake_ups % 50 == 0 {
+            if has_alarms && wake_ups == 1 {
                 pace.hurry();
             }
             let pause = pace.pause();
@@ -112,8 +115,8 @@ mod tests {
     #[test]
     fn a_calm_load_is_read_in_batches_that_fit_the_buffer() {
         let longest = [125, 50, 10, 2].map(|every| wake_ups(every, false).1.as_micros());
-        assert!(matches!(longest, [8_000, 8_000, 2_500..=2_600, 1_000]), "{longest:?}");
-        assert!(wake_ups(50, false).0 < 350);
+        assert!(matches!(longest, [2_000, 2_000, 2_000, 1_000]), "{longest:?}");
+        assert!(wake_ups(50, false).0 < 650);
     }
 
     #[test]
