@@ -67,6 +67,8 @@ fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)>
     match event {
         AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
         AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
+            // A host's own exemptions are unknown here. Their attacks name one `user@host`.
+            && !attack.account.as_bytes().contains(&b'@')
             && !is_exempt(attack.source))
         .then_some((Abuse::Guessing, attack.victim)),
         AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => None,
