@@ -1,6 +1,6 @@
 //! The prefix-walk rule: one foreign number behind changing prefixes. Attackers try `00`, `900`,
 //! `9011`, `+` and so on before the same number to find the PBX's outside line. People do not.
-//! But whoever sets up a trunk tries a few usual forms of one number, minutes apart.
+//! But a person who sets up a trunk tries a few usual forms of one number, minutes apart.
 
 use std::net::IpAddr;
 

@@ -380,7 +380,7 @@ impl Source {
         }
     }
 
-    /// Notes that a user whom the source asked for exists.
+    /// Notes that a user that the source asked for exists.
     pub(crate) const fn find(&mut self) {
         self.found = self.found.saturating_add(1);
     }

@@ -1,5 +1,5 @@
 //! The bound for sources whose refused requests are excused one by one: a hundred different users
-//! that do not exist are an enumeration, whoever asks.
+//! that do not exist are an enumeration, also from a source with standing.
 
 use std::net::IpAddr;
 use std::time::Duration;

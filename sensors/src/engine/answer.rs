@@ -57,8 +57,7 @@ impl Engine {
     pub(super) fn answer(&mut self, sighting: &Sighting<'_, '_>, status: u16, findings: &mut Vec<Finding>) {
         let Sighting { message, path, seen, .. } = *sighting;
         self.visibility.answered((path.victim, path.victim_port), path.source, seen.now);
-        let method = message.cseq().map_or(&[][..], |cseq| cseq.method);
-        let kind = kind_of(method);
+        let kind = kind_of(method_of(message));
         let has_clients = self.visibility.has_clients(path.victim);
         if !has_clients {
             self.partner_answered(sighting, kind, findings);
@@ -238,8 +237,7 @@ impl Engine {
         let callee = self.callee(sighting, asked);
         let limits = &self.setting.policy.limits;
         // Only the methods without a kind of their own matter below.
-        let cseq = if kind == AttackKind::Other { message.cseq() } else { None };
-        let method = cseq.map_or(&[][..], |cseq| cseq.method);
+        let method = if kind == AttackKind::Other { method_of(message) } else { &[] };
         // A phone subscribes for its own user. A MESSAGE goes to another one.
         let is_own = || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == asked);
         let asks_for_somebody = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
@@ -291,18 +289,11 @@ impl Engine {
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if kind == AttackKind::Invite {
             self.check_foreign_call(sighting, asked, answer.status, findings);
+        } else if matches!(answer.status, 403 | 404 | 604) {
+            self.walk(sighting, (kind, callee.user, is_own()), findings);
         }
         if has_enough_to_judge {
             self.judge_requests(sighting, kind, findings);
-        }
-        // Forged packets can have other requests refused by any server, and cut off a phone.
-        if matches!(answer.status, 403 | 404 | 604) && kind != AttackKind::Invite {
-            let has_business = self.has_business(path, seen);
-            if (has_business && kind == AttackKind::Register)
-                || (!has_business && kind != AttackKind::Register && is_own())
-            {
-                self.walk(sighting, (kind, callee.user), findings);
-            }
         }
     }
 
@@ -476,6 +467,12 @@ impl Engine {
             self.charge_message(sighting, charge, findings);
         }
     }
+}
+
+/// The method of the request that a response answers.
+#[inline]
+fn method_of<'a>(response: &Message<'a>) -> &'a [u8] {
+    response.cseq().map_or(&[], |cseq| cseq.method)
 }
 
 /// Hash of the fact that this user has registered at this victim with a nonce from elsewhere.

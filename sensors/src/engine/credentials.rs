@@ -128,7 +128,6 @@ impl Engine {
     ) -> Attempt {
         let Sighting { message, path, source_port, is_proven, seen } = *sighting;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        let agent = self.agents.id(message.user_agents.first());
         let mut fingerprint = self.key.hash(Purpose::Attempt);
         let (mut credentials, mut state) = (Credentials::default(), CredentialState::Unknown);
         if let Some((first, nonce)) = first {
@@ -166,34 +165,40 @@ impl Engine {
                 .bytes(message.call_id().unwrap_or_default())
                 .number(message.cseq().map_or(0, |cseq| cseq.number));
         }
-        let is_registration = kind == AttackKind::Register;
-        let mut users = self.key.hash(Purpose::User).bytes(parties.sender).bytes(parties.asked);
-        if !is_registration {
-            let method = message.method().unwrap_or_default();
-            users = users.bytes(parties.called).bytes(method).number(parties.tag.is_some().into());
-        }
         Attempt {
             kind,
             credentials: state,
             realms,
             account: account.finish(),
             name,
-            users: users.finish() as u32,
+            users: self.users(message, parties, kind),
             nonce: if is_heard { 0 } else { self.nonce(credentials.nonce.unwrap_or_default()) },
             fingerprint: fingerprint.finish(),
             source_port,
             is_proven,
             is_tunnelled: seen.is_tunnelled,
             is_reused,
-            is_challenged: !is_registration && self.proofs.is_marked(self.challenge_of(message, path, kind)),
+            is_challenged: kind != AttackKind::Register
+                && self.proofs.is_marked(self.challenge_of(message, path, kind)),
             cover: if message.has_odd_via() { Cover::OddVia } else { Cover::None },
             caller: if kind == AttackKind::Invite && is_foreign(parties.asked) {
                 self.callers.id(credentials.username)
             } else {
                 AgentId::default()
             },
-            agent,
+            agent: self.agents.id(message.user_agents.first()),
         }
+    }
+
+    /// Hash of the users that a request names, and outside REGISTER of what it wants from them.
+    #[inline]
+    fn users(&self, message: &Message<'_>, parties: &Parties<'_>, kind: AttackKind) -> u32 {
+        let users = self.key.hash(Purpose::User).bytes(parties.sender).bytes(parties.asked);
+        if kind == AttackKind::Register {
+            return users.finish() as u32;
+        }
+        let method = message.method().unwrap_or_default();
+        users.bytes(parties.called).bytes(method).number(parties.tag.is_some().into()).finish() as u32
     }
 
     /// Hash of the fact that the victim challenges such requests of this sender. Servers tell by

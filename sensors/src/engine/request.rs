@@ -52,21 +52,7 @@ impl Engine {
         let first = first.as_ref().map(|first| (first, self.repeated_nonce(sighting, first)));
         let parties = Parties::of(message);
         let is_new = self.count_source(path.source);
-        let has_clients = self.visibility.has_clients(path.victim);
-        let is_opening = parties.tag.is_none() && !seen.is_tunnelled;
-        if is_opening && !has_clients {
-            self.note_partner(sighting, kind, is_new);
-        }
-        // Systems that ask the same carrier or office are not its clients.
-        let is_client = is_opening
-            && !has_clients
-            && !self.goes_outside(path)
-            && !self.visibility.has_clients(path.source);
-        if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
-            let charge = Charge::new(Rule::Volume, kind, false, 0);
-            let about = (NoteKind::VictimSilent, 0);
-            self.note((path, sighting.source_port), about, (&charge, seen), findings);
-        }
+        self.note_receiver(sighting, (kind, parties.tag.is_none(), is_new), findings);
         let attempt =
             message.has_credentials().then(|| self.attempt(sighting, (&parties, kind), first, others));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
@@ -97,6 +83,33 @@ impl Engine {
                 self.plain_request(sighting, &parties, kind, findings);
             }
             (None, Some(tag)) => self.within_call(sighting, &parties, tag, findings),
+        }
+    }
+
+    /// Notes what a request shows of its receiver: a partner, a system with one more client, or one
+    /// that has fallen silent.
+    #[inline]
+    fn note_receiver(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        (kind, is_outside_dialog, is_new): (AttackKind, bool, bool),
+        findings: &mut Vec<Finding>,
+    ) {
+        let Sighting { path, seen, .. } = *sighting;
+        let has_clients = self.visibility.has_clients(path.victim);
+        let is_opening = is_outside_dialog && !seen.is_tunnelled;
+        if is_opening && !has_clients {
+            self.note_partner(sighting, kind, is_new);
+        }
+        // Systems that ask the same carrier or office are not its clients.
+        let is_client = is_opening
+            && !has_clients
+            && !self.goes_outside(path)
+            && !self.visibility.has_clients(path.source);
+        if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
+            let charge = Charge::new(Rule::Volume, kind, false, 0);
+            let about = (NoteKind::VictimSilent, 0);
+            self.note((path, sighting.source_port), about, (&charge, seen), findings);
         }
     }
 

@@ -151,10 +151,17 @@ impl Engine {
     pub(super) fn walk(
         &mut self,
         sighting: &Sighting<'_, '_>,
-        (kind, user): (AttackKind, u32),
+        (kind, user, is_own): (AttackKind, u32, bool),
         findings: &mut Vec<Finding>,
     ) {
         let Sighting { path, source_port, is_proven, seen, .. } = *sighting;
+        // Of a source with standing only registrations count: a forger can have any server refuse
+        // other requests. A stranger's are excused only if they are about his own user.
+        let has_business = self.has_business(path, seen);
+        let is_excused = if kind == AttackKind::Register { has_business } else { is_own && !has_business };
+        if !is_excused {
+            return;
+        }
         let Some(walked) = self.walks.refused((path.source, source_port), path.victim, user, seen.now) else {
             return;
         };
@@ -163,7 +170,7 @@ impl Engine {
         let is_crowd = CROWD <= neighbours.accounts;
         if walked.keeps_port && !(is_crowd && neighbours.share_port) {
             charge.scope = Scope::AddressPort(source_port);
-        } else if is_crowd || (!is_proven && self.has_business(path, seen)) {
+        } else if is_crowd || (!is_proven && has_business) {
             charge.most = Sanction::Observe;
         }
         let charge = Charge { is_over_budget: true, ..charge.quoting(sighting) };

@@ -281,9 +281,8 @@ impl FirewallWorker {
                 }
                 FirewallCommand::ExemptRegistered { sources } => {
                     let lasts = recent_registrations::LASTS;
-                    changes.extend(
-                        sources.into_iter().map(|address| Change::ExemptRegistered { address, lasts }),
-                    );
+                    let exempt = |address| Change::ExemptRegistered { address, lasts };
+                    changes.extend(sources.into_iter().map(exempt));
                 }
                 FirewallCommand::Ration { system, lasts } => {
                     let ration = self.is_blocking().then(|| self.rations.start(system, lasts, now));

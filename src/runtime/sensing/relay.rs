@@ -72,7 +72,7 @@ pub(crate) fn start(
     let mut number = 0;
     let mut relay = |job| {
         number += 1;
-        Relay::new((job, number), tools.clone(), Arc::clone(&together))
+        Relay::new(job, number, tools.clone(), Arc::clone(&together))
     };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     if let Some(socket) = reports {
@@ -118,7 +118,7 @@ struct Relay {
 }
 
 impl Relay {
-    fn new((job, number): (Job, usize), tools: SensorTools, together: Arc<Together>) -> Self {
+    fn new(job: Job, number: usize, tools: SensorTools, together: Arc<Together>) -> Self {
         Self {
             job,
             number,
@@ -190,7 +190,7 @@ impl Relay {
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
         let has_ended = AtomicBool::new(false);
         std::thread::scope(|threads| {
-            let inform = || inform(orders, (subscriber, news), &shared, number, &has_ended);
+            let inform = || inform(orders, subscriber, news, &shared, number, &has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
             let ended = loop {
                 match reports.receive().context("hear the sensor's process") {
@@ -317,7 +317,8 @@ impl Relay {
 /// Sends a sensor the blocks, the standings and the policies after this number, until it has ended.
 fn inform(
     orders: &mut Sender,
-    (subscriber, mut news): (&mut Subscriber, impl FnMut() -> News),
+    subscriber: &mut Subscriber,
+    mut news: impl FnMut() -> News,
     shared: &SensorState,
     mut number: u64,
     has_ended: &AtomicBool,
