@@ -33,6 +33,7 @@ use crate::detect::Subject;
 use crate::detect::accounts::Accounts;
 use crate::detect::agents::Agents;
 use crate::detect::bad_registrations::BadRegistrations;
+use crate::detect::challenged::Challenged;
 use crate::detect::dns_flood::{DnsFlood, Flow};
 use crate::detect::fraud::Fraud;
 use crate::detect::guests::{self, Outbound};
@@ -84,6 +85,7 @@ pub struct Engine {
     streams: Streams,
     transactions: Transactions,
     proofs: NonceEcho,
+    challenged: Challenged,
     bad_registrations: BadRegistrations,
     user_agents: UserAgents,
     agents: Agents,
@@ -167,6 +169,7 @@ impl Engine {
             streams: streams(&policy, key),
             transactions: Transactions::new(key),
             proofs: NonceEcho::new(size, key),
+            challenged: Challenged::new(),
             bad_registrations: BadRegistrations::new(&policy, key),
             user_agents: UserAgents::new(policy.blocked_user_agents.clone()),
             agents: Agents::new(key),
@@ -613,6 +616,7 @@ impl Engine {
 
     /// Sources that are never blamed: our own, guests that ask the outside, and addresses that no
     /// packet from outside can have.
+    #[inline(always)]
     fn is_exempt(&self, path: Path) -> bool {
         let source = path.source;
         let is_local = source == path.victim || source.is_loopback() || source.is_unspecified();

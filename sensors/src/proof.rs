@@ -159,6 +159,14 @@ pub(crate) enum TagOrigin {
     Predictable,
 }
 
+impl TagOrigin {
+    /// The hash of a tag with this origin. All origins share its first bucket, and so its cache
+    /// line.
+    const fn mark(self, tag: u64) -> u64 {
+        tag ^ (self as u64) << 8
+    }
+}
+
 /// The hashes of a nonce in credentials, and of the nonce with its source and victim.
 #[derive(Clone, Copy)]
 pub(crate) struct Repeated {
@@ -257,15 +265,18 @@ impl NonceEcho {
         now: Timestamp,
     ) {
         self.turn(now);
-        let given = self.key.seal(Purpose::Tag).address(by).bytes(tag).finish();
-        let is_known = |origin| self.has(self.tag_hash((to, by), tag, origin));
-        let is_of_others =
-            self.has(given) && ![TagOrigin::Refused, TagOrigin::Answered].into_iter().any(is_known);
-        let origin = if is_of_others || is_checksum(tag) { TagOrigin::Predictable } else { origin };
-        self.note(self.tag_hash((to, by), tag, origin));
-        if origin != TagOrigin::Predictable {
-            self.note(given);
-        }
+        let hash = self.tag_hash(to, by, tag);
+        let is_predictable =
+            is_checksum(tag) || (origin == TagOrigin::Refused && self.is_of_others(hash, by, tag));
+        self.note(if is_predictable { TagOrigin::Predictable } else { origin }.mark(hash));
+    }
+
+    /// Notes the tag of a refusal. Returns whether another source was sent it before this one.
+    fn is_of_others(&mut self, hash: u64, by: IpAddr, tag: &[u8]) -> bool {
+        let given = self.key.seal(Purpose::SharedNonce).address(by).bytes(tag).finish();
+        let is_of_others = self.has(given) && !self.has(TagOrigin::Refused.mark(hash));
+        self.note(given);
+        is_of_others
     }
 
     /// The response with which the victim sent this tag to this source within the last minutes.
@@ -278,7 +289,8 @@ impl NonceEcho {
     ) -> Option<TagOrigin> {
         self.turn(now);
         let origins = [TagOrigin::Predictable, TagOrigin::Refused, TagOrigin::Answered];
-        origins.into_iter().find(|origin| self.has(self.tag_hash((from, to), tag, *origin)))
+        let hash = self.tag_hash(from, to, tag);
+        origins.into_iter().find(|origin| self.has(origin.mark(hash)))
     }
 
     /// Remembers a keyed hash of some other fact, for as long as a nonce.
@@ -319,9 +331,8 @@ impl NonceEcho {
         self.current.has(hash) || self.previous.has(hash)
     }
 
-    fn tag_hash(&self, (source, victim): (IpAddr, IpAddr), tag: &[u8], origin: TagOrigin) -> u64 {
-        let hash = self.key.seal(Purpose::Tag).long(origin as u64);
-        hash.address(source).address(victim).bytes(tag).finish()
+    fn tag_hash(&self, source: IpAddr, victim: IpAddr, tag: &[u8]) -> u64 {
+        self.key.seal(Purpose::Tag).address(source).address(victim).bytes(tag).finish()
     }
 
     fn note(&mut self, hash: u64) {

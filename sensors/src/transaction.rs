@@ -35,6 +35,9 @@ pub(crate) struct Path {
     pub(crate) victim_port: u16,
 }
 
+/// A request or its response, with its branch.
+type Request<'m, 'b> = (&'m Message<'b>, Option<&'b [u8]>);
+
 /// The request that a final response answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answered {
@@ -84,11 +87,11 @@ impl Transactions {
     pub(crate) fn asked(
         &mut self,
         path: Path,
-        message: &Message<'_>,
+        request: Request<'_, '_>,
         mut attempt: Attempt,
         now: Timestamp,
     ) -> bool {
-        let key = self.transaction((path, attempt.kind), message);
+        let key = self.transaction((path, attempt.kind), request);
         let waiting = self.waiting(attempt.kind);
         waiting.expire(now);
         if waiting.table.len() == 0 {
@@ -114,11 +117,17 @@ impl Transactions {
         true
     }
 
+    /// Whether a request of this kind may be waiting.
+    #[inline]
+    pub(crate) const fn awaits(&mut self, kind: AttackKind) -> bool {
+        self.waiting(kind).kinds & bit_of(kind) != 0
+    }
+
     /// Finds the request of a final response.
     pub(crate) fn answered(
         &mut self,
         (path, kind): (Path, AttackKind),
-        message: &Message<'_>,
+        request: Request<'_, '_>,
         now: Timestamp,
     ) -> Answered {
         let waiting = self.waiting(kind);
@@ -126,7 +135,7 @@ impl Transactions {
         if waiting.kinds & bit_of(kind) == 0 {
             return Answered::Unknown;
         }
-        let key = self.transaction((path, kind), message);
+        let key = self.transaction((path, kind), request);
         match self.waiting(kind).table.get_mut(&key) {
             Some(Some(Transaction { pending: 0, .. })) => Answered::Again,
             Some(Some(transaction)) => Answered::Attempt(transaction.attempt, key),
@@ -173,14 +182,14 @@ impl Transactions {
         if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests }
     }
 
-    fn transaction(&self, (path, kind): (Path, AttackKind), message: &Message<'_>) -> u64 {
+    fn transaction(&self, (path, kind): (Path, AttackKind), (message, branch): Request<'_, '_>) -> u64 {
         let hash = self
             .key
             .hash(Purpose::Transaction)
             .address(path.source)
             .address(path.victim)
             .number(u32::from(path.victim_port) | (kind as u32) << 16);
-        match message.branch() {
+        match branch {
             Some(branch) => hash.bytes(branch).finish(),
             None => {
                 let cseq = message.cseq();

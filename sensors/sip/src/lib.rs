@@ -36,4 +36,4 @@ pub use header::{Header, HeaderName, Headers};
 pub use message::{CSeq, MAX_SCANNED, Message, parse};
 pub use shape::{Shape, shape};
 pub use start_line::StartLine;
-pub use via::Via;
+pub use via::{Branch, Via};

@@ -6,7 +6,7 @@ use crate::defect::{Defect, Defects, ErrorKind, ParseError};
 use crate::few::Few;
 use crate::header::{self, HeaderName, Headers};
 use crate::start_line::{self, StartLine};
-use crate::via::Via;
+use crate::via::{Branch, Via};
 use crate::{scan, spelling};
 
 /// The headers must end within this many bytes. A UDP datagram holds at most 65,507, and SIP
@@ -242,13 +242,12 @@ impl<'a> Message<'a> {
 
     /// The branch of the first hop.
     pub fn branch(&self) -> Option<&'a [u8]> {
-        self.value(HeaderName::Via).and_then(Via::branch_of)
+        self.checked_branch().value
     }
 
-    /// Whether the first hop may divert the response, or have a server change the branch in it.
-    #[inline]
-    pub fn has_odd_via(&self) -> bool {
-        self.value(HeaderName::Via).is_some_and(Via::is_odd)
+    /// The same, and whether the hop is odd.
+    pub fn checked_branch(&self) -> Branch<'a> {
+        self.value(HeaderName::Via).map(Via::branch_of).unwrap_or_default()
     }
 
     /// The sender.

@@ -118,7 +118,26 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
     found
 }
 
-/// The same for fewer than 16 bytes, by their first and their last eight or four.
+/// A bit for each `needle`, the first the lowest. `None` unless there are 16 to 128 bytes, none of
+/// which is one of `others`.
+#[inline(always)]
+pub(crate) fn marks_alone<const N: usize>(haystack: &[u8], needle: u8, others: [u8; N]) -> Option<u128> {
+    let last = haystack.last_chunk::<16>().filter(|_| haystack.len() <= 128)?;
+    step(haystack.len());
+    let mut found = u8x16::ZERO;
+    let mut marks_of = |part: &[u8; 16]| {
+        let part = u8x16::new(*part);
+        found = others.iter().fold(found, |found, other| found | part.simd_eq(u8x16::splat(*other)));
+        part.simd_eq(u8x16::splat(needle)).to_bitmask()
+    };
+    let (parts, rest) = haystack.as_chunks::<16>();
+    // The last read overlaps the one before.
+    let tail = u128::from(marks_of(last) >> (16 - rest.len()));
+    let marks = parts.iter().rev().fold(tail, |marks, part| marks << 16 | u128::from(marks_of(part)));
+    (found.to_bitmask() == 0).then_some(marks)
+}
+
+/// [`find_any`] for fewer than 16 bytes, by their first and their last eight or four.
 #[inline(always)]
 fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<usize> {
     let (first, last, width) =

@@ -12,41 +12,49 @@ pub struct Via<'a> {
     pub branch: Option<&'a [u8]>,
 }
 
+/// What is needed of the first hop to find the response to a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Branch<'a> {
+    /// The branch, if there is one.
+    pub value: Option<&'a [u8]>,
+    /// The hop may divert the response, or have a server change the branch in it.
+    pub is_odd: bool,
+}
+
 impl<'a> Via<'a> {
-    /// Only the branch, which most callers need.
-    pub(crate) fn branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
+    /// The branch, and whether the hop is odd.
+    pub(crate) fn branch_of(value: &'a [u8]) -> Branch<'a> {
         match Self::plain_branch_of(value) {
-            Some(branch) => Some(branch),
-            None => Self::read(value).branch,
+            Some(branch) => Branch { value: Some(branch), is_odd: false },
+            None => Branch { value: Self::read(value).branch, is_odd: Self::is_odd(value) },
         }
     }
 
-    /// The branch in the usual form, without quotation marks or another hop before its end.
+    /// The branch of a single hop in the usual form: without quotation marks, escapes, blanks
+    /// before names, or parameters that begin like `maddr` or like a second branch.
     #[inline]
     fn plain_branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
-        const NAME: &[u8] = b"branch=";
-        let end_of = |bytes: &[u8]| scan::find_any(bytes, [b';', b',', b'"']);
-        let mut rest = value;
-        loop {
-            let end = end_of(rest).filter(|end| rest.get(*end) == Some(&b';'))?;
-            rest = scan::split_around(rest, end).1;
-            if let Some(value) = rest.strip_prefix(NAME) {
-                let end = end_of(value).unwrap_or(value.len());
-                return (value.get(end) != Some(&b'"')).then(|| scan::trim(scan::split(value, end).0));
-            }
-            // Blanks, or the name in another case.
-            if !rest.first().is_some_and(|first| first.is_ascii_alphabetic() && !matches!(first, b'b' | b'B'))
-            {
-                return None;
+        let (mut ends, mut branch) = (scan::marks_alone(value, b';', [b',', b'"', b'%'])?, None);
+        while ends != 0 {
+            let start = ends.trailing_zeros() as usize + 1;
+            ends &= ends - 1;
+            match value.get(start..)? {
+                [b'a' | b'c'..=b'l' | b'n'..=b'z', ..] => {}
+                rest if branch.is_none() && rest.starts_with(b"branch=") => {
+                    let end = value.len().min(ends.trailing_zeros() as usize);
+                    branch = Some(scan::trim(value.get(start + b"branch=".len()..end)?));
+                }
+                _ => return None,
             }
         }
+        branch
     }
 
     /// Whether a response may go to another address than the sender's (`maddr`, RFC 3261, 18.2.2),
     /// or come back with another branch: one of two, or one without its escapes and quotation
     /// marks.
-    #[inline]
-    pub(crate) fn is_odd(value: &[u8]) -> bool {
+    #[inline(never)]
+    fn is_odd(value: &[u8]) -> bool {
         let (mut rest, mut has_branch) = (value, false);
         while let Some(end) = scan::find_any(rest, [b';', b',', b'"', b'%']) {
             match rest.get(end) {
@@ -84,7 +92,8 @@ mod tests {
 
     #[test]
     fn a_hop_is_odd_if_its_response_may_not_be_found() {
-        let is_odd = |rest: &str| Via::is_odd(format!("SIP/2.0/UDP 192.0.2.1:5060{rest}").as_bytes());
+        let is_odd =
+            |rest: &str| Via::branch_of(format!("SIP/2.0/UDP 192.0.2.1:5060{rest}").as_bytes()).is_odd;
         for rest in [";branch=a; MADDR=192.0.2.9", ";branch=a;rport;Branch=b", ";branch=%61", ";branch=\"a\""]
         {
             assert!(is_odd(rest), "{rest}");
@@ -105,8 +114,9 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn the_branch_alone_is_the_branch_of_the_hop(value in "(SIP/2.0/UDP a)?([;, =\"\\\\]|branch|rport|B|x){0,9}") {
-            proptest::prop_assert_eq!(Via::branch_of(value.as_bytes()), Via::read(value.as_bytes()).branch);
+        fn the_branch_alone_is_the_branch_of_the_hop(value in "(SIP/2.0/UDP a.example)?([;, =%\"\\\\]|;branch=|branch|;rport|;maddr|B|x{1,40}){0,9}") {
+            let (value, is_odd) = (value.as_bytes(), Via::is_odd(value.as_bytes()));
+            proptest::prop_assert_eq!(Via::branch_of(value), Branch { value: Via::read(value).branch, is_odd });
         }
     }
 }

@@ -357,9 +357,9 @@ impl Weighing<'_> {
     fn weigh_stranger(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
         let Self { striker, strike, .. } = *self;
         let sum = if span == Span::Minute { striker.sum_of(|_| true) } else { striker.sum(span, strike.at) };
-        let of_port = striker.sum_at(strike.port, span, strike.at);
-        let is_port = self.is_one_device && sum.all() <= of_port.all();
-        let sum = if is_port { of_port } else { sum };
+        let of_port = self.is_one_device.then(|| striker.sum_at(strike.port, span, strike.at));
+        let of_port = of_port.filter(|of_port| sum.all() <= of_port.all());
+        let (is_port, sum) = (of_port.is_some(), of_port.unwrap_or(sum));
         // Phones do not try one account after the other, so half as many accounts are enough.
         let names = limit.div_ceil(2).clamp(2, NAMES as u32);
         let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };

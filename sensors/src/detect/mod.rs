@@ -5,6 +5,7 @@ pub(crate) mod agents;
 mod attempt;
 pub(crate) mod bad_registrations;
 pub(crate) mod callers;
+pub(crate) mod challenged;
 pub(crate) mod deltas;
 pub(crate) mod dns_flood;
 mod doorkeeper;

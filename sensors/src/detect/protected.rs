@@ -33,21 +33,23 @@ const ACCOUNTS: usize = Standing::MAX_ACCOUNTS as usize;
 /// Seconds in the unit of [`Account::at`].
 const QUARTER: u32 = 900;
 
-/// What a telephone system has accepted from one source.
+/// What a telephone system has accepted from one source. Most have one account, which shares a
+/// cache line with the rest.
 #[derive(Debug, Clone, Copy, Default)]
+#[repr(C)]
 struct Successes {
     /// The last one, in seconds, and its account.
     at: u32,
     account: u32,
     reported_at: u32,
+    /// Since when the log knows `recorded` accounts.
+    recorded_at: u32,
+    /// Until when the `restored` accounts count, which others have seen.
+    restored_until: u32,
+    recorded: u8,
+    restored: u8,
     /// A port from which several accounts succeeded, as behind a border controller; 0 if none.
     shared_port: u16,
-    /// The accounts that the log knows, and since when.
-    recorded: u8,
-    recorded_at: u32,
-    /// The accounts that others have seen, and until when they count.
-    restored: u8,
-    restored_until: u32,
     accounts: [Account; ACCOUNTS],
 }
 
@@ -260,7 +262,8 @@ impl Successes {
             }
             Some(known) => (known.login, known.port, known.at) = (name.login, port, at),
             None => {
-                let oldest = self.accounts.iter_mut().max_by_key(|known| (!known.works(now), known.age(now)));
+                let oldest =
+                    self.accounts.iter_mut().rev().max_by_key(|known| (!known.works(now), known.age(now)));
                 oldest
                     .into_iter()
                     .for_each(|known| *known = Account { user, owner, login: name.login, port, at });

@@ -142,6 +142,7 @@ pub(crate) struct Source {
     /// The user agent of its first request.
     pub(crate) agent: AgentId,
     victims: [Victim; VICTIMS],
+    probes: Probes,
     users: [User; USERS],
     protected_requests: Meter,
     /// Points of single offences within a window.
@@ -153,7 +154,6 @@ pub(crate) struct Source {
     not_sip: Window,
     tls_sessions: Window,
     unanswered: Window,
-    probes: Probes,
 }
 
 /// A count that restarts when its window is over.
@@ -309,9 +309,10 @@ impl Sources {
 }
 
 impl Source {
-    /// Starts to load the first user, which most requests need.
+    /// Starts to load the probes and the first user, which most requests need.
     #[inline]
     pub(crate) fn prefetch(&self) {
+        crate::prefetch::value(&self.probes);
         crate::prefetch::value(&self.users);
     }
 

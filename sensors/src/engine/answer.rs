@@ -1,7 +1,7 @@
 //! Responses: what the victim's answer says about the source of the request.
 
 use log_format::event::{AttackKind, NoteKind, Rule};
-use sip::Message;
+use sip::{Branch, Message};
 
 use super::charge::Charge;
 use super::request::is_within_rate;
@@ -62,17 +62,20 @@ impl Engine {
         if !has_clients {
             self.partner_answered(sighting, kind, findings);
         }
-        if kind == AttackKind::Invite && !seen.is_tunnelled {
-            self.note_tag(sighting, status);
-        }
         let is_challenge = matches!(status, 401 | 407);
+        // Most responses to OPTIONS need no branch.
+        let needs_branch = is_challenge || kind == AttackKind::Invite || self.transactions.awaits(kind);
+        let branch = if needs_branch { message.checked_branch() } else { Branch::default() };
+        if kind == AttackKind::Invite && !seen.is_tunnelled {
+            self.note_tag(sighting, branch, status);
+        }
         let challenges = if is_challenge { Challenges::of(message) } else { Challenges::default() };
         if is_challenge && challenges.realm.is_none() && sighting.is_in_part() {
             // The missing part may have said that only the nonce was too old.
             return;
         }
         let answer = Answer { status, is_stale: challenges.is_stale };
-        match self.transactions.answered((path, kind), message, seen.now) {
+        match self.transactions.answered((path, kind), (message, branch.value), seen.now) {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
                 if is_registrar && (has_clients || !self.goes_outside(path)) {
@@ -100,7 +103,7 @@ impl Engine {
         // Only after the judgement: the source did not have this nonce yet when it sent the
         // request.
         if is_challenge && !seen.is_tunnelled {
-            self.note_challenges(sighting, (kind, has_clients), &challenges);
+            self.note_challenges(sighting, (kind, branch, has_clients), &challenges);
         }
     }
 
@@ -108,20 +111,20 @@ impl Engine {
     fn note_challenges(
         &mut self,
         sighting: &Sighting<'_, '_>,
-        (kind, has_clients): (AttackKind, bool),
+        (kind, branch, has_clients): (AttackKind, Branch<'_>, bool),
         challenges: &Challenges<'_>,
     ) {
         let Sighting { message, path, seen, .. } = *sighting;
-        if kind != AttackKind::Register {
-            self.proofs.mark(self.challenge_of(message, path, kind), seen.now);
+        if matches!(kind, AttackKind::Invite | AttackKind::Other) {
+            self.challenged.note(self.challenge_of(message, path, kind));
         }
-        let fields = [message.branch().unwrap_or_default(), message.call_id().unwrap_or_default()];
+        let fields = [branch.value.unwrap_or_default(), message.call_id().unwrap_or_default()];
         // An outsider's challenges answer no request, or one of our systems.
         let is_ours = has_clients
             || self.setting.is_protected(path.victim)
             || (self.visibility.seen(path.victim, seen.now).requests && !self.is_own_system(path.source));
         // A forger can have the nonce of another address sent to his own.
-        let is_diverted = is_ours && message.has_odd_via();
+        let is_diverted = is_ours && branch.is_odd;
         for nonce in challenges.nonces.iter().filter(|nonce| !nonce.is_empty()) {
             // A guesser may also repeat a nonce that he has got, to void its proof.
             let follows = proof::nonce_follows(nonce, fields)
@@ -135,14 +138,14 @@ impl Engine {
     }
 
     /// Notes the tag of a response to an INVITE.
-    fn note_tag(&mut self, sighting: &Sighting<'_, '_>, status: u16) {
+    fn note_tag(&mut self, sighting: &Sighting<'_, '_>, branch: Branch<'_>, status: u16) {
         let Sighting { message, path, seen, .. } = *sighting;
         let Some(tag) = message.to().and_then(|to| to.tag()) else { return };
-        let fields = [message.branch(), message.call_id(), message.from().and_then(|from| from.tag())];
+        let fields = || [branch.value, message.call_id(), message.from().and_then(|from| from.tag())];
         let origin = match status {
             401 | 407 => TagOrigin::Predictable,
-            _ if message.has_odd_via() => TagOrigin::Predictable,
-            _ if proof::tag_follows(tag, fields.map(Option::unwrap_or_default)) => TagOrigin::Predictable,
+            _ if branch.is_odd => TagOrigin::Predictable,
+            _ if proof::tag_follows(tag, fields().map(Option::unwrap_or_default)) => TagOrigin::Predictable,
             200..=299 => TagOrigin::Answered,
             // A server may compute the tag of a refusal in a way that is unknown here. That must
             // never cost a working phone.
@@ -225,6 +228,7 @@ impl Engine {
     }
 
     /// A response that tells the source whether the user it asked for exists.
+    #[inline(always)]
     fn answer_about_user(
         &mut self,
         sighting: &Sighting<'_, '_>,
@@ -273,7 +277,6 @@ impl Engine {
                 self.statistics.enumerations += 1;
             }
             // The user exists, so this is no enumeration.
-            (200..=299, AttackKind::Options) if asked.is_empty() || is_own() => return,
             (200..=299, AttackKind::Options) => return source.find(),
             (_, AttackKind::Options) => source.answered(callee, limits, seen.now),
             (200..=299, AttackKind::Register | AttackKind::Invite) => {

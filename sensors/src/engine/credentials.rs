@@ -73,10 +73,12 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) -> bool {
         let Sighting { message, path, seen, .. } = *sighting;
-        let is_new = self.transactions.asked(path, message, *attempt, seen.now);
+        let branch = message.checked_branch();
+        let attempt = &Attempt { cover: if branch.is_odd { Cover::OddVia } else { Cover::None }, ..*attempt };
+        let is_new = self.transactions.asked(path, (message, branch.value), *attempt, seen.now);
         // Where no success is seen, nothing could take the strike back. An ACK has no response.
         if is_new
-            && attempt.cover == Cover::OddVia
+            && branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
@@ -136,11 +138,12 @@ impl Engine {
         }
         let username = credentials.username.unwrap_or_default();
         let first_realm = self.realm(credentials.realm.unwrap_or_default());
-        let owner = parties.owner.map(|owner| owner.parts()).unwrap_or_default();
-        let account = self.key.hash(Purpose::Account).address(path.victim).bytes(owner.user);
-        let mut account = account.lower_case(owner.host).bytes(username);
+        let owner = if kind == AttackKind::Register { parties.asked } else { parties.sender };
+        let address = parties.owner.map(|owner| owner.uri).unwrap_or_default();
+        let mut account = self.key.hash(Purpose::Account).address(path.victim).bytes(address).bytes(username);
         let login = (self.key.hash(Purpose::Name).number(first_realm).bytes(username).finish() as u16).max(1);
-        let mut name = Name { user: self.name(username), owner: self.name(owner.user), login };
+        let user = self.name(username);
+        let mut name = Name { user, owner: if owner == username { user } else { self.name(owner) }, login };
         let (mut realms, mut is_reused) =
             (Realms::of(first_realm), credentials.nc.is_some_and(|count| 1 < count));
         for other in others {
@@ -178,9 +181,9 @@ impl Engine {
             is_proven,
             is_tunnelled: seen.is_tunnelled,
             is_reused,
-            is_challenged: kind != AttackKind::Register
-                && self.proofs.is_marked(self.challenge_of(message, path, kind)),
-            cover: if message.has_odd_via() { Cover::OddVia } else { Cover::None },
+            is_challenged: matches!(kind, AttackKind::Invite | AttackKind::Other)
+                && self.challenged.has(self.challenge_of(message, path, kind)),
+            cover: Cover::None,
             caller: if kind == AttackKind::Invite && is_foreign(parties.asked) {
                 self.callers.id(credentials.username)
             } else {
@@ -204,11 +207,11 @@ impl Engine {
     /// Hash of the fact that the victim challenges such requests of this sender. Servers tell by
     /// From and To whether they want a password.
     pub(super) fn challenge_of(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
-        let from = message.from().map(|from| from.parts()).unwrap_or_default();
+        let from = message.from().map(|from| from.uri).unwrap_or_default();
         let hash = self.key.hash(Purpose::Challenged).address(path.source).address(path.victim);
         let method = message.cseq().filter(|_| kind == AttackKind::Other).map(|cseq| cseq.method);
         let hash = hash.bytes(message.to().map(|to| to.user()).unwrap_or_default());
-        hash.number(kind as u32).bytes(method.unwrap_or_default()).bytes(from.user).bytes(from.host).finish()
+        hash.number(kind as u32).bytes(method.unwrap_or_default()).bytes(from).finish()
     }
 
     /// Hash of a realm. Servers ignore its case.

@@ -71,7 +71,7 @@ impl Engine {
 
     #[inline]
     pub(super) fn run_due_checks(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
-        if !self.waiting.is_empty() {
+        if self.waiting.has_due(now) {
             self.run_waiting(now, now, findings);
         }
         while self.checks.front().is_some_and(|check| check.due <= now) {

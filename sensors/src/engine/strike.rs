@@ -1,14 +1,16 @@
 //! Rejected passwords: against which budget they count, and what follows when it is used up.
 
-use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction};
+use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope};
 
 use super::charge::Charge;
-use super::{Engine, Sighting};
+use super::{Engine, Seen, Sighting};
 use crate::detect::bad_registrations::{Outcome, SourceFacts, Strike, Triggered};
+use crate::detect::reports::Place;
 use crate::detect::targets::Level;
 use crate::detect::{Attempt, Doubt, Strength, Subject, line};
 use crate::keyed::Purpose;
 use crate::observation::Finding;
+use crate::transaction::Path;
 
 /// Wrong passwords that an account's owner may need away from home while others guess at the same
 /// system.
@@ -18,7 +20,7 @@ const EXTENSION: usize = 6;
 
 impl Engine {
     /// Counts a rejected password. The message is the response, or the request if none is seen.
-    #[cold]
+    #[inline(never)]
     pub(super) fn strike(
         &mut self,
         sighting: &Sighting<'_, '_>,
@@ -97,6 +99,7 @@ impl Engine {
             && outcome.failures < self.setting.policy.limits.very_slow.count;
         match outcome.triggered {
             Some(triggered) if is_in_flood && triggered.evidence == Evidence::Unproven => {}
+            Some(triggered) if !self.is_news(path, triggered, seen) => {}
             Some(triggered) => {
                 let charge = self.charge_for(triggered, attempt, sighting);
                 if outcome.waits {
@@ -134,6 +137,18 @@ impl Engine {
                 && self.visibility.has_one_client(path.victim)
                 && !self.setting.is_protected(path.victim),
         }
+    }
+
+    /// Whether a verdict may be new. Further guesses of a reported attack must not cost a
+    /// quotation.
+    fn is_news(&self, path: Path, triggered: Triggered, seen: Seen) -> bool {
+        let Triggered { rule, evidence, scope, most, count: _ } = triggered;
+        let place = match scope {
+            _ if most == Sanction::Observe || self.is_excused(path) => Place::Excused,
+            Scope::AddressPort(port) => Place::Port(port),
+            Scope::Address | Scope::Prefix(_) => Place::Whole,
+        };
+        self.reports.is_news((Subject::of(path.source), place), rule, evidence, seen.now)
     }
 
     fn charge_for(&self, triggered: Triggered, attempt: &Attempt, sighting: &Sighting<'_, '_>) -> Charge {

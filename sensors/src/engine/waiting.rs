@@ -36,8 +36,10 @@ struct Waiter {
 
 impl Waiting {
     #[inline]
-    pub(super) fn is_empty(&self) -> bool {
-        self.for_success.is_empty() && self.for_return.is_empty()
+    pub(super) fn has_due(&self, now: Timestamp) -> bool {
+        [&self.for_success, &self.for_return]
+            .into_iter()
+            .any(|all| all.front().is_some_and(|first| first.due <= now))
     }
 
     /// Drops the charges of an unblocked source.
