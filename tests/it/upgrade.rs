@@ -80,6 +80,11 @@ fn a_data_directory_of_format_7_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_8_opens_completely() {
+    opens_completely("format-8.tar.gz", &["StandingSeen", "StandingRemoved"]);
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
