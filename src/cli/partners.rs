@@ -11,8 +11,15 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 
 use super::address::address;
-use super::table::each_item;
+use super::print::{text, time};
+use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, ask};
+
+const TABLE: Table<5> = Table {
+    headings: ["SOURCE", "TELEPHONE SYSTEM", "LAST SEEN", "UNTIL", "WHY"],
+    row,
+    empty: "no standing is known",
+};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
@@ -61,31 +68,16 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn list(List { address, format, host }: &List) -> Result<(), Failure> {
-    let path = address.map_or_else(|| "/partners?".to_owned(), |address| format!("/partners?q={address}&"));
-    let header = line(["source", "telephone system", "since", "until", "why"]);
-    let mut is_first = true;
-    each_item(host, &path, None, |standing| match format {
-        Format::Jsonl => println!("{standing}"),
-        Format::Text if std::mem::take(&mut is_first) => println!("{header}\n{}", row(standing)),
-        Format::Text => println!("{}", row(standing)),
-    })?;
-    if *format == Format::Text && is_first {
-        let at = address.map(|address| format!("{address} has no standing, and no source has any at it"));
-        println!("{}", at.as_deref().unwrap_or("no source has standing"));
-    }
+    let filter = address.map(|address| format!("&q={address}")).unwrap_or_default();
+    TABLE.print(&all_pages(host, "/partners", &filter)?, *format);
     Ok(())
 }
 
-fn row(standing: &Value) -> String {
-    let [source, since, until, why] =
-        ["source", "since", "until", "why"].map(|key| standing[key].as_str().unwrap_or("-"));
+fn row(standing: &Value) -> [String; 5] {
     let system = standing["system"].as_str().unwrap_or("all");
     let name = standing["system_name"].as_str().map(|name| format!(" ({name})")).unwrap_or_default();
-    line([source, &format!("{system}{name}"), since, until, why])
-}
-
-fn line([source, system, since, until, why]: [&str; 5]) -> String {
-    format!("{source:<24} {system:<32} {since:<27} {until:<27} {why}")
+    let [source, why] = ["source", "why"].map(|key| text(&standing[key]).to_owned());
+    [source, format!("{system}{name}"), time(&standing["since"]), time(&standing["until"]), why]
 }
 
 #[cfg(test)]
@@ -97,12 +89,10 @@ mod tests {
     #[test]
     fn a_row_names_its_system_and_a_removal_is_about_all() {
         let row = |system: Value, name: Value| {
-            let standing = json!({
-                "source": "192.0.2.1", "system": system, "system_name": name, "since": "S", "until": "U", "why": "W",
-            });
-            row(&standing).split_whitespace().collect::<Vec<_>>().join(" ")
+            let [_, system, ..] = row(&json!({ "system": system, "system_name": name }));
+            system
         };
-        assert_eq!(row(json!("10.0.0.1"), json!("Office")), "192.0.2.1 10.0.0.1 (Office) S U W");
-        assert_eq!(row(Value::Null, Value::Null), "192.0.2.1 all S U W");
+        assert_eq!(row(json!("10.0.0.1"), json!("Office")), "10.0.0.1 (Office)");
+        assert_eq!(row(Value::Null, Value::Null), "all");
     }
 }
