@@ -16,7 +16,7 @@ use anyhow::{Context, anyhow};
 use log_format::event::{AttackEvent, AttackObserved, Sanction, Scope, StandingSeen, StrikesCounted};
 use node::wire::Warning;
 use node::{Input, Observation};
-use sensors::{Duplicates, Fill, Finding, Verdict};
+use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
 use super::messages::{Counts, Order, Report, Settings};
 use super::sensor::SensorState;
@@ -171,7 +171,7 @@ impl Relay {
     /// Starts a process and serves it until its packets end.
     fn run(&mut self, file: Option<BorrowedFd<'_>>, subscriber: &mut Subscriber) -> anyhow::Result<()> {
         let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
-        let ((number, policy), now) = (shared.policy(), host.clocks.now().wall);
+        let ((mut number, policy), now) = (shared.policy(), host.clocks.now().wall);
         let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
         let mut news = || {
             let mut news = reader.read(&host.views().standing, host.clocks.now().wall);
@@ -190,7 +190,12 @@ impl Relay {
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
         let has_ended = AtomicBool::new(false);
         std::thread::scope(|threads| {
-            let inform = || inform(orders, subscriber, news, &shared, number, &has_ended);
+            let policy = || {
+                let (newer, policy) = shared.policy_after(number)?;
+                number = newer;
+                Some(policy)
+            };
+            let inform = || inform(orders, subscriber, news, policy, &has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
             let ended = loop {
                 match reports.receive().context("hear the sensor's process") {
@@ -314,13 +319,12 @@ impl Relay {
     }
 }
 
-/// Sends a sensor the blocks, the standings and the policies after this number, until it has ended.
+/// Sends a sensor the blocks, the standings and the policies that are new, until it has ended.
 fn inform(
     orders: &mut Sender,
     subscriber: &mut Subscriber,
     mut news: impl FnMut() -> News,
-    shared: &SensorState,
-    mut number: u64,
+    mut policy: impl FnMut() -> Option<Policy>,
     has_ended: &AtomicBool,
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
@@ -330,8 +334,7 @@ fn inform(
         if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
             orders.send(&Order::Standing(news))?;
         }
-        if let Some((newer, policy)) = shared.policy_after(number) {
-            number = newer;
+        if let Some(policy) = policy() {
             orders.send(&Order::Policy(Box::new(policy)))?;
         }
     }
