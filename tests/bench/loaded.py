@@ -20,7 +20,16 @@ import sys
 import tempfile
 import time
 
-from latency import HOST, SETTLE, TIP, create_namespaces, delete_namespaces, inside, palisade, run
+from latency import (
+    HOST,
+    SETTLE,
+    TIP,
+    create_namespaces,
+    delete_namespaces,
+    inside,
+    palisade,
+    run,
+)
 
 PHONES, SYSTEM = 1_000, "10.97.255.1"
 PROBE_EVERY, PROBES = 0.0002, 100
