@@ -195,7 +195,8 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
     let (tls, port) = ("TLS is not seen at 10.77.0.20:5061", "not seen at 10.77.0.20:5160");
     wait_until("another host names both ports", || {
         let status = said(Place::Host3, "status");
-        says(&status, "- host1: ", tls) && says(&status, "- host1: ", port)
+        // Host 2 may have seen the same, and then shares the line.
+        says(&status, "- host1", tls) && says(&status, "- host1", port)
     });
     let doctor = said(Place::Host1, "doctor");
     assert!(says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port), "{doctor}");
