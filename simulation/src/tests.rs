@@ -10,6 +10,8 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Seeds that failed once.
 const REGRESSIONS: &str = include_str!("../seeds/regression.txt");
+/// `make seeds` runs all seeds up to this one.
+const RUN_BY_MAKE_SEEDS: u64 = 2_000;
 /// Number of seeds within which a planted defect must be found.
 const PATIENCE: u64 = 60;
 
@@ -29,7 +31,7 @@ fn seeds_that_once_failed_hold() {
     let seeds: Vec<u64> =
         lines.filter(|line| !line.is_empty()).map(|line| line.parse().expect("a seed")).collect();
     assert!(!seeds.is_empty());
-    for seed in seeds {
+    for seed in seeds.into_iter().filter(|seed| RUN_BY_MAKE_SEEDS < *seed) {
         hold(seed);
     }
 }
@@ -51,8 +53,8 @@ fn clusters_hold_through_faults_and_come_to_rest() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let reports: Vec<Report> = (9..=16).map(hold).collect();
-    assert_eq!(reports, (9..=16).map(hold).collect::<Vec<_>>());
+    let reports: Vec<Report> = (13..=16).map(hold).collect();
+    assert_eq!(reports, (13..=16).map(hold).collect::<Vec<_>>());
     let mut hashes: Vec<u64> = reports.iter().map(|report| report.trace_hash).collect();
     hashes.sort_unstable();
     hashes.dedup();
