@@ -156,7 +156,7 @@ impl BadRegistrations {
         is_on: impl Fn(Rule) -> bool,
     ) -> Option<Outcome> {
         let limits = Limits { minute: self.own_limit.unwrap_or(self.limits.minute), ..self.limits };
-        let room = limits.minute.saturating_mul(limits.factor_for(facts.accounts).saturating_add(TOGETHER));
+        let room = limits.minute.saturating_mul((limits.factor_for(facts.accounts) + 1).max(TOGETHER));
         let striker = if facts.is_known {
             &mut self.known_at(source, victim)?.striker
         } else {

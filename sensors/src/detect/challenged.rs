@@ -3,7 +3,8 @@
 
 use crate::paged::Paged;
 
-/// Places for hashes. A new one replaces the one at its place, whose request then proves no account.
+/// Places for hashes. A new one replaces the one at its place, whose request then proves no
+/// account.
 const PLACES: usize = 4_096;
 
 pub(crate) struct Challenged(Paged<u32, 1_024>);

@@ -130,12 +130,9 @@ impl Engine {
     ) -> Attempt {
         let Sighting { message, path, source_port, is_proven, seen } = *sighting;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        let mut fingerprint = self.key.hash(Purpose::Attempt);
-        let (mut credentials, mut state) = (Credentials::default(), CredentialState::Unknown);
-        if let Some((first, nonce)) = first {
-            fingerprint = with_credentials(fingerprint, first);
-            (credentials, state) = (*first, self.state_of(nonce, seen.now));
-        }
+        let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
+        let mut state = self.state_of(first.and_then(|(_, nonce)| nonce), seen.now);
+        let mut fingerprint = with_credentials(self.key.hash(Purpose::Attempt), &credentials);
         let username = credentials.username.unwrap_or_default();
         let first_realm = self.realm(credentials.realm.unwrap_or_default());
         let owner = if kind == AttackKind::Register { parties.asked } else { parties.sender };

@@ -110,7 +110,8 @@ impl Flood {
     fn guess(&mut self, attacker: u32, round: u64, at: u64, outcome: &mut Outcome) -> anyhow::Result<()> {
         let source = Ipv4Addr::from_bits(REAL + attacker);
         let nonce = |round: u64| (u64::from(attacker) << 32) + round;
-        let transaction = ("REGISTER", round + 1, nonce(round));
+        // A nonce that repeats the branch would prove nothing.
+        let transaction = ("REGISTER", round + 1, !nonce(round));
         self.request(source, transaction, (0 < round).then(|| nonce(round - 1)))?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
         self.rejection(source, transaction, nonce(round))?;

@@ -20,6 +20,10 @@ const SIP: u16 = 5060;
 const UNSEEN: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 11);
 /// A victim whose answers the sensor does not see.
 const UNHEARD: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 12);
+/// A victim that few sources ask.
+const UNFLOODED: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 13);
+/// The MAC address of a guest of the watched bridge.
+const GUEST: [u8; 6] = [2, 0, 0, 0, 0, 3];
 /// How many more entries are sent than a table has room for: some replace each other early.
 const SURPLUS: u32 = 1_024;
 /// Usual time between two frames.
@@ -27,8 +31,9 @@ const PACE: Duration = Duration::from_micros(1);
 /// Between two sources that the engine is to tell of: a little more than it takes between two
 /// reports.
 const TELLING: Duration = Duration::from_micros(2_200);
-/// Guesses kept per source: twice as many as trigger a block.
-const GUESSES: u32 = 20;
+/// Guesses kept per stranger, and per source with one working account.
+const GUESSES: u32 = 30;
+const GUESSES_WITH_STANDING: u32 = 60;
 /// Challenges that fill both generations of the proof filter.
 const CHALLENGES: u32 = 1_900_000;
 /// Files per source: as many as the sensor distinguishes.
@@ -85,7 +90,7 @@ struct Dialog<'a> {
 
 impl Crowd {
     fn new() -> Self {
-        let engine = Engine::new(Policy::default(), SECRET);
+        let engine = Engine::new(Policy { guests: vec![GUEST], ..Policy::default() }, SECRET);
         let now = Timestamp::from_seconds(1_700_000_000);
         Self { engine, frames: 0, now, pace: PACE, frame: Vec::new(), findings: Vec::new() }
     }
@@ -99,6 +104,9 @@ impl Crowd {
         (0..many(65_536)).for_each(|number| self.guess_and_be_blocked(number));
         self.pace = PACE;
         (0..many(65_536)).for_each(|number| self.succeed(number));
+        (0..many(4_096)).for_each(|number| self.guess_with_standing(number));
+        (0..many(8_192)).for_each(|number| self.ask_with_standing(number));
+        (0..many(16_384)).for_each(|number| self.ask_as_a_guest(number));
         (0..many(8_192)).for_each(|number| self.call_and_be_answered(number));
         (0..many(32_768)).for_each(|number| self.walk_prefixes(number));
         (0..many(16_384)).for_each(|number| self.harvest(number));
@@ -115,6 +123,7 @@ impl Crowd {
         (0..many(4_096)).for_each(|number| self.ask_for_many(number));
         (0..many(16_384)).for_each(|number| self.call_far(number));
         (0..many(16_384)).for_each(|number| self.call_and_wait(number));
+        (0..many(256)).for_each(|number| self.start_together(number));
     }
 
     /// A guess with an unknown nonce.
@@ -147,6 +156,44 @@ impl Crowd {
         let dialog = self.dialog(address(18, number), "REGISTER", &user);
         self.ask(&dialog, &credentials(&user, 1));
         self.answer(&dialog, "200 OK", "");
+    }
+
+    fn guess_with_standing(&mut self, number: u32) {
+        for guess in 0..GUESSES_WITH_STANDING {
+            let user = format!("guessed{number}x{}", guess % 8);
+            let dialog = self.dialog(address(18, number), "REGISTER", &user);
+            self.ask(&dialog, &credentials(&user, u64::from(guess)));
+            self.answer(&dialog, "403 Forbidden", "");
+        }
+    }
+
+    /// A source with standing asks for a user that does not exist.
+    fn ask_with_standing(&mut self, number: u32) {
+        let dialog = self.dialog(address(18, number), "REGISTER", "nobody");
+        self.ask(&dialog, "");
+        self.answer(&dialog, "404 Not Found", "");
+    }
+
+    /// A guest of the bridge checks an outside address.
+    fn ask_as_a_guest(&mut self, number: u32) {
+        let dialog = self.dialog(Ipv4Addr::new(198, 51, 100, 14), "OPTIONS", "ping");
+        let text = message("OPTIONS sip:pbx.example.net SIP/2.0", &dialog, "");
+        self.frame.clear();
+        udp((dialog.source, SIP), (address(44, number), SIP), text.as_bytes(), &mut self.frame);
+        self.frame.splice(6..12, GUEST);
+        self.show();
+    }
+
+    /// The phones of an office come with old nonces, and the charge waits for their success.
+    fn start_together(&mut self, number: u32) {
+        for phone in 0..25 {
+            let user = format!("early{phone}");
+            let dialog = self.dialog(address(45, number), "REGISTER", &user);
+            let text = message("REGISTER sip:pbx.example.net SIP/2.0", &dialog, &credentials(&user, 1));
+            self.datagram((dialog.source, SIP), (UNFLOODED, SIP), text.as_bytes());
+            let text = message("SIP/2.0 401 Unauthorized", &dialog, &challenge(2));
+            self.datagram((UNFLOODED, SIP), (dialog.source, SIP), text.as_bytes());
+        }
     }
 
     /// A call without credentials that is taken, and acknowledged with the tag that came with the
