@@ -2,6 +2,7 @@
 //! are small shares of the searches; `make test-hosting` runs 2,000 cases of each.
 
 #![cfg(test)]
+#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs")]
 
 use std::process::{Child, Command, Stdio};
 
