@@ -15,6 +15,8 @@ use traffic::namespaces::{Namespaces, Place};
 
 /// Longest wait for a condition that must be reached: far more than a loaded machine needs.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
+/// Shortest and longest pause between two looks at a condition.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
 
 /// Waits until the condition is true; fails the test after [`DEADLINE`].
 pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
@@ -29,7 +31,8 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
     let start = Instant::now();
     while !reached() {
         assert!(start.elapsed() < deadline, "not reached in {deadline:?}: {what}");
-        let _over = pause.recv_timeout(Duration::from_millis(5));
+        // Most looks start a program. Without growing pauses, a waiting test takes a whole core.
+        let _over = pause.recv_timeout((start.elapsed() / 15).clamp(PAUSES.0, PAUSES.1));
     }
 }
 
