@@ -82,6 +82,8 @@ need_cargo_deb() {
 need_guest_kernel() {
     local folder=target/tools/guest-kernel package module
     [ -e $folder/vmlinuz ] && return
+    # A machine that has all packages may have lost apt's lists.
+    apt-cache show linux-image-cloud-amd64 >/dev/null 2>&1 || apt-get update -qq >/dev/null 2>&1 || true
     package=$(apt-cache depends linux-image-cloud-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p') || true
     [ -n "$package" ] || { say "apt knows no linux-image-cloud-amd64: no test boots a virtual machine"; return; }
     say "fetching $package (about 30 MB) into $folder"

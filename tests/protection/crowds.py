@@ -56,8 +56,8 @@ async def crowds(place, program):
         await trial.host.restart()
         await guess_behind(trial, proxy)
         trial.check("after a restart, a guesser behind it cuts nobody off", await is_spared(trial, proxy, 0))
-        named = [(row["sanction"], row["account"]) for row in await rows(trial, "attacks", f"from:{PROXY}")]
-        trial.check("one attack names the accounts", named == [("observe", "110, 111")], str(named))
+        named = [(row["sanction"], sorted(row["account"].split(", "))) for row in await rows(trial, "attacks", f"from:{PROXY}")]
+        trial.check("one attack names the accounts", named == [("observe", ["110", "111"])], str(named))
 
         await trial.host.command("partners", "remove", PROXY)
 

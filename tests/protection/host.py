@@ -24,11 +24,15 @@ class Host:
         self.dropped, self.next_look, self.looking = set(), 0, asyncio.Lock()
 
     async def start(self):
+        log = self.lab.folder / "palisade.log"
+        captures = log.read_text().count("capture started") if log.exists() else 0
         self.process = self.lab.start("palisade", self.program, "serve", "--config", self.configuration)
 
         async def enforces():
             self.check()
-            return "enforcing" in (await self.ask("cluster", "status"))[1]
+            # The sensor starts after the firewall.
+            is_watching = captures < log.read_text().count("capture started")
+            return is_watching and "enforcing" in (await self.ask("cluster", "status"))[1]
 
         if not await within(LONG, enforces, 0.2):
             raise self.lab.failure("palisade", "does not enforce")
