@@ -30,8 +30,9 @@ const MAX_UNDER_WAY: usize = 1_024;
 const MAX_OF_A_SOURCE: u32 = 64;
 /// Maximum total size of incomplete packets.
 const MAX_BYTES: usize = 4 << 20;
-/// Maximum number of fragments of a packet. 65,535 bytes over a link with an MTU of 576 take 120.
-const MAX_PIECES: usize = 128;
+/// Maximum number of fragments of a packet: all that it can have. The kernel takes as many, so a
+/// guesser could hide behind a lower bound.
+const MAX_PIECES: usize = MAX_LENGTH.div_ceil(UNIT);
 /// The longest payload of an IP packet.
 const MAX_LENGTH: usize = 65_535;
 /// The length of all fragments but the last is a multiple of this (RFC 791; RFC 8200, 4.5).

@@ -21,6 +21,13 @@ fn cut(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
 }
 
 #[test]
+fn a_packet_may_come_in_the_smallest_pieces() {
+    let (bytes, mut fragments) = (vec![7; 9_000], fragments());
+    let whole = cut(&bytes, 8).iter().find_map(|piece| fragments.add(piece, NOW));
+    assert_eq!(whole.map(|whole| whole.bytes).as_ref(), Some(&bytes));
+}
+
+#[test]
 fn pieces_make_the_packet_in_any_order_and_however_often_they_come() {
     let bytes: Vec<u8> = (0..=255).cycle().take(5_000).collect();
     let pieces = cut(&bytes, 1_480);

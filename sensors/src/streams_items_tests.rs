@@ -120,6 +120,13 @@ fn a_client_cannot_hide_its_messages_by_calling_from_a_port_of_the_web() {
 }
 
 #[test]
+fn messages_whose_lines_end_without_a_carriage_return_are_read() {
+    let bare = b"REGISTER sip:pbx SIP/2.0\nContent-Length: 0\n\n";
+    let said = Talk::new(5_060).say(Client, &[&bare[..], REGISTER].concat());
+    assert_eq!(said, [over(Transport::Tcp, bare), over(Transport::Tcp, REGISTER)]);
+}
+
+#[test]
 fn a_refused_upgrade_is_reported_and_may_be_repeated() {
     for refusal in ["HTTP/1.1 403 Forbidden\r\n", "HTTP/1.1 101 Other\r\nSec-WebSocket-Protocol: chat\r\n"] {
         let status = refusal[9..12].parse().unwrap();

@@ -389,11 +389,16 @@ impl Cutter {
         let rest = self.rest();
         let rest = rest.get(..limit).unwrap_or(rest);
         let from = self.scanned.saturating_sub(3);
-        let end = rest.get(from..)?.windows(4).position(|window| window == b"\r\n\r\n");
+        // Kamailio also takes lines that end without a carriage return.
+        let end = (from..rest.len()).find_map(|at| match rest.get(at..)? {
+            [b'\n', b'\n', ..] => Some(at + 2),
+            [b'\n', b'\r', b'\n', ..] => Some(at + 3),
+            _ => None,
+        });
         if end.is_none() {
             self.scanned = rest.len();
         }
-        Some(from + end? + 4)
+        end
     }
 }
 
