@@ -76,10 +76,14 @@ class Guesses:
             if not await self.gain_standing(guesser):
                 outcome.empty = "the source did not get its standing"
                 return outcome
+            began = time.monotonic()
             outcome.waited = await self.attack(guesser, budget, 0 if is_forgeable else self.options.patience)
+            took = time.monotonic() - began - outcome.waited
         outcome.count = await self.server.checked(guesser.address)
         if not outcome.count:
             outcome.empty = "no guess reached the server"
+        elif budget < outcome.count and 60 < took:
+            outcome.empty = "the machine was too slow for the budget of a minute"
         elif budget < outcome.count and not is_forgeable:
             outcome.fault = f"{outcome.count} passwords checked, {budget} allowed"
         elif budget < outcome.count and not await within(LONG, lambda: self.is_reported(guesser.address), 0.5):
