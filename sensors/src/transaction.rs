@@ -91,7 +91,7 @@ impl Transactions {
         mut attempt: Attempt,
         now: Timestamp,
     ) -> bool {
-        let key = self.transaction((path, attempt.kind), request);
+        let (key, secret) = (self.transaction((path, attempt.kind), request), self.key);
         let waiting = self.waiting(attempt.kind);
         waiting.expire(now);
         if waiting.table.len() == 0 {
@@ -107,9 +107,7 @@ impl Transactions {
                 return false;
             }
             if is_waiting && (!is_same_account || before.cover == Cover::SameBranch) {
-                (attempt.account, attempt.name.user) = (attempt.account ^ before.account.rotate_left(1), 0);
-                (attempt.credentials, attempt.cover) =
-                    (attempt.credentials.max(before.credentials), Cover::SameBranch);
+                attempt = attempt.beside(&before, secret);
             }
             pending = other.pending.saturating_add(1);
         }

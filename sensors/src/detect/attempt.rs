@@ -4,6 +4,7 @@ use log_format::event::AttackKind;
 use serde::{Deserialize, Serialize};
 
 use super::agents::AgentId;
+use crate::keyed::{Key, Purpose};
 use crate::proof::Echo;
 
 /// A request with credentials that waits for its response.
@@ -75,6 +76,23 @@ impl Attempt {
     pub(crate) fn strength(&self) -> Strength {
         let is_proven = self.is_proven || self.credentials == CredentialState::Echoed;
         if is_proven { Strength::Proven } else { Strength::Unproven }
+    }
+
+    /// The one attempt that stands for this and an earlier one with the same branch. A response may
+    /// be to either, so nothing that would excuse one of them is kept: a guesser would send his own
+    /// registration last.
+    #[cold]
+    pub(crate) fn beside(self, before: &Self, key: Key) -> Self {
+        let account = key.hash(Purpose::Account).long(self.account).long(before.account).finish();
+        Self {
+            credentials: self.credentials.max(before.credentials),
+            realms: Realms::Many,
+            account,
+            name: Name { user: 0, login: 0, ..self.name },
+            is_reused: false,
+            cover: Cover::SameBranch,
+            ..self
+        }
     }
 
     /// Whether it is no REGISTER, and its nonce is not the victim's.

@@ -109,6 +109,25 @@ fn his_own_success_with_the_same_branch_clears_no_guess() {
 }
 
 #[test]
+fn his_working_account_excuses_no_guess_with_the_same_branch() {
+    let mut wire = line();
+    ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
+    for number in 0..10 {
+        let wire = &mut wire;
+        let guess = Ask { realm: "other", ..ask("REGISTER", 7_000, 31) };
+        let nonce = guess.gets(wire, 401);
+        let guess = guess.signed(wire, ("other", &nonce, 1));
+        let own = ask("REGISTER", 7_000, "trial").challenged(wire);
+        let branch = 900_000 + number;
+        guess.request(wire, branch);
+        own.request(wire, branch);
+        guess.respond(wire, branch, 401);
+        own.respond(wire, branch, 200);
+    }
+    assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), Some(Scope::AddressPort(7_000)));
+}
+
+#[test]
 fn calls_that_need_no_password_make_no_account_work() {
     let mut wire = line();
     for user in 0..8 {
