@@ -2,13 +2,13 @@
 //!
 //! ```text
 //!  fragment ──> incomplete packet ──> whole packet
+//!                 │ within bytes that have come: the fragment is ignored
 //!                 │ overlapping or contradictory: the packet is discarded (RFC 5722)
-//!                 └ TIMEOUT, or too many incomplete packets: the oldest are dropped
+//!                 └ TIMEOUT, or too many other fragments meanwhile: the packet is dropped
 //! ```
 //!
-//! Honest senders do not overlap fragments. If two fragments have different data for the same
-//! bytes, two hosts may see different packets, and an attacker could choose which one the sensor
-//! sees.
+//! Each of these choices is that of Linux. Wherever the sensor chose otherwise, a guesser could
+//! show it another packet than the one that the telephone system gets.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -25,14 +25,11 @@ use crate::tunnel::Tunnel;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of incomplete packets: as many as a thousand hosts send at once.
 const MAX_UNDER_WAY: usize = 1_024;
-/// Maximum number of incomplete packets of one source, enough for an office behind one address. A
-/// forger who fills it hides long messages of that address only.
-const MAX_OF_A_SOURCE: u32 = 64;
+/// A packet is dropped when its next fragment is not among so many of its sender, as with Linux's
+/// `ipfrag_max_dist`. That also bounds the incomplete packets of one sender.
+const MAX_DISTANCE: u32 = 64;
 /// Maximum total size of incomplete packets.
 const MAX_BYTES: usize = 4 << 20;
-/// Maximum number of fragments of a packet: all that it can have. The kernel takes as many, so a
-/// guesser could hide behind a lower bound.
-const MAX_PIECES: usize = MAX_LENGTH.div_ceil(UNIT);
 /// The longest payload of an IP packet.
 const MAX_LENGTH: usize = 65_535;
 /// The length of all fragments but the last is a multiple of this (RFC 791; RFC 8200, 4.5).
@@ -73,26 +70,45 @@ type Name = (IpAddr, IpAddr, u8, u32, Option<Tunnel>);
 /// The incomplete packets.
 pub(crate) struct Fragments {
     under_way: Table<Name, Partial>,
-    of_source: HashMap<IpAddr, u32, Key>,
+    /// By source and destination, while they have an incomplete packet.
+    senders: HashMap<(IpAddr, IpAddr), Sender, Key>,
     bytes: usize,
     lost: u64,
 }
 
+#[derive(Default)]
+struct Sender {
+    fragments: u32,
+    /// Its incomplete packets, each with the number of its last fragment; the earliest first.
+    packets: Vec<(Name, u32)>,
+}
+
+#[derive(Default)]
 struct Partial {
     began: Timestamp,
     bytes: Vec<u8>,
-    /// Begin and end of the received parts, in order, without overlap.
-    pieces: Vec<(usize, usize)>,
-    /// Known once the last fragment has arrived.
-    length: Option<usize>,
-    is_spoiled: bool,
+    /// Begin and end of the received parts, in order and without overlap, so one for each [`UNIT`]
+    /// at most. Only a fragment that continues the last part is joined to it.
+    parts: Vec<(usize, usize)>,
+    /// The highest end of a fragment.
+    length: usize,
+    /// The bytes of all parts.
+    held: usize,
+    has_last: bool,
+}
+
+/// What a fragment does to its packet.
+enum Added {
+    Incomplete,
+    Complete,
+    Contradictory,
 }
 
 impl Fragments {
     pub(crate) fn new(key: Key) -> Self {
         Self {
             under_way: Table::new(MAX_UNDER_WAY, key),
-            of_source: HashMap::with_hasher(key),
+            senders: HashMap::with_hasher(key),
             bytes: 0,
             lost: 0,
         }
@@ -103,7 +119,7 @@ impl Fragments {
         [self.under_way.fill(), Fill { held: self.bytes, capacity: MAX_BYTES }]
     }
 
-    /// Packets that were dropped incomplete, and fragments without room.
+    /// Packets that were dropped incomplete.
     pub(crate) const fn lost(&self) -> u64 {
         self.lost
     }
@@ -113,39 +129,52 @@ impl Fragments {
         self.drop_oldest(|partial, _| TIMEOUT <= now.since(partial.began));
         let Fragment { source, destination, protocol, identification, bytes, tunnel, .. } = *fragment;
         let name = (source, destination, protocol, identification, tunnel);
-        if self.under_way.get(&name).is_none() && !self.begin(name, now) {
-            self.lost += 1;
-            return None;
+        self.count(name);
+        if self.under_way.get(&name).is_none() {
+            self.begin(name, now);
         }
         let partial = self.under_way.get_mut(&name)?;
         let before = partial.bytes.len();
-        partial.add(fragment);
+        let added = partial.add(fragment);
         self.bytes = (self.bytes + partial.bytes.len()).saturating_sub(before);
-        let is_whole = partial.is_whole();
-        if is_whole {
-            let bytes = self.remove(&name)?.bytes;
-            return Some(Whole { source, destination, protocol, bytes, tunnel });
-        }
-        if MAX_BYTES < self.bytes + bytes.len() {
-            self.drop_oldest(|_, held| MAX_BYTES < held);
+        match added {
+            Added::Complete => {
+                let bytes = self.remove(&name)?.bytes;
+                return Some(Whole { source, destination, protocol, bytes, tunnel });
+            }
+            Added::Contradictory => self.lose(&name),
+            Added::Incomplete if MAX_BYTES < self.bytes + bytes.len() => {
+                self.drop_oldest(|_, held| MAX_BYTES < held);
+            }
+            Added::Incomplete => {}
         }
         None
     }
 
-    /// Makes room for a new packet. Returns false if its source has used up its share.
-    fn begin(&mut self, name: Name, now: Timestamp) -> bool {
-        if MAX_OF_A_SOURCE <= self.of_source.get(&name.0).copied().unwrap_or_default() {
-            return false;
+    /// Counts a fragment for its sender, and drops the packet that has waited too long for one.
+    fn count(&mut self, name: Name) {
+        let sender = self.senders.entry((name.0, name.1)).or_default();
+        sender.fragments = sender.fragments.wrapping_add(1);
+        sender.packets.retain(|(known, _)| *known != name);
+        sender.packets.push((name, sender.fragments));
+        if let Some((earliest, number)) = sender.packets.first().copied()
+            && MAX_DISTANCE <= sender.fragments.wrapping_sub(number)
+        {
+            self.lose(&earliest);
         }
-        if MAX_UNDER_WAY <= self.under_way.len() {
-            let oldest = self.under_way.oldest().map(|(name, _)| *name);
-            self.lost += u64::from(oldest.and_then(|oldest| self.remove(&oldest)).is_some());
+    }
+
+    fn begin(&mut self, name: Name, now: Timestamp) {
+        if MAX_UNDER_WAY <= self.under_way.len()
+            && let Some(oldest) = self.under_way.oldest().map(|(name, _)| *name)
+        {
+            self.lose(&oldest);
         }
-        *self.of_source.entry(name.0).or_default() += 1;
-        let pieces = Vec::new();
-        let partial = Partial { began: now, bytes: Vec::new(), pieces, length: None, is_spoiled: false };
-        self.under_way.insert(name, partial);
-        true
+        self.under_way.insert(name, Partial { began: now, ..Partial::default() });
+    }
+
+    fn lose(&mut self, name: &Name) {
+        self.lost += u64::from(self.remove(name).is_some());
     }
 
     /// Drops the oldest packets while `is_due` holds for the oldest one and the bytes held.
@@ -154,18 +183,17 @@ impl Fragments {
             && is_due(partial, self.bytes)
         {
             let name = *name;
-            self.remove(&name);
-            self.lost += 1;
+            self.lose(&name);
         }
     }
 
     fn remove(&mut self, name: &Name) -> Option<Partial> {
         let partial = self.under_way.remove(name)?;
         self.bytes = self.bytes.saturating_sub(partial.bytes.len());
-        if let Some(count) = self.of_source.get_mut(&name.0) {
-            *count = count.saturating_sub(1);
-            if *count == 0 {
-                self.of_source.remove(&name.0);
+        if let Some(sender) = self.senders.get_mut(&(name.0, name.1)) {
+            sender.packets.retain(|(known, _)| known != name);
+            if sender.packets.is_empty() {
+                self.senders.remove(&(name.0, name.1));
             }
         }
         Some(partial)
@@ -173,57 +201,37 @@ impl Fragments {
 }
 
 impl Partial {
-    fn add(&mut self, fragment: &Fragment<'_>) {
-        let (begin, end) = (fragment.offset, fragment.offset.saturating_add(fragment.bytes.len()));
-        if self.is_spoiled || begin == end {
-            return;
+    fn add(&mut self, fragment: &Fragment<'_>) -> Added {
+        let spare = if fragment.is_last { 0 } else { fragment.bytes.len() % UNIT };
+        // IPv4 cuts such a fragment to whole units, and IPv6 refuses it.
+        if spare != 0 && fragment.source.is_ipv6() {
+            return Added::Incomplete;
         }
-        if self.is_repeated(fragment, (begin, end)) {
-            return;
+        let bytes = fragment.bytes.get(..fragment.bytes.len() - spare).unwrap_or_default();
+        let (begin, end) = (fragment.offset, fragment.offset.saturating_add(bytes.len()));
+        let contradicts = (fragment.is_last && end < self.length) || (self.has_last && self.length < end);
+        if contradicts || begin == end || MAX_LENGTH < end {
+            return Added::Contradictory;
         }
-        let place = self.pieces.partition_point(|(known, _)| *known < begin);
-        let overlaps = self.pieces.get(place).is_some_and(|(next, _)| *next < end)
-            || place
-                .checked_sub(1)
-                .and_then(|before| self.pieces.get(before))
-                .is_some_and(|(_, known)| begin < *known);
-        let contradicts = match self.length {
-            Some(length) => length < end || fragment.is_last,
-            None => fragment.is_last && self.pieces.last().is_some_and(|(_, known)| end < *known),
-        };
-        let is_cut = !fragment.is_last && !fragment.bytes.len().is_multiple_of(UNIT);
-        if overlaps || contradicts || is_cut || MAX_LENGTH < end || MAX_PIECES <= self.pieces.len() {
-            return self.spoil();
+        (self.length, self.has_last) = (self.length.max(end), self.has_last || fragment.is_last);
+        let place = self.parts.partition_point(|(_, known)| *known <= begin);
+        match self.parts.get(place) {
+            Some((from, to)) if *from <= begin && end <= *to => return Added::Incomplete,
+            Some((from, _)) if *from < end => return Added::Contradictory,
+            Some(_) => self.parts.insert(place, (begin, end)),
+            None => match self.parts.last_mut() {
+                Some((_, to)) if *to == begin => *to = end,
+                Some(_) | None => self.parts.push((begin, end)),
+            },
         }
-        if fragment.is_last {
-            self.length = Some(end);
-        }
-        self.pieces.insert(place, (begin, end));
         if self.bytes.len() < end {
             self.bytes.resize(end, 0);
         }
         if let Some(place) = self.bytes.get_mut(begin..end) {
-            place.copy_from_slice(fragment.bytes);
+            place.copy_from_slice(bytes);
         }
-    }
-
-    /// The network may deliver a fragment twice.
-    fn is_repeated(&self, fragment: &Fragment<'_>, piece: (usize, usize)) -> bool {
-        self.pieces.contains(&piece)
-            && self.bytes.get(piece.0..piece.1) == Some(fragment.bytes)
-            && fragment.is_last == (self.length == Some(piece.1))
-    }
-
-    /// Keeps the entry, so that later fragments do not start the packet again.
-    fn spoil(&mut self) {
-        self.is_spoiled = true;
-        self.bytes = Vec::new();
-        self.pieces = Vec::new();
-    }
-
-    fn is_whole(&self) -> bool {
-        let held: usize = self.pieces.iter().map(|(begin, end)| end - begin).sum();
-        !self.is_spoiled && self.length == Some(held)
+        self.held += bytes.len();
+        if self.has_last && self.held == self.length { Added::Complete } else { Added::Incomplete }
     }
 }
 

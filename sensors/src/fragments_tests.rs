@@ -13,6 +13,11 @@ fn piece(identification: u32, offset: usize, is_last: bool, bytes: &[u8]) -> Fra
     Fragment { source, destination, protocol: 17, identification, offset, is_last, bytes, tunnel: None }
 }
 
+/// The incomplete packets, as their senders count them.
+fn waiting(fragments: &Fragments) -> usize {
+    fragments.senders.values().map(|sender| sender.packets.len()).sum()
+}
+
 /// Cuts bytes into fragments of this size.
 fn cut(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
     let count = bytes.len().div_ceil(size);
@@ -54,7 +59,7 @@ fn packets_of_the_same_moment_do_not_mix() {
     assert_eq!(fragments.add(&other, NOW), None);
     assert_eq!(fragments.add(&piece(1, 8, true, &one[8..]), NOW).unwrap().bytes, one);
     assert_eq!(fragments.add(&piece(2, 8, true, &two[8..]), NOW).unwrap().bytes, two);
-    assert_eq!(fragments.of_source.values().sum::<u32>(), 1);
+    assert_eq!(waiting(&fragments), 1);
 }
 
 #[test]
@@ -72,29 +77,48 @@ fn a_forged_piece_in_a_tunnel_spoils_nothing_outside_it() {
 }
 
 #[test]
-fn contradictory_fragments_are_discarded() {
+fn a_contradicted_packet_is_discarded_and_can_start_again() {
     let (a, b) = ([1_u8; 16], [2_u8; 16]);
     let spoilers = [
-        ("overlaps the beginning", piece(1, 0, false, &b[..8])),
         ("overlaps in part", piece(1, 8, false, &b)),
-        ("other bytes in the same place", piece(1, 0, false, &b)),
-        ("is no multiple of eight", piece(1, 16, false, &a[..7])),
-        ("ends before what has come", piece(1, 8, true, &[])),
-        ("is longer than a packet", piece(1, 65_528, true, &a)),
+        ("is empty", piece(1, 16, false, &b[..7])),
+        ("ends before what has come", piece(1, 0, true, &b[..8])),
+        ("is longer than a packet", piece(1, 65_528, true, &b)),
     ];
     for (why, spoiler) in spoilers {
         let mut fragments = fragments();
-        assert_eq!(fragments.add(&piece(1, 0, false, &a), NOW), None, "{why}");
-        fragments.add(&spoiler, NOW);
-        let whole = fragments.add(&piece(1, 16, true, &a[..5]), NOW);
-        assert_eq!(whole.is_some(), spoiler.bytes.is_empty(), "{why}");
-        let again = fragments.add(&piece(1, 0, false, &a), NOW);
-        assert_eq!(again, None, "{why}: it does not start again");
+        for fragment in [piece(1, 0, false, &b), spoiler, piece(1, 16, true, &a[..5])] {
+            assert_eq!(fragments.add(&fragment, NOW), None, "{why}");
+        }
+        assert_eq!(fragments.add(&piece(1, 0, false, &a), NOW).unwrap().bytes, [1; 21], "{why}");
     }
     let mut two_ends = fragments();
     two_ends.add(&piece(1, 16, true, &a[..5]), NOW);
     two_ends.add(&piece(1, 24, true, &a[..5]), NOW);
     assert_eq!(two_ends.add(&piece(1, 0, false, &a), NOW), None, "two last pieces");
+}
+
+#[test]
+fn of_two_fragments_for_the_same_bytes_the_first_counts() {
+    let (a, b) = ([1_u8; 20], [2_u8; 16]);
+    let mut fragments = fragments();
+    // The four bytes beyond whole units are cut off.
+    for fragment in [piece(1, 0, false, &a), piece(1, 0, false, &b), piece(1, 8, false, &b[..8])] {
+        assert_eq!(fragments.add(&fragment, NOW), None);
+    }
+    assert_eq!(fragments.add(&piece(1, 16, true, &a[..5]), NOW).unwrap().bytes, [1; 21]);
+}
+
+#[test]
+fn a_sender_hides_no_packet_behind_his_incomplete_ones() {
+    for (between, is_whole) in [(MAX_DISTANCE - 1, true), (MAX_DISTANCE, false)] {
+        let mut fragments = fragments();
+        let (before, after) = (100..300, 300..300 + between);
+        for identification in before.chain([1]).chain(after) {
+            fragments.add(&piece(identification, 0, false, &[0; 8]), NOW);
+        }
+        assert_eq!(fragments.add(&piece(1, 8, true, &[0; 8]), NOW).is_some(), is_whole);
+    }
 }
 
 #[test]
@@ -104,16 +128,16 @@ fn incomplete_packets_are_dropped() {
         source: IpAddr::from(source.to_be_bytes()),
         ..piece(identification, 0, false, &[0; 8])
     };
-    for identification in 0..2 * MAX_OF_A_SOURCE {
+    for identification in 0..2 * MAX_DISTANCE {
         fragments.add(&from(1, identification), NOW);
     }
     assert_eq!((fragments.under_way.len(), fragments.lost()), (64, 64), "one source has its share");
     for source in 2..5_000 {
         fragments.add(&from(source, 1), NOW);
     }
-    assert_eq!((fragments.under_way.len(), fragments.of_source.len()), (MAX_UNDER_WAY, MAX_UNDER_WAY));
+    assert_eq!((fragments.under_way.len(), fragments.senders.len()), (MAX_UNDER_WAY, MAX_UNDER_WAY));
     fragments.add(&from(9, 9), NOW.after(TIMEOUT));
-    assert_eq!((fragments.under_way.len(), fragments.of_source.len(), fragments.bytes), (1, 1, 8));
+    assert_eq!((fragments.under_way.len(), fragments.senders.len(), fragments.bytes), (1, 1, 8));
 }
 
 #[test]
@@ -151,7 +175,7 @@ proptest! {
                 fragments.under_way.insert(name, partial);
             }
             prop_assert_eq!(fragments.bytes, held);
-            prop_assert_eq!(fragments.of_source.values().sum::<u32>() as usize, fragments.under_way.len());
+            prop_assert_eq!(waiting(&fragments), fragments.under_way.len());
         }
     }
 }

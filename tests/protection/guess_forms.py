@@ -24,7 +24,8 @@ CHOICES = {
     "transport": Choice(0.35, "udp tcp tcp-many"),
     "port": Choice(0.5, "one new new 53 69 5060 5061"),
     "datagram": Choice(0.25, "whole fragments reversed-fragments small-fragments header-fragment "
-                             "repeated-fragment ip-options", is_udp),
+                             "repeated-fragment ip-options changed-fragment after-overlap uneven-fragment "
+                             "after-unfinished after-abandoned", is_udp),
     "segments": Choice(0.4, "whole halves small-segments first-byte-apart last-byte-apart",
                        lambda form: not is_udp(form)),
     "pace": Choice(0.4, "each-answer pauses two-at-once three-at-once"),

@@ -13,6 +13,8 @@ import sip
 
 PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
 LARGEST_FRAGMENT = 1464
+# After so many other fragments of its sender, Linux gives up a packet.
+UNFINISHED = 64
 packet_ids = itertools.cycle(range(1, 65536))
 
 
@@ -28,18 +30,28 @@ def send_raw(source, system, data, shape="whole"):
     starts = {"whole": [0], "ip-options": [0], "small-fragments": range(0, len(datagram), 48),
               "header-fragment": [0, 8]}.get(shape, [0, half])
     cuts = {*starts, *range(0, len(datagram), LARGEST_FRAGMENT), len(datagram)}
-    pieces = list(itertools.pairwise(sorted(cuts)))
-    if shape == "reversed-fragments":
-        pieces.reverse()
-    if shape == "repeated-fragment":
-        pieces.insert(0, pieces[0])
+    number = next(packet_ids)
+    pieces = [(number, start, datagram[start:end]) for start, end in itertools.pairwise(sorted(cuts))]
     options = b"\1\1\1\0" if shape == "ip-options" else b""
-    number, addresses = next(packet_ids), socket.inet_aton(source[0]) + socket.inet_aton(system)
-    for start, end in pieces:
-        place = start // 8 | (0x2000 if end < len(datagram) else 0)
+    addresses = socket.inet_aton(source[0]) + socket.inet_aton(system)
+    for number, start, piece in arrange(pieces, shape):
+        place = start // 8 | (0x2000 if start + len(piece) < len(datagram) else 0)
         # The kernel fills in the length and the checksum.
         header = struct.pack("!BBHHHBBH", 0x45 + len(options) // 4, 0, 0, number, place, 64, 17, 0)
-        raw_socket().sendto(header + addresses + options + datagram[start:end], (system, 0))
+        raw_socket().sendto(header + addresses + options + piece, (system, 0))
+
+
+def arrange(pieces, shape):
+    """The fragments in the order of sending, among others that Linux throws away."""
+    (number, _, first), rest = pieces[0], pieces[1:]
+    blank = (number, 0, bytes(len(first)))
+    count = UNFINISHED if shape in ("after-unfinished", "after-abandoned") else 0
+    unfinished = [(next(packet_ids), 0, bytes(8)) for _ in range(count)]
+    return {"reversed-fragments": pieces[::-1], "repeated-fragment": [pieces[0], *pieces],
+            "changed-fragment": [pieces[0], blank, *rest], "uneven-fragment": [(number, 0, first + b"abc"), *rest],
+            "after-overlap": [blank, (number, 8, bytes(len(first))), *pieces],
+            "after-unfinished": unfinished + pieces, "after-abandoned": [blank, *unfinished, *pieces],
+            }.get(shape, pieces)
 
 
 class Line(asyncio.Protocol):
