@@ -1,6 +1,7 @@
 //! Standing: what a source has at one telephone system, such as accounts that work from there.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +45,8 @@ pub struct Standing {
 impl Standing {
     /// The highest count of accounts: it means this many or more.
     pub const MAX_ACCOUNTS: u8 = 8;
+    /// How long a report counts. Sensors repeat it every 12 hours, so one repeat may be lost.
+    pub const LASTS: Duration = Duration::from_secs(25 * 3_600);
 }
 
 /// An administrator removed an address's standing at all telephone systems.

@@ -96,7 +96,7 @@ impl Partners {
             return false;
         }
         if is_registrar {
-            self.networks.insert((Subject::of(system), network_of(address)), now);
+            self.networks.insert((Subject::of(system), Subject::network(address)), now);
         }
         let Some(partner) = self.partners.entry(pair) else { return false };
         partner.answered_at = now;
@@ -123,7 +123,7 @@ impl Partners {
     /// Whether the system registers in the network of this address. A carrier's calls often come
     /// from other machines than its registrar.
     pub(crate) fn has_beside(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
-        let answered_at = self.networks.get(&(Subject::of(system), network_of(address)));
+        let answered_at = self.networks.get(&(Subject::of(system), Subject::network(address)));
         answered_at.is_some_and(|answered_at| now.since(*answered_at) < LASTS)
     }
 
@@ -135,11 +135,6 @@ impl Partners {
     pub(crate) const fn lost(&self) -> u64 {
         self.partners.evicted()
     }
-}
-
-/// The /24 or /48 of an address.
-fn network_of(address: IpAddr) -> u64 {
-    Subject::of(address).number() & if address.is_ipv4() { !0xff } else { !0xffff }
 }
 
 #[cfg(test)]

@@ -21,8 +21,6 @@ const LASTS: u32 = 24 * 3_600;
 const REPORT_EVERY: u32 = 3_600;
 /// Seconds after which the cluster's log is told again of a standing that has not grown.
 const RECORD_EVERY: u32 = 12 * 3_600;
-/// How long the log keeps a standing.
-const RECORDED: Duration = Duration::from_secs(25 * 3_600);
 /// Maximum number of sources that wait to be reported. Further ones are reported at their next
 /// success.
 const MAX_UNREPORTED: usize = 4_096;
@@ -152,7 +150,7 @@ impl Protected {
         let now = seconds(now);
         if known.restored(now) <= accounts {
             (known.restored, known.restored_until) = (accounts, seconds(until));
-            (known.recorded, known.recorded_at) = (accounts, seconds(until.before(RECORDED)));
+            (known.recorded, known.recorded_at) = (accounts, seconds(until.before(Standing::LASTS)));
         }
         if known.shared_port == 0 {
             known.shared_port = shared_port.unwrap_or_default();

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Evidence, Rule};
+use log_format::event::{Evidence, Rule, Scope};
 use log_format::time::Timestamp;
 
 use super::Subject;
@@ -65,6 +65,15 @@ pub(crate) enum Place {
 }
 
 impl Place {
+    /// The place of a verdict with this scope.
+    pub(crate) const fn of(scope: Scope, is_excused: bool) -> Self {
+        match scope {
+            _ if is_excused => Self::Excused,
+            Scope::AddressPort(port) => Self::Port(port),
+            Scope::Address | Scope::Prefix(_) => Self::Whole,
+        }
+    }
+
     const fn number(self) -> u64 {
         match self {
             Self::Whole => 0,

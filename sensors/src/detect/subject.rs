@@ -17,6 +17,11 @@ impl Subject {
         }
     }
 
+    /// The network around an address that one operator has: its /24, or its /48.
+    pub(crate) fn network(address: IpAddr) -> u64 {
+        Self::of(address).0 & if address.is_ipv4() { !0xff } else { !0xffff }
+    }
+
     /// The lower half of an IPv6 address.
     pub(crate) fn host(address: IpAddr) -> Option<u64> {
         match address {

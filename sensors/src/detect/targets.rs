@@ -111,7 +111,7 @@ impl Targets {
         if is_raised {
             return target.raised(strangers, hour);
         }
-        let Some(network) = self.networks.entry(network_of(source)) else { return Level::Usual };
+        let Some(network) = self.networks.entry(Subject::network(source)) else { return Level::Usual };
         if network.hour != hour {
             *network = Network { hour, hosts: Distinct::default() };
         }
@@ -208,14 +208,6 @@ impl Target {
 
 fn is_flooded(systems: &Table<Subject, Target>, system: IpAddr, now: Timestamp) -> bool {
     systems.get(&Subject::of(system)).is_some_and(|target| now < target.flooded_until)
-}
-
-/// The /24 of an IPv4 address or the /48 of an IPv6 address.
-fn network_of(address: IpAddr) -> u64 {
-    match address {
-        IpAddr::V4(v4) => u64::from(v4.to_bits() >> 8),
-        IpAddr::V6(v6) => (v6.to_bits() >> 80) as u64 | 1 << 63,
-    }
 }
 
 #[cfg(test)]

@@ -162,11 +162,7 @@ impl Engine {
         }
         self.corroborate(path.source, &mut charge);
         let (sanction, seconds) = self.sanction_for(path, &charge);
-        let place = match charge.scope {
-            _ if sanction == Sanction::Observe => Place::Excused,
-            Scope::AddressPort(port) => Place::Port(port),
-            Scope::Address | Scope::Prefix(_) => Place::Whole,
-        };
+        let place = Place::of(charge.scope, sanction == Sanction::Observe);
         let subject = Subject::of(path.source);
         let evidence = (charge.evidence, seconds);
         let Some(seconds) = self.reports.verdict((subject, place), charge.rule, evidence, seen.now) else {

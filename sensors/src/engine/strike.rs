@@ -1,6 +1,6 @@
 //! Rejected passwords: against which budget they count, and what follows when it is used up.
 
-use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope};
+use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction};
 
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
@@ -143,11 +143,7 @@ impl Engine {
     /// quotation.
     fn is_news(&self, path: Path, triggered: Triggered, seen: Seen) -> bool {
         let Triggered { rule, evidence, scope, most, count: _ } = triggered;
-        let place = match scope {
-            _ if most == Sanction::Observe || self.is_excused(path) => Place::Excused,
-            Scope::AddressPort(port) => Place::Port(port),
-            Scope::Address | Scope::Prefix(_) => Place::Whole,
-        };
+        let place = Place::of(scope, most == Sanction::Observe || self.is_excused(path));
         self.reports.is_news((Subject::of(path.source), place), rule, evidence, seen.now)
     }
 

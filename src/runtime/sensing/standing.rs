@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use log_format::event::Standing;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::decide::{STANDING_LASTS, Standings};
+use projections::decide::Standings;
 use sensors::Engine;
 use serde::{Deserialize, Serialize};
 
@@ -77,7 +77,7 @@ impl Exchange {
         for (_, waiting) in self.0.iter_mut().filter(|(other, _)| **other != sensor) {
             let room = MAX_WAITING.saturating_sub(waiting.len());
             waiting
-                .extend(standings.iter().take(room).map(|standing| (*standing, now.after(STANDING_LASTS))));
+                .extend(standings.iter().take(room).map(|standing| (*standing, now.after(Standing::LASTS))));
         }
     }
 

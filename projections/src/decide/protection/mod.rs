@@ -31,6 +31,6 @@ pub use self::settings::{
 };
 pub use self::standing::{
     MAX_PARTNERS, MAX_STANDING_PAIRS, MAX_STANDING_REMOVALS, PARTNER_LASTS, PairStanding, REMOVAL_LASTS,
-    STANDING_LASTS, StandingRemoval, Standings,
+    StandingRemoval, Standings,
 };
 pub use self::strikes::{MAX_STRIKING_SOURCES, STRIKE_WINDOW};

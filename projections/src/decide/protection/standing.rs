@@ -26,8 +26,6 @@ pub const MAX_STANDING_PAIRS: usize = 65_536;
 pub const MAX_PARTNERS: usize = 4_096;
 /// Maximum removals in force: enough to remove every partner.
 pub const MAX_STANDING_REMOVALS: usize = MAX_PARTNERS;
-/// How long a report counts. Sensors repeat it every 12 hours, so one repeat may be lost.
-pub const STANDING_LASTS: Duration = Duration::from_secs(25 * 3_600);
 /// How long a business partner stays one after its last note.
 pub const PARTNER_LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// How long a removed address cannot become a business partner.
@@ -124,7 +122,7 @@ impl Standings {
         sources: RangeInclusive<IpAddr>,
         now: Timestamp,
     ) -> impl Iterator<Item = PairStanding> {
-        let mut phones = self.phones.live(&sources, STANDING_LASTS, now).peekable();
+        let mut phones = self.phones.live(&sources, Standing::LASTS, now).peekable();
         let mut partners = self.partners.live(&sources, PARTNER_LASTS, now).peekable();
         std::iter::from_fn(move || {
             let next = [phones.peek().map(|(pair, _)| *pair), partners.peek().map(|(pair, _)| *pair)];
@@ -141,7 +139,7 @@ impl Standings {
                 shared_port,
                 is_trunk,
                 is_partner: noted_at.is_some(),
-                phones_until: reported_at.map(|at| at.after(STANDING_LASTS)),
+                phones_until: reported_at.map(|at| at.after(Standing::LASTS)),
                 partner_until: noted_at.map(|at| at.after(PARTNER_LASTS)),
                 seen_at: reported_at.max(noted_at)?,
             })
@@ -153,7 +151,7 @@ impl Standings {
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         let is_changed = match event {
             Event::Attack(AttackEvent::StandingSeen(StandingSeen { pairs })) => {
-                self.phones.forget_while(|report| report.at.after(STANDING_LASTS) <= at)
+                self.phones.forget_while(|report| report.at.after(Standing::LASTS) <= at)
                     | pairs.iter().fold(false, |is_changed, pair| self.report(pair, index, at) | is_changed)
             }
             Event::Attack(AttackEvent::Noted(noted))
