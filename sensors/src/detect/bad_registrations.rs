@@ -414,7 +414,11 @@ impl Weighing<'_> {
                 ..proven(all, Scope::Address, Sanction::Observe)
             };
             let forgeable = (all.all() - all.proven()).max(of_port.all() - of_port.proven());
-            (limit.saturating_mul(limits.factor_for(facts.accounts.min(1))) <= forgeable).then_some(unproven)
+            let budget_of = |accounts| limit.saturating_mul(limits.factor_for(accounts));
+            // Proven and unproven guesses share the budget, or mixing them would double it.
+            let is_due =
+                budget_of(facts.accounts.min(1)) <= forgeable || budget_of(facts.accounts.max(1)) <= count;
+            is_due.then_some(unproven)
         }
     }
 

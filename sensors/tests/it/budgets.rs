@@ -128,6 +128,18 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
 }
 
 #[test]
+fn proven_and_forgeable_guesses_together_are_reported_at_the_budget() {
+    let mut wire = line();
+    ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
+    for number in 0..25 {
+        assert_eq!(wire.verdicts.len(), 0, "{number}");
+        from_new_ports(&mut wire, number);
+        ask("REGISTER", 20_000 + number, 31).signed(&mut wire, ("pbx", "x", 1)).gets(&mut wire, 401);
+    }
+    assert_eq!((wire.verdicts.len(), dropped(&wire)), (1, Vec::new()));
+}
+
+#[test]
 fn calls_that_need_no_password_make_no_account_work() {
     let mut wire = line();
     for user in 0..8 {
