@@ -8,7 +8,7 @@ use projections::decide::{Accounts, ApiToken, Caller, Refused, Rights};
 use subtle::ConstantTimeEq;
 
 use crate::app::App;
-use crate::auth::{self, LoginSession, SessionKey, Shown, api_token};
+use crate::auth::{self, LoginSession, PresentedSecret, SessionKey, api_token};
 use crate::error::{ApiError, Code};
 use crate::request::{Request, is_proxied};
 
@@ -36,7 +36,7 @@ pub(crate) enum Permission {
 
 /// A credential whose secret was checked. A stream keeps it, to notice when its rights end.
 #[derive(Debug, Clone)]
-pub(crate) struct Pass {
+pub(crate) struct VerifiedCredential {
     pub(crate) credential: Credential,
     pub(crate) session: Option<(SessionKey, LoginSession)>,
 }
@@ -46,12 +46,12 @@ pub(crate) struct Pass {
 pub(crate) struct Principal {
     /// The name in the log.
     pub(crate) name: String,
-    pub(crate) pass: Pass,
+    pub(crate) pass: VerifiedCredential,
     /// As they were when the request came.
     pub(crate) rights: Rights,
 }
 
-impl Pass {
+impl VerifiedCredential {
     /// What it opens now.
     pub(crate) fn rights(&self, app: &App) -> Option<Rights> {
         let is_live = self.session.as_ref().is_none_or(|(key, _)| app.auth.is_live(key, app.clock()));
@@ -92,29 +92,32 @@ pub(crate) async fn authenticate(
         return Ok(None);
     }
     let shown = app.auth.identify(&request.headers, app.clock());
-    let (kind, id, session) =
-        match shown.ok_or_else(|| ApiError::new(Code::Unauthenticated, advice(permission)))? {
-            // Every backup of a running host holds its local token.
-            Shown::LocalToken(_) if !request.connection.is_local || is_proxied(&request.headers) => {
-                let advice =
-                    "the local token works only on the host itself, and through no proxy; use an API token";
-                return Err(ApiError::new(Code::Unauthenticated, advice));
+    let (kind, id, session) = match shown
+        .ok_or_else(|| ApiError::new(Code::Unauthenticated, advice(permission)))?
+    {
+        // Every backup of a running host holds its local token.
+        PresentedSecret::LocalToken(_) if !request.connection.is_local || is_proxied(&request.headers) => {
+            let advice =
+                "the local token works only on the host itself, and through no proxy; use an API token";
+            return Err(ApiError::new(Code::Unauthenticated, advice));
+        }
+        PresentedSecret::LocalToken(id) => (CredentialKind::LocalToken, id, None),
+        PresentedSecret::Session(key, session) => {
+            (session.kind, session.record.session, Some((key, *session)))
+        }
+        PresentedSecret::ApiToken(id, hash) => {
+            let is_known = || {
+                let views = app.ports.reads.views();
+                views.accounts.token(id).is_some_and(|token| token.hash.ct_eq(&hash).into())
+            };
+            if !is_known() {
+                _ = tokio::time::timeout(NEW_TOKEN_WAIT, app.ports.reads.confirm()).await;
+                is_known().then_some(()).ok_or(Refused::TokenEnded)?;
             }
-            Shown::LocalToken(id) => (CredentialKind::LocalToken, id, None),
-            Shown::Session(key, session) => (session.kind, session.record.session, Some((key, *session))),
-            Shown::ApiToken(id, hash) => {
-                let is_known = || {
-                    let views = app.ports.reads.views();
-                    views.accounts.token(id).is_some_and(|token| token.hash.ct_eq(&hash).into())
-                };
-                if !is_known() {
-                    _ = tokio::time::timeout(NEW_TOKEN_WAIT, app.ports.reads.confirm()).await;
-                    is_known().then_some(()).ok_or(Refused::TokenEnded)?;
-                }
-                (CredentialKind::ApiToken, id.credential(), None)
-            }
-        };
-    let caller = Pass { credential: Credential { kind, id, address }, session }.admit(app)?;
+            (CredentialKind::ApiToken, id.credential(), None)
+        }
+    };
+    let caller = VerifiedCredential { credential: Credential { kind, id, address }, session }.admit(app)?;
     if let Some((key, session)) = &caller.pass.session {
         if is_write {
             auth::check_token(&request.headers, session)?;

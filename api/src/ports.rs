@@ -44,7 +44,7 @@ pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
-pub use self::post::{MAIL_PASSWORD, MAILED_LINK, Post, Trial};
+pub use self::post::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::processes::{Guard, ProcessView};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
@@ -182,7 +182,7 @@ pub struct Ports {
     /// Hashes of passwords and seeds of second factors.
     pub secrets: Arc<dyn Secrets>,
     /// Mails to look at, and tests of mail server and webhook.
-    pub post: Arc<dyn Post>,
+    pub post: Arc<dyn Delivery>,
     /// The figures about virtual servers that are not in the log.
     pub engines: Arc<dyn Engines>,
     /// Random bytes for session ids, passwords and command ids.

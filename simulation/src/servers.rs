@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::ids::{HostId, LogIndex};
-use projections::decide::{Compute, Model, Wish};
+use projections::decide::{Compute, ComputeCommand, Model};
 
 use self::checks::Checks;
 use self::engine::Engine;
@@ -82,7 +82,7 @@ impl Work {
 #[derive(Debug, Clone)]
 pub(crate) enum Request {
     /// A report or a person's wish.
-    Submit(Box<Wish>),
+    Submit(Box<ComputeCommand>),
     /// A majority is to confirm its state; answered by [`Site::confirmed`] with this time.
     Confirm(Duration),
 }

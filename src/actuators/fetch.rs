@@ -37,7 +37,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 pub use self::address::is_own;
-pub use self::smtp::{Parcel, Undelivered};
+pub use self::smtp::{OutgoingMail, Undelivered};
 
 /// Where systems keep the authorities that they trust: Debian and Alpine, Red Hat, SUSE.
 const SYSTEM_AUTHORITIES: [&str; 3] =

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::{Answer, Order, Progress};
+use projections::plan::orders::{EngineRequest, EngineResponse, Progress};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
@@ -49,16 +49,16 @@ impl Client {
     }
 
     /// Gives an order and waits for its result, without a time limit. Dropping the future cancels it.
-    pub async fn order(&self, order: Order) -> Result<Answer, Problem> {
+    pub async fn order(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         self.order_with_progress(order, |_| {}).await
     }
 
     /// The same, with reports of its progress.
     pub async fn order_with_progress(
         &self,
-        order: Order,
+        order: EngineRequest,
         report: impl FnMut(Progress),
-    ) -> Result<Answer, Problem> {
+    ) -> Result<EngineResponse, Problem> {
         self.exchange(&Request::Order(order), report).await.unwrap_or_else(|error| {
             let detail = format!("the engine service does not answer: {error}");
             Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
@@ -74,7 +74,7 @@ impl Client {
         &self,
         request: &Request,
         mut report: impl FnMut(Progress),
-    ) -> io::Result<Result<Answer, Problem>> {
+    ) -> io::Result<Result<EngineResponse, Problem>> {
         let mut stream = BufReader::new(self.connect().await?);
         let mut line = serde_json::to_vec(request)?;
         line.push(b'\n');

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use log_format::event::{Lack, Mac, Problem, Stop};
+use log_format::event::{Mac, MissingPrerequisite, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
-use projections::plan::orders::{self, Card, Contents, Definition, Password};
+use projections::plan::orders::{self, Contents, NicConfig, Password, RunConfig};
 
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::process::millis;
-use crate::stores::{VolumeStore, Work};
+use crate::stores::{CallContext, VolumeStore};
 use crate::user::User;
 
 /// Root of every container is this user of the host. The range is the same on all hosts, so that a
@@ -23,7 +23,7 @@ pub(crate) const KILL_LIMIT: Duration = Duration::from_secs(120);
 
 /// Where a virtual server is defined on this host.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct InstanceDir {
     pub(crate) vps: VpsId,
     /// Holds what the engine writes: configuration, PID file, sockets, logs.
     pub(crate) folder: PathBuf,
@@ -32,7 +32,7 @@ pub(crate) struct Place {
 }
 
 /// What a draft is filled with.
-pub(crate) struct Filling<'a> {
+pub(crate) struct VolumeSource<'a> {
     /// For a snapshot, the store has filled the draft already.
     pub(crate) contents: &'a Contents,
     pub(crate) password: Option<&'a Password>,
@@ -68,32 +68,36 @@ pub(crate) enum Pause {
 /// One kind of virtual server.
 pub(crate) trait VpsEngine: Send + Sync {
     /// What the host lacks for it.
-    fn lack(&self) -> Option<Lack>;
+    fn lack(&self) -> Option<MissingPrerequisite>;
 
     /// Refuses a server that this host's processor cannot run.
-    fn admit(&self, definition: &Definition) -> Result<(), Problem>;
+    fn admit(&self, definition: &RunConfig) -> Result<(), Problem>;
 
     /// Puts all that a server needs to run into a draft.
-    fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem>;
+    fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem>;
 
     /// Starts a server that does not run. Its bridge exists. Its volume is not trusted.
-    fn start(&self, place: &Place, definition: &Definition, volume: &Path)
-    -> Result<Box<dyn Guest>, Problem>;
+    fn start(
+        &self,
+        place: &InstanceDir,
+        definition: &RunConfig,
+        volume: &Path,
+    ) -> Result<Box<dyn Guest>, Problem>;
 
     /// The server, if it runs.
-    fn find(&self, place: &Place) -> Option<Box<dyn Guest>>;
+    fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>>;
 
     /// Takes a snapshot that shows one instant, even if the server starts or stops meanwhile.
     fn snapshot(
         &self,
-        place: &Place,
+        place: &InstanceDir,
         store: &dyn VolumeStore,
         point: PointId,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem>;
 
     /// Removes what a server that has ended left outside its folder.
-    fn clean_up(&self, place: &Place);
+    fn clean_up(&self, place: &InstanceDir);
 
     /// How long a server may take from its start to its first answer.
     fn boot_limit(&self) -> Duration;
@@ -125,10 +129,10 @@ pub(crate) trait Guest: Send + Sync {
     fn has_ended(&self) -> bool;
 
     /// A probe for a server whose card leads nowhere; `None`: nothing can reach it.
-    fn sip_probe(&self, card: Option<&Card>) -> Result<Option<SipProbe>, Problem>;
+    fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem>;
 
     /// A probe for a server on its bridge, if something can reach it.
-    fn live_probe(&self, card: Option<&Card>) -> Option<SipProbe>;
+    fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe>;
 
     /// The processor time that it has used since its start.
     fn processor_time(&self) -> Option<Duration>;

@@ -15,14 +15,14 @@ use log_format::event::Problem;
 use projections::plan::orders::Contents;
 
 use self::root::Root;
-use crate::engine::Filling;
+use crate::engine::VolumeSource;
 use crate::lxc::ROOTFS;
 use crate::lxc::launch::{self, Launch};
 use crate::problem::{Doing, invalid};
 use crate::records;
-use crate::stores::Work;
+use crate::stores::CallContext;
 
-pub(crate) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+pub(crate) fn fill(draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
     // No user of the host may reach the container's set-user-id programs.
     std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
     fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")?;

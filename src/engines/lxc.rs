@@ -17,19 +17,19 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use log_format::event::{Lack, Mac, Problem};
+use log_format::event::{Mac, MissingPrerequisite, Problem};
 use log_format::ids::PointId;
-use projections::plan::orders::{Card, Definition};
+use projections::plan::orders::{NicConfig, RunConfig};
 
 use self::cgroup::Cgroups;
 use self::launch::Launch;
-use crate::engine::{Filling, Guest, KILL_LIMIT, Load, Place, State, VpsEngine};
+use crate::engine::{Guest, InstanceDir, KILL_LIMIT, Load, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::network::{self, ports};
 use crate::problem::{Doing, failed, invalid, lack_of};
 use crate::process::{Process, wait_for};
-use crate::stores::{VolumeStore, Work, program};
+use crate::stores::{CallContext, VolumeStore, program};
 use crate::{images, records};
 
 /// The container's files in its volume.
@@ -40,27 +40,27 @@ const SETTLED: Duration = Duration::from_secs(3);
 pub(crate) struct Lxc;
 
 struct Container {
-    place: Place,
+    place: InstanceDir,
     monitor: Process,
 }
 
 impl VpsEngine for Lxc {
-    fn lack(&self) -> Option<Lack> {
+    fn lack(&self) -> Option<MissingPrerequisite> {
         lack_of(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
     }
 
-    fn admit(&self, _: &Definition) -> Result<(), Problem> {
+    fn admit(&self, _: &RunConfig) -> Result<(), Problem> {
         Ok(())
     }
 
-    fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+    fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
         images::fill(draft, filling, work)
     }
 
     fn start(
         &self,
-        place: &Place,
-        definition: &Definition,
+        place: &InstanceDir,
+        definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
         let launch = Launch::read(volume)?;
@@ -94,23 +94,23 @@ impl VpsEngine for Lxc {
             "start",
         ]);
         command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&launch.command);
-        let started = program::run(&mut command, &Work::default());
+        let started = program::run(&mut command, &CallContext::default());
         Container::find(place).filter(|container| container.init().is_some()).map_or_else(
             || Err(why_not_running(place, started.err())),
             |container| Ok(Box::new(container) as Box<dyn Guest>),
         )
     }
 
-    fn find(&self, place: &Place) -> Option<Box<dyn Guest>> {
+    fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>> {
         Some(Box::new(Container::find(place)?))
     }
 
     fn snapshot(
         &self,
-        place: &Place,
+        place: &InstanceDir,
         store: &dyn VolumeStore,
         point: PointId,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         let container = Container::find(place);
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
@@ -124,14 +124,14 @@ impl VpsEngine for Lxc {
         store.snapshot_paused(place.vps, point, &|instant| cgroups.while_frozen(instant), work)
     }
 
-    fn clean_up(&self, _: &Place) {}
+    fn clean_up(&self, _: &InstanceDir) {}
 
     fn boot_limit(&self) -> Duration {
         Duration::from_secs(10)
     }
 }
 
-fn why_not_running(place: &Place, problem: Option<Problem>) -> Problem {
+fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {
     let log = fs::read_to_string(place.folder.join("lxc.log")).unwrap_or_default();
     // A line is `lxc-start NAME TIME ERROR part - source - message`; the first names the cause.
     let cause = log.lines().next().and_then(|line| line.splitn(3, " - ").nth(2));
@@ -146,7 +146,7 @@ fn why_not_running(place: &Place, problem: Option<Problem>) -> Problem {
 }
 
 impl Container {
-    fn find(place: &Place) -> Option<Self> {
+    fn find(place: &InstanceDir) -> Option<Self> {
         let monitor = Process::of_file(&place.folder.join("pid"), &place.name, &[0])?;
         Some(Self { place: place.clone(), monitor })
     }
@@ -230,7 +230,7 @@ impl Guest for Container {
         self.monitor.has_ended()
     }
 
-    fn sip_probe(&self, card: Option<&Card>) -> Result<Option<SipProbe>, Problem> {
+    fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
         // An address of IPv6 is of no use until the kernel has looked for duplicates.
         let mut probe = self.in_network(|| SipProbe::new(card));
         wait_for(SETTLED, || {
@@ -243,7 +243,7 @@ impl Guest for Container {
     }
 
     /// From inside, so that the host's sensor sees nothing.
-    fn live_probe(&self, card: Option<&Card>) -> Option<SipProbe> {
+    fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe> {
         self.in_network(|| SipProbe::new(card)).ok()
     }
 

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io;
 
-use log_format::event::{Lack, Problem, ProblemCode};
+use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 /// Maximum characters of a value that an error quotes.
 const MAX_QUOTED: usize = 200;
@@ -26,9 +26,12 @@ pub(crate) fn quoted(value: impl Display) -> String {
 }
 
 /// The first of these programs that is not installed, each given with its Debian package.
-pub(crate) fn lack_of(programs: &[(&str, &str)]) -> Option<Lack> {
+pub(crate) fn lack_of(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
     let (program, package) = programs.iter().find(|(name, _)| !crate::stores::program::is_installed(name))?;
-    Some(Lack { what: format!("{program} is not installed"), remedy: format!("apt-get install {package}") })
+    Some(MissingPrerequisite {
+        what: format!("{program} is not installed"),
+        remedy: format!("apt-get install {package}"),
+    })
 }
 
 /// Says what failed with an error of the operating system.

@@ -14,7 +14,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::problem::{Doing, failed};
 use crate::records;
-use crate::stores::{Work, program};
+use crate::stores::{CallContext, program};
 
 /// The pause between two looks at something that sends no notification.
 const POLL: Duration = Duration::from_millis(10);
@@ -104,7 +104,7 @@ impl Process {
         } else if !self.has_ended() {
             // Safe Rust cannot name a real-time signal, and systemd halts on one.
             let script = format!("kill -{number} {}", self.id);
-            let _ended = program::run(program::command("sh").args(["-c", &script]), &Work::default());
+            let _ended = program::run(program::command("sh").args(["-c", &script]), &CallContext::default());
         }
     }
 

@@ -16,20 +16,22 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use ipnet::IpNet;
-use log_format::event::{Lack, Mac, Problem, Virtualization};
+use log_format::event::{Mac, MissingPrerequisite, Problem, Virtualization};
 use log_format::ids::PointId;
-use projections::plan::orders::{Card, Definition};
+use projections::plan::orders::{NicConfig, RunConfig};
 use serde_json::{Value, json};
 
 use self::image::{INITRD, KERNEL};
 use self::qmp::Qmp;
-use crate::engine::{FIRST_ID, Filling, Guest, IDS, KILL_LIMIT, Load, Pause, Place, State, VpsEngine};
+use crate::engine::{
+    FIRST_ID, Guest, IDS, InstanceDir, KILL_LIMIT, Load, Pause, State, VolumeSource, VpsEngine,
+};
 use crate::network::netlink::{self, Link};
 use crate::network::sip::SipProbe;
 use crate::network::{self, ports};
 use crate::problem::{Doing, failed, invalid, lack_of, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
-use crate::stores::{DISK, VolumeStore, Work, program};
+use crate::stores::{CallContext, DISK, VolumeStore, program};
 use crate::virtualization;
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
@@ -44,27 +46,27 @@ const QUICK_ANSWER: Duration = Duration::from_secs(2);
 pub(crate) struct Qemu;
 
 struct Machine {
-    place: Place,
+    place: InstanceDir,
     process: Process,
 }
 
 impl VpsEngine for Qemu {
-    fn lack(&self) -> Option<Lack> {
+    fn lack(&self) -> Option<MissingPrerequisite> {
         lack_of(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
     }
 
-    fn admit(&self, definition: &Definition) -> Result<(), Problem> {
+    fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
         processor(definition).map(drop)
     }
 
-    fn fill(&self, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+    fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
         image::fill(draft, filling, work)
     }
 
     fn start(
         &self,
-        place: &Place,
-        definition: &Definition,
+        place: &InstanceDir,
+        definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
         let mut command = command(place, definition, volume)?;
@@ -74,22 +76,22 @@ impl VpsEngine for Qemu {
             // Plugged in before the start, so that a killed service leaves no machine without it.
             make_port(place, bridge).inspect_err(|_| self.clean_up(place))?;
         }
-        program::run(&mut command, &Work::default()).inspect_err(|_| self.clean_up(place))?;
+        program::run(&mut command, &CallContext::default()).inspect_err(|_| self.clean_up(place))?;
         // udev may have given the new port an address of its own choice meanwhile.
         let _shown_as_impaired = bridge.map(|bridge| plug(place, bridge));
         self.find(place).ok_or_else(|| failed("QEMU ended at once"))
     }
 
-    fn find(&self, place: &Place) -> Option<Box<dyn Guest>> {
+    fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>> {
         Some(Box::new(Machine::find(place)?))
     }
 
     fn snapshot(
         &self,
-        place: &Place,
+        place: &InstanceDir,
         store: &dyn VolumeStore,
         point: PointId,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
         // The store looks at its room first.
@@ -98,7 +100,7 @@ impl VpsEngine for Qemu {
         store.snapshot(place.vps, point, Some(&mut copy_disk), work)
     }
 
-    fn clean_up(&self, place: &Place) {
+    fn clean_up(&self, place: &InstanceDir) {
         if std::fs::remove_file(place.folder.join("tap")).is_ok() {
             let _gone_with_its_namespace = network::ip(&format!("link delete dev {}", tap(place)));
         }
@@ -110,23 +112,23 @@ impl VpsEngine for Qemu {
 }
 
 /// The host's end of the card.
-fn tap(place: &Place) -> String {
+fn tap(place: &InstanceDir) -> String {
     ports::tap_name(&place.name)
 }
 
-fn make_port(place: &Place, bridge: &str) -> Result<(), Problem> {
+fn make_port(place: &InstanceDir, bridge: &str) -> Result<(), Problem> {
     std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
     network::ip(&format!("tuntap add dev {} mode tap", tap(place)))?;
     plug(place, bridge)
 }
 
-fn plug(place: &Place, bridge: &str) -> Result<(), Problem> {
+fn plug(place: &InstanceDir, bridge: &str) -> Result<(), Problem> {
     let links = netlink::links().doing("look for the machine's port")?;
     let port = ports::named(&links, &tap(place)).ok_or_else(|| failed("the machine's port has gone"))?;
     ports::plug(&links, port, bridge)
 }
 
-fn command(place: &Place, definition: &Definition, volume: &Path) -> Result<Command, Problem> {
+fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result<Command, Problem> {
     let has_kernel = image::check(volume)?;
     let disk = volume.join(DISK);
     let disk = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
@@ -166,13 +168,13 @@ fn qcow2(node: &str, path: &str) -> Value {
 }
 
 /// The same on every host, since licences are bound to it.
-fn uuid(place: &Place) -> String {
+fn uuid(place: &InstanceDir) -> String {
     let mut digits = place.vps.to_string();
     [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
     digits
 }
 
-fn processor(definition: &Definition) -> Result<[&'static str; 4], Problem> {
+fn processor(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
     let result = virtualization::current();
     if result == Virtualization::Active {
         Ok(["-accel", "kvm", "-cpu", "host"])
@@ -188,7 +190,7 @@ fn processor(definition: &Definition) -> Result<[&'static str; 4], Problem> {
 
 /// QEMU 9.1 has renamed the option.
 fn give_up_root() -> Result<[String; 2], Problem> {
-    let help = program::run(program::command(PROGRAM).arg("-help"), &Work::default())?;
+    let help = program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())?;
     if help.contains("\n-runas ") {
         return Ok(["-runas".to_owned(), format!("{USER}:{USER}")]);
     }
@@ -196,9 +198,9 @@ fn give_up_root() -> Result<[String; 2], Problem> {
 }
 
 /// The form of `ip=` is the kernel's, which initramfs-tools and dracut read too.
-fn kernel_line(definition: &Definition) -> String {
-    let (name, card) = (&definition.name, network::CARD);
-    let address = definition.card.as_ref().map(|Card { address, gateway, .. }| match address {
+fn kernel_line(definition: &RunConfig) -> String {
+    let (name, card) = (&definition.name, network::PRIMARY_NIC);
+    let address = definition.card.as_ref().map(|NicConfig { address, gateway, .. }| match address {
         IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{card}:off", own.addr(), own.netmask()),
         IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{card}:off", own.addr(), own.prefix_len()),
     });
@@ -206,7 +208,7 @@ fn kernel_line(definition: &Definition) -> String {
 }
 
 impl Machine {
-    fn find(place: &Place) -> Option<Self> {
+    fn find(place: &InstanceDir) -> Option<Self> {
         let process = Process::of_file(&place.folder.join(PID_FILE), &place.name, &[0, USER])?;
         Some(Self { place: place.clone(), process })
     }
@@ -300,7 +302,7 @@ impl Guest for Machine {
         self.process.has_ended()
     }
 
-    fn sip_probe(&self, card: Option<&Card>) -> Result<Option<SipProbe>, Problem> {
+    fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
         let probe = |card| {
             network::be_gateway(&tap(&self.place), card)?;
             network::ip(&format!("link set dev {} up", tap(&self.place)))?;
@@ -309,7 +311,7 @@ impl Guest for Machine {
         card.map(|card| self.process.in_network(|| probe(card))).transpose()
     }
 
-    fn live_probe(&self, card: Option<&Card>) -> Option<SipProbe> {
+    fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe> {
         SipProbe::new(Some(card?)).ok()
     }
 

@@ -33,9 +33,9 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use self::fences::Fences;
 use self::leases::Leases;
-use self::turns::Turns;
+use self::turns::ServerLocks;
 use self::usage::Meters;
-use crate::engine::{Guest, Place, VpsEngine};
+use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
 use crate::problem::Doing;
 use crate::qemu::Qemu;
@@ -69,7 +69,7 @@ pub(crate) struct Service {
     pools: Pools,
     fences: Fences,
     leases: Arc<Leases>,
-    turns: Turns,
+    turns: ServerLocks,
     meters: Meters,
     activity: Mutex<Activity>,
 }
@@ -102,7 +102,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         fences: Fences::new(directory.join(folder::FENCES)),
         leases,
         pools: Pools::open(&directory)?,
-        turns: Turns::default(),
+        turns: ServerLocks::default(),
         meters: Meters::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
@@ -125,7 +125,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     let _lock = folder::take_over(&directory)?;
     let (places, leases) = (Places::new(&directory), Leases::open(&directory).ok());
     places.recover();
-    let stop = |place: &Place| {
+    let stop = |place: &InstanceDir| {
         let grace = leases.as_ref().and_then(|leases| leases.grace(place.vps)).unwrap_or(USUAL_GRACE);
         let stopped = guest(place).map(|guest| guest.stop(grace)).transpose();
         clean_up(place);
@@ -188,12 +188,12 @@ impl Places {
         }
     }
 
-    fn of(&self, vps: VpsId) -> Place {
+    fn of(&self, vps: VpsId) -> InstanceDir {
         let folder = self.directory.join(folder::SERVERS).join(vps.to_string());
-        Place { vps, folder, name: format!("palisade-{}-{vps}", self.tag) }
+        InstanceDir { vps, folder, name: format!("palisade-{}-{vps}", self.tag) }
     }
 
-    fn all(&self) -> Vec<Place> {
+    fn all(&self) -> Vec<InstanceDir> {
         let entries = fs::read_dir(self.directory.join(folder::SERVERS)).into_iter().flatten().flatten();
         let ids: BTreeSet<_> =
             entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect();
@@ -206,7 +206,7 @@ impl Places {
             let Some(guest) = guest(&place) else { continue };
             guest.recover();
             health::recover(&place);
-            if trials::is_trial(&place)
+            if trials::is_test_boot(&place)
                 && let Err(problem) = guest.kill()
             {
                 tracing::warn!(vps = %place.vps, "cannot end a trial: {problem}");
@@ -222,11 +222,11 @@ fn engine(kind: EngineKind) -> &'static dyn VpsEngine {
     }
 }
 
-fn guest(place: &Place) -> Option<Box<dyn Guest>> {
+fn guest(place: &InstanceDir) -> Option<Box<dyn Guest>> {
     ENGINES.iter().find_map(|(_, engine)| engine.find(place))
 }
 
-fn clean_up(place: &Place) {
+fn clean_up(place: &InstanceDir) {
     ENGINES.iter().for_each(|(_, engine)| engine.clean_up(place));
 }
 

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::Order;
+use projections::plan::orders::EngineRequest;
 
 use crate::problem::Doing;
 use crate::process::wait_for;
@@ -68,7 +68,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
 fn answering(directory: &Path) -> io::Result<u32> {
     let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-    writeln!(stream, "{}", serde_json::to_string(&Request::Order(Order::Observe))?)?;
+    writeln!(stream, "{}", serde_json::to_string(&Request::Order(EngineRequest::Observe))?)?;
     if BufReader::new(&stream).fill_buf()?.is_empty() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }

@@ -30,7 +30,7 @@ pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 pub(crate) use work::CANCELLED;
-pub use work::Work;
+pub use work::CallContext;
 
 /// The disk in a volume of the store `qcow2`. Other files beside it are plain and small, and there
 /// are no folders.
@@ -58,7 +58,7 @@ pub struct VolumeSize {
 
 /// The size of a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Room {
+pub struct Capacity {
     /// All of it.
     pub total_bytes: u64,
     /// What is free.
@@ -79,7 +79,7 @@ pub struct Snapshot {
 
 /// What a stream carries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cargo {
+pub struct StreamHeader {
     /// The virtual server.
     pub vps: VpsId,
     /// The snapshot.
@@ -100,7 +100,7 @@ pub trait VolumeStore: Send + Sync {
     fn kind(&self) -> StoreKind;
 
     /// Its size.
-    fn room(&self) -> Result<Room, Problem>;
+    fn room(&self) -> Result<Capacity, Problem>;
 
     /// The folder of the finished volume, if there is one. It is mounted.
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
@@ -108,7 +108,12 @@ pub trait VolumeStore: Send + Sync {
     /// Begins a volume in place of an earlier draft, and returns the folder to fill: an empty one,
     /// or a writable copy of a snapshot. A finished volume is an error. What a snapshot holds may
     /// come from another host: follow no link in it.
-    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem>;
+    fn draft(
+        &self,
+        vps: VpsId,
+        from: Option<(VpsId, PointId)>,
+        work: &CallContext,
+    ) -> Result<PathBuf, Problem>;
 
     /// Writes the draft to the disk and makes it the volume. Its folder may change.
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem>;
@@ -123,7 +128,7 @@ pub trait VolumeStore: Send + Sync {
         vps: VpsId,
         point: PointId,
         running: Option<CopyDisk<'_>>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem>;
 
     /// The same for a container that runs. The store pauses it no longer than it must.
@@ -132,7 +137,7 @@ pub trait VolumeStore: Send + Sync {
         vps: VpsId,
         point: PointId,
         pause: Pause<'_>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         pause(&mut || self.snapshot(vps, point, None, work))
     }
@@ -144,7 +149,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// What the volume uses. Counting may take long on a busy disk.
-    fn size(&self, vps: VpsId, work: &Work) -> Result<VolumeSize, Problem>;
+    fn size(&self, vps: VpsId, work: &CallContext) -> Result<VolumeSize, Problem>;
 
     /// The snapshots of a virtual server, in the order in which they came into the pool.
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
@@ -157,19 +162,24 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// About how many bytes a stream has.
-    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem>;
+    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem>;
 
     /// The bytes that receiving a stream takes besides those of the stream.
-    fn overhead(&self, _cargo: &Cargo) -> Result<u64, Problem> {
+    fn overhead(&self, _cargo: &StreamHeader) -> Result<u64, Problem> {
         Ok(0)
     }
 
     /// Writes a stream.
-    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem>;
+    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem>;
 
     /// Reads a stream, which may be hostile, and keeps its snapshot only if it is approved. The
     /// caller holds the snapshot's turn in the inbox.
-    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem>;
+    fn receive(
+        &self,
+        cargo: &StreamHeader,
+        input: &mut dyn Incoming,
+        work: &CallContext,
+    ) -> Result<(), Problem>;
 
     /// The store's part of [`Self::drop_snapshot`].
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem>;

@@ -21,7 +21,7 @@ mod tcp;
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, Transfer};
-use projections::plan::orders::{Progress, Shipment};
+use projections::plan::orders::{Progress, TransferRequest};
 use serde::{Deserialize, Serialize};
 
 pub use self::noise::measure;
@@ -46,7 +46,7 @@ pub(crate) enum Side {
 /// Copies a snapshot into another pool of this host. Dropping the future cancels it.
 pub async fn copy(
     client: &Client,
-    shipment: &Shipment,
+    shipment: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
     let (connected, mut waiting) = tokio::sync::mpsc::channel(MAX_STREAMS);

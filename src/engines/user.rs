@@ -11,7 +11,7 @@ use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use crate::problem::{invalid, quoted};
 use crate::records;
-use crate::stores::{Work, program};
+use crate::stores::{CallContext, program};
 
 /// The group of a user that has only a number.
 const NO_GROUP: u32 = 65_534;
@@ -30,7 +30,7 @@ impl User {
     /// Finds a user by name or number.
     pub fn find(name: &str) -> Result<Self, Problem> {
         let number = |flag| {
-            let said = program::run(program::command("id").args([flag, "--", name]), &Work::default());
+            let said = program::run(program::command("id").args([flag, "--", name]), &CallContext::default());
             said.ok().and_then(|text| text.trim().parse().ok())
         };
         let uid = name.parse().ok().or_else(|| number("-u")).filter(|uid| *uid != u32::MAX);

@@ -6,7 +6,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
-use projections::plan::orders::{Answer, Order, Progress, Shipment};
+use projections::plan::orders::{EngineRequest, EngineResponse, Progress, TransferRequest};
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
@@ -43,14 +43,14 @@ impl AsRef<Path> for ShortPath {
 /// The first line of a connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    Order(Order),
+    Order(EngineRequest),
     /// After a result without a problem, the connection carries the frames of [`crate::streams`].
-    Stream(Side, Shipment),
+    Stream(Side, TransferRequest),
 }
 
 /// A line from the service.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Progress(Progress),
-    Result(Result<Answer, Problem>),
+    Result(Result<EngineResponse, Problem>),
 }

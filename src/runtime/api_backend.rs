@@ -30,7 +30,7 @@ use super::license_server::LicenseServer;
 use super::machine::{Machine, Survey};
 use super::peers::bulk;
 use super::peers::enrolment::EnrolmentService;
-use super::post::office::PostOffice;
+use super::post::office::Notifier;
 use super::secrets::vault::Vault;
 use super::selftest::SelfTest;
 use super::state::{CheckpointStatus, EndedRebuild, naming};
@@ -60,7 +60,7 @@ pub(crate) struct ApiBackend {
     pub(crate) survey: Arc<Survey>,
     pub(crate) workers: Arc<Workers>,
     pub(crate) vault: Vault,
-    pub(crate) post: Arc<PostOffice>,
+    pub(crate) post: Arc<Notifier>,
     pub(crate) engines: Arc<EngineHost>,
 }
 

@@ -1,6 +1,6 @@
 //! Runs background work. Each task is one job that follows the log or a timer.
 //!
-//! To add a task, implement [`Task`] in a file of its own, mostly below `tasks/`, and start it in
+//! To add a task, implement [`BackgroundTask`] in a file of its own, mostly below `tasks/`, and start it in
 //! `start.rs`. `GET /api/v1/tasks` shows how each of them is doing.
 
 use std::sync::{Arc, PoisonError};
@@ -52,25 +52,25 @@ impl Next {
 
 /// How a run of a task ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Ran {
+pub(crate) struct TaskOutcome {
     next: Next,
     problem: Option<String>,
 }
 
-impl Ran {
+impl TaskOutcome {
     /// Everything that was due is done.
-    pub(crate) fn well(next: Next) -> Self {
+    pub(crate) fn ok(next: Next) -> Self {
         Self { next, problem: None }
     }
 
     /// Something could not be done; the text is for people.
-    pub(crate) fn badly(next: Next, problem: String) -> Self {
+    pub(crate) fn failed(next: Next, problem: String) -> Self {
         Self { next, problem: Some(problem) }
     }
 }
 
 /// Background work.
-pub(crate) trait Task: Send + 'static {
+pub(crate) trait BackgroundTask: Send + 'static {
     /// Its name in the API.
     const NAME: &'static str;
     const RUNS_ON: RunsOn = RunsOn::EveryHost;
@@ -79,11 +79,11 @@ pub(crate) trait Task: Send + 'static {
     const PAUSE: Duration = Duration::from_secs(1);
 
     /// Does what is due, and says when to run again.
-    fn run_once(&mut self) -> impl Future<Output = Ran> + Send;
+    fn run_once(&mut self) -> impl Future<Output = TaskOutcome> + Send;
 }
 
 /// Runs a task for as long as the process runs.
-pub(crate) async fn run<T: Task>(mut task: T, host: Arc<HostHandle>) {
+pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
     let mut applied = host.state.applied.subscribe();
     let note = |change: &dyn Fn(&mut TaskView)| {
         let mut tasks = host.state.tasks.lock().unwrap_or_else(PoisonError::into_inner);
@@ -96,7 +96,7 @@ pub(crate) async fn run<T: Task>(mut task: T, host: Arc<HostHandle>) {
             Next::After(LEADER_LOOK)
         } else {
             note(&|view| view.activity = TaskActivity::Runs);
-            let Ran { next, problem } = task.run_once().await;
+            let TaskOutcome { next, problem } = task.run_once().await;
             let ended = host.clocks.now().wall;
             note(&|view| view.end_run(ended, problem.clone()));
             next

@@ -42,7 +42,7 @@ use self::rounds::TestActions;
 use self::watch::Watch;
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
-use super::runner::{Next, Ran, Task};
+use super::runner::{BackgroundTask, Next, TaskOutcome};
 use super::sensing::sensor;
 use super::system;
 use super::workers::Workers;
@@ -273,18 +273,18 @@ pub(crate) struct DailySelfTest {
     pub(crate) is_due: bool,
 }
 
-impl Task for DailySelfTest {
+impl BackgroundTask for DailySelfTest {
     const NAME: &'static str = "selftest";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         if !std::mem::replace(&mut self.is_due, true) {
-            return Ran::well(Next::After(FIRST_AFTER));
+            return TaskOutcome::ok(Next::After(FIRST_AFTER));
         }
         match self.selftest.start() {
-            Ok(_) => Ran::well(Next::After(TEST_EVERY)),
+            Ok(_) => TaskOutcome::ok(Next::After(TEST_EVERY)),
             Err(Refusal { detail: reason, .. }) => {
                 tracing::debug!(reason, "this host does not test its protection now");
-                Ran::badly(Next::After(FIRST_AFTER), reason)
+                TaskOutcome::failed(Next::After(FIRST_AFTER), reason)
             }
         }
     }

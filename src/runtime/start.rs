@@ -25,7 +25,7 @@ use tokio::sync::watch;
 use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
 use super::compute::bridges::BridgeTask;
-use super::compute::duties::DutyTask;
+use super::compute::duties::Reconciler;
 use super::compute::host::EngineHost;
 use super::compute::points::{CompareTask, MeasureTask};
 use super::compute::tasks::{LeaseTask, ScheduleTask, SurveyTask};
@@ -49,10 +49,10 @@ use super::peers::ca_key::CaKeyTask;
 use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
-use super::post::office::PostOffice;
+use super::post::office::Notifier;
 use super::post::tasks::{MailTask, WebhookTask};
 use super::restore::RestoredHost;
-use super::runner::{self, Task};
+use super::runner::{self, BackgroundTask};
 use super::secrets::upkeep::SecretKeyTask;
 use super::secrets::vault::Vault;
 use super::selftest::{DailySelfTest, SelfTest};
@@ -196,7 +196,7 @@ struct HostServices {
     geo: Geo,
     selftest: Arc<SelfTest>,
     vault: Vault,
-    post: Arc<PostOffice>,
+    post: Arc<Notifier>,
     engines: Arc<EngineHost>,
 }
 
@@ -239,7 +239,7 @@ impl Startup<'_> {
             files,
             geo,
             selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
-            post: Arc::new(PostOffice::new(self.config, host(), self.fetcher(), vault.clone())),
+            post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
         }
@@ -337,14 +337,14 @@ impl Startup<'_> {
         let engines = || Arc::clone(engines);
         self.start_task(SurveyTask { engines: engines(), misses: 0 });
         self.start_task(LeaseTask(engines()));
-        self.start_task(DutyTask::new(engines()));
+        self.start_task(Reconciler::new(engines()));
         self.start_task(BridgeTask(engines()));
         self.start_task(CompareTask(engines()));
         self.start_task(MeasureTask::new(engines()));
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 
-    fn start_task(&self, task: impl Task) {
+    fn start_task(&self, task: impl BackgroundTask) {
         self.tokio.spawn(runner::run(task, Arc::clone(self.host)));
     }
 

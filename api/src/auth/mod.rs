@@ -41,7 +41,7 @@ pub(crate) const ADMINISTRATOR: &str = "administrator";
 pub(crate) const LOCAL: &str = "local";
 
 /// The credential of a request.
-pub(crate) enum Shown {
+pub(crate) enum PresentedSecret {
     /// A live session of this host, as it was when the request came.
     Session(SessionKey, Box<LoginSession>),
     /// The token of this host's command line, by its public name.
@@ -98,15 +98,17 @@ impl Auth {
     }
 
     /// Finds the caller. With a wrong bearer token a valid cookie does not count.
-    pub(crate) fn identify(&self, headers: &HeaderMap, now: Instant) -> Option<Shown> {
+    pub(crate) fn identify(&self, headers: &HeaderMap, now: Instant) -> Option<PresentedSecret> {
         if headers.contains_key(AUTHORIZATION) {
             let text = bearer(headers)?;
-            let api_token = api_token::id_of(text).map(|id| Shown::ApiToken(id, api_token::hash(text)));
-            return api_token.or_else(|| self.token.is(text).then_some(Shown::LocalToken(self.token_id)));
+            let api_token =
+                api_token::id_of(text).map(|id| PresentedSecret::ApiToken(id, api_token::hash(text)));
+            return api_token
+                .or_else(|| self.token.is(text).then_some(PresentedSecret::LocalToken(self.token_id)));
         }
         let key = SessionKey::of(self.cookie.find(headers)?);
         let session = lock(&self.sessions).touch(&key, now)?;
-        Some(Shown::Session(key, Box::new(session)))
+        Some(PresentedSecret::Session(key, Box::new(session)))
     }
 
     /// The kind of cookie, which follows the transport.

@@ -7,7 +7,7 @@ mod vps;
 
 pub(crate) use self::task::rate;
 
-use log_format::event::{Lack, Problem, Text};
+use log_format::event::{MissingPrerequisite, Problem, Text};
 use log_format::ids::{HostId, JobId};
 use log_format::time::Timestamp;
 use projections::decide::{Compute, HostState};
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 /// Writes the JSON of one state at one time.
 #[derive(Clone, Copy)]
-pub(crate) struct Shown<'a> {
+pub(crate) struct ComputeView<'a> {
     pub(crate) views: &'a ReadModels,
     pub(crate) compute: &'a Compute,
     pub(crate) now: Timestamp,
@@ -25,7 +25,7 @@ pub(crate) struct Shown<'a> {
     pub(crate) progress: &'a [(JobId, Progress)],
 }
 
-impl<'a> Shown<'a> {
+impl<'a> ComputeView<'a> {
     pub(crate) const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
         Self { views, compute: &views.compute, now, progress: &[] }
     }
@@ -43,7 +43,7 @@ impl<'a> Shown<'a> {
     }
 }
 
-pub(crate) fn lack(lack: Option<&Lack>) -> Value {
+pub(crate) fn lack(lack: Option<&MissingPrerequisite>) -> Value {
     lack.map(|lack| json!({ "what": visible(&lack.what), "remedy": visible(&lack.remedy) })).into()
 }
 

@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 use log_format::event::MailServer;
 use projections::decide::Message;
-use projections::letters::Letter;
+use projections::letters::RenderedMail;
 
 /// The purpose for which the mail server's password is sealed.
 pub const MAIL_PASSWORD: &str = "password of the mail server";
@@ -11,23 +11,23 @@ pub const MAIL_PASSWORD: &str = "password of the mail server";
 pub const MAILED_LINK: &str = "link in a mail";
 
 /// Writes mails, and tries the servers.
-pub trait Post: Send + Sync + 'static {
+pub trait Delivery: Send + Sync + 'static {
     /// The address of this host's console.
     fn own_console(&self) -> String;
 
     /// The letter of a mail in the outbox, without the secret of its link. Errors are for people.
-    fn letter(&self, message: Message) -> BoxFuture<'_, Result<Letter, String>>;
+    fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>>;
 
     /// Sends a mail from this host at once.
-    fn try_mail(&self, server: MailServer, to: String, letter: Letter) -> BoxFuture<'_, Trial>;
+    fn try_mail(&self, server: MailServer, to: String, letter: RenderedMail) -> BoxFuture<'_, DeliveryTest>;
 
     /// Posts a test message from this host at once.
-    fn try_webhook(&self) -> BoxFuture<'_, Trial>;
+    fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest>;
 }
 
 /// How a test went.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Trial {
+pub struct DeliveryTest {
     /// What both sides said, safe to show.
     pub dialogue: Vec<String>,
     /// Why it failed; `None`: the server accepted the message.

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::app::App;
 use crate::auth;
-use crate::authorize::{Pass, Principal, cut_off};
+use crate::authorize::{Principal, VerifiedCredential, cut_off};
 use crate::error::{ApiError, Code};
 use crate::request::Request;
 use crate::streams::StreamPlace;
@@ -55,7 +55,7 @@ impl Call {
     }
 
     /// The caller's credential, for a stream.
-    pub(super) fn pass(&self) -> Result<Pass, ApiError> {
+    pub(super) fn pass(&self) -> Result<VerifiedCredential, ApiError> {
         Ok(self.caller()?.pass.clone())
     }
 

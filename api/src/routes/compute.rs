@@ -15,7 +15,7 @@ use std::str::FromStr;
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::ids::{HostId, JobId, PointId, VpsId};
-use projections::decide::{CommandBody, HostState, Job, Refused, Rights, Wish, quoted};
+use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
 use projections::plan::orders::Progress;
 use projections::read::{Page, ReadModels};
 use serde::Deserialize;
@@ -25,7 +25,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::respond;
 use crate::app::App;
-use crate::dto::compute::Shown;
+use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
@@ -44,7 +44,7 @@ fn page_of(call: &Call) -> Result<Page, ApiError> {
     page::parse(page, per)
 }
 
-fn listed<T>(shown: Shown<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> Value) -> List<Value> {
+fn listed<T>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> Value) -> List<Value> {
     let total = all.len();
     let items = all.into_iter().skip(page.skip).take(page.take).map(row).collect();
     List { total, ..List::whole(items, shown.views.applied(), shown.now) }
@@ -120,12 +120,12 @@ impl Call {
     }
 
     /// Submits a wish that needs no task.
-    async fn wish(self, status: StatusCode, wish: Wish) -> Result<Response, ApiError> {
+    async fn submit_compute(self, status: StatusCode, wish: ComputeCommand) -> Result<Response, ApiError> {
         respond::written(status, self.submit(CommandBody::compute(wish)).await?)
     }
 
     /// Submits a wish, and answers with the task that it has started.
-    async fn start(self, wish: Wish) -> Result<Response, ApiError> {
+    async fn start(self, wish: ComputeCommand) -> Result<Response, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
         // A bridge that the log calls missing may have been set up a moment ago.
@@ -144,7 +144,7 @@ impl Call {
 async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
     {
         let views = app.ports.reads.views();
-        hosts.retain(|host| Shown::new(&views, views.last_accepted_at()).is_active(*host));
+        hosts.retain(|host| ComputeView::new(&views, views.last_accepted_at()).is_active(*host));
     }
     join_all(hosts.into_iter().map(|host| app.ports.engines.report_bridges(host))).await;
 }
@@ -153,7 +153,7 @@ async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
 async fn progress(app: &App, is_shown: impl Fn(&Job) -> bool) -> Vec<(JobId, Progress)> {
     let hosts: BTreeSet<HostId> = {
         let views = app.ports.reads.views();
-        let shown = Shown::new(&views, views.last_accepted_at());
+        let shown = ComputeView::new(&views, views.last_accepted_at());
         views
             .compute
             .open_jobs()

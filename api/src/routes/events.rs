@@ -27,7 +27,7 @@ use warp::sse;
 use super::call::Call;
 use super::route::Route;
 use crate::app::{App, stopped};
-use crate::authorize::Pass;
+use crate::authorize::VerifiedCredential;
 use crate::dto::block::Surroundings;
 use crate::dto::host;
 use crate::dto::live::{self, Message};
@@ -145,7 +145,7 @@ struct Ended;
 /// One client's stream, from the log to the channel that its connection reads.
 struct EventStream {
     app: Arc<App>,
-    pass: Pass,
+    pass: VerifiedCredential,
     topics: BTreeSet<Topic>,
     messages: mpsc::Sender<sse::Event>,
     applied: watch::Receiver<LogIndex>,

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use log_format::event::{Encryption, LoginMailOrdered, MailServer, MailServerSet, Privilege};
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
-use projections::letters::{DayOfAttacks, EXAMPLES, Letter, Writer};
+use projections::letters::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
 use serde::Deserialize;
 use serde_json::json;
 use warp::reply::Response;
@@ -13,7 +13,7 @@ use super::respond;
 use super::route::{Audit, Route};
 use super::users::present;
 use crate::error::{ApiError, Code};
-use crate::ports::{MAIL_PASSWORD, MAILED_LINK, Trial};
+use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 use crate::proofs;
 
 /// Bytes of a password: providers hand out keys of some hundred.
@@ -123,13 +123,13 @@ async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     tried("the webhook", &call.app.host_name, trial)
 }
 
-fn tried(to: &str, host: &str, Trial { dialogue, error }: Trial) -> Result<Response, ApiError> {
+fn tried(to: &str, host: &str, DeliveryTest { dialogue, error }: DeliveryTest) -> Result<Response, ApiError> {
     let answer =
         json!({ "accepted": error.is_none(), "to": to, "host": host, "error": error, "dialogue": dialogue });
     respond::json(StatusCode::OK, &answer)
 }
 
-fn letter_of(call: &Call, example: &str) -> Result<Letter, String> {
+fn letter_of(call: &Call, example: &str) -> Result<RenderedMail, String> {
     let (now, console) = (call.app.ports.reads.now(), call.app.ports.post.own_console());
     let letter = Writer::new(&call.app.ports.reads.views(), &console).example(example, now);
     letter.ok_or_else(|| {
@@ -163,7 +163,7 @@ async fn summary(call: Call) -> Result<Response, ApiError> {
 }
 
 /// A letter as an answer.
-pub(super) fn shown(letter: &Letter) -> Result<Response, ApiError> {
+pub(super) fn shown(letter: &RenderedMail) -> Result<Response, ApiError> {
     respond::json(
         StatusCode::OK,
         &json!({ "subject": letter.subject, "text": letter.text(), "html": letter.html() }),

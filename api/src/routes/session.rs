@@ -16,7 +16,7 @@ use super::route::{Audit, Route};
 use super::sessions::end_here;
 use crate::app::App;
 use crate::auth::{Arrival, LoginSession, Opened};
-use crate::authorize::{Pass, Permission, Principal};
+use crate::authorize::{Permission, Principal, VerifiedCredential};
 use crate::dto::session::{OneTimePassword, PostSession, Session};
 use crate::dto::user::Me;
 use crate::error::{ApiError, Code};
@@ -49,7 +49,7 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
         None => app.sign_ins().accept(session.record.clone()),
     }
     let credential = Credential { kind: session.kind, id: session.record.session, address };
-    let caller = Pass { credential, session: Some((key, session)) }.admit(&app)?;
+    let caller = VerifiedCredential { credential, session: Some((key, session)) }.admit(&app)?;
     with_cookie(respond::json(StatusCode::OK, &describe(&app, &caller))?, &cookie)
 }
 

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::*;
 use log_format::ids::{HostId, JobId, VpsId};
-use projections::decide::{CommandBody, Report, Wish};
+use projections::decide::{CommandBody, ComputeCommand, Report};
 use projections::plan::orders::{Process, Progress, Space, Usage};
 use serde_json::json;
 
@@ -50,7 +50,7 @@ impl Engines for Figures {
 }
 
 fn report(host: &Host, report: Report) {
-    host.world.submit_command(CommandBody::compute(Wish::Report(report)));
+    host.world.submit_command(CommandBody::compute(ComputeCommand::Report(report)));
 }
 
 /// Does every step that is due.
@@ -74,7 +74,7 @@ pub(super) async fn set_up(host: &Host) {
         location: location.clone(),
         lack: None,
     };
-    let survey = Survey {
+    let survey = HostCapabilities {
         engines: vec![(EngineKind::Lxc, None)],
         stores: vec![(StoreKind::Btrfs, None)],
         virtualization: Virtualization::CpuFlagMissing,

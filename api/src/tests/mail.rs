@@ -5,37 +5,37 @@ use std::pin::Pin;
 use http::{Method, StatusCode};
 use log_format::event::{Evidence, MailServer};
 use projections::decide::Message;
-use projections::letters::{EXAMPLES, Letter};
+use projections::letters::{EXAMPLES, RenderedMail};
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};
-use crate::ports::{Post, Trial};
+use crate::ports::{Delivery, DeliveryTest};
 
 /// A host without a network; `tests/it/mail.rs` has the real server.
 pub(super) struct Offline;
 
 type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-impl Post for Offline {
+impl Delivery for Offline {
     fn own_console(&self) -> String {
         "https://192.0.2.1:8443".to_owned()
     }
 
-    fn letter(&self, _: Message) -> Later<Result<Letter, String>> {
+    fn letter(&self, _: Message) -> Later<Result<RenderedMail, String>> {
         Box::pin(async { Err("offline".to_owned()) })
     }
 
-    fn try_mail(&self, _: MailServer, _: String, _: Letter) -> Later<Trial> {
+    fn try_mail(&self, _: MailServer, _: String, _: RenderedMail) -> Later<DeliveryTest> {
         Box::pin(async { offline() })
     }
 
-    fn try_webhook(&self) -> Later<Trial> {
+    fn try_webhook(&self) -> Later<DeliveryTest> {
         Box::pin(async { offline() })
     }
 }
 
-fn offline() -> Trial {
-    Trial { dialogue: Vec::new(), error: Some("offline".to_owned()) }
+fn offline() -> DeliveryTest {
+    DeliveryTest { dialogue: Vec::new(), error: Some("offline".to_owned()) }
 }
 
 async fn put(client: &Client, path: &str, body: &Value) -> Answer {

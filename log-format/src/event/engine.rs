@@ -43,14 +43,14 @@ impl StoreKind {
 
 /// Something that a host lacks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lack {
+pub struct MissingPrerequisite {
     /// What is missing, such as `LXC is not installed`.
     pub what: String,
     /// The command that brings it.
     pub remedy: String,
 }
 
-impl fmt::Display for Lack {
+impl fmt::Display for MissingPrerequisite {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}; run `{}`", self.what, self.remedy)
     }
@@ -96,7 +96,7 @@ pub struct Template {
     /// One sentence.
     pub about: String,
     /// What the host lacks to build it.
-    pub lack: Option<Lack>,
+    pub lack: Option<MissingPrerequisite>,
 }
 
 /// A host's storage for volumes and snapshots.
@@ -109,7 +109,7 @@ pub struct Pool {
     /// Its folder, file or dataset.
     pub location: String,
     /// Why it cannot be used now.
-    pub lack: Option<Lack>,
+    pub lack: Option<MissingPrerequisite>,
 }
 
 /// Where a new pool is made.
@@ -125,11 +125,11 @@ pub enum PoolSite {
 
 /// What a host's engine service can do. Nothing in it changes by itself, as free space does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Survey {
+pub struct HostCapabilities {
     /// Every engine, with what the host lacks for it.
-    pub engines: Vec<(EngineKind, Option<Lack>)>,
+    pub engines: Vec<(EngineKind, Option<MissingPrerequisite>)>,
     /// Every store, with what the host lacks for it.
-    pub stores: Vec<(StoreKind, Option<Lack>)>,
+    pub stores: Vec<(StoreKind, Option<MissingPrerequisite>)>,
     /// The result of the virtualization check.
     pub virtualization: Virtualization,
     /// The catalogue.

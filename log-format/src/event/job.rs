@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Actor, Fields, Keeper, Place, PoolSite, Problem, Sealed, Stop, StoreKind, Subject, Transfer};
+use super::{
+    Actor, Fields, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop, StoreKind, Subject, Transfer,
+};
 use crate::ids::{Epoch, JobId, PointId, RunId, VpsId};
 
 /// What a new virtual server is made from.
@@ -17,7 +19,7 @@ pub enum Source {
 
 /// The work of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Work {
+pub enum JobKind {
     /// Make a pool.
     MakePool {
         /// Its store.
@@ -53,21 +55,21 @@ pub enum Work {
         /// The run to which the job belongs.
         run: RunId,
         /// Where the point is kept.
-        to: Place,
+        to: PoolRef,
         /// What keeps it.
-        keeper: Keeper,
+        keeper: SnapshotPurpose,
         /// The highest rate.
         limit_mbps: Option<u32>,
     },
     /// Bring a virtual server to another host, with all its data.
     Move {
         /// Its new place.
-        to: Place,
+        to: PoolRef,
     },
     /// Continue a virtual server from a recovery point on another host.
     Takeover {
         /// Its new place.
-        to: Place,
+        to: PoolRef,
         /// The point.
         point: PointId,
         /// Whether the job does not wait for the former host.
@@ -82,7 +84,7 @@ pub enum Work {
     },
 }
 
-impl Work {
+impl JobKind {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -91,7 +93,7 @@ impl Work {
             Self::Clone { .. } => "clone",
             Self::Restore { .. } => "restore",
             Self::Delete => "delete",
-            Self::Copy { keeper: Keeper::Backup(_), .. } => "backup",
+            Self::Copy { keeper: SnapshotPurpose::Backup(_), .. } => "backup",
             Self::Copy { .. } => "replicate",
             Self::Move { .. } => "move",
             Self::Takeover { .. } => "takeover",
@@ -100,7 +102,7 @@ impl Work {
     }
 
     /// The place that gets a virtual server or its copy.
-    pub const fn target(&self) -> Option<&Place> {
+    pub const fn target(&self) -> Option<&PoolRef> {
         if let Self::Copy { to, .. } | Self::Move { to } | Self::Takeover { to, .. } = self {
             Some(to)
         } else {
@@ -117,9 +119,9 @@ pub struct JobStarted {
     /// Its virtual server; `None` for a pool.
     pub subject: Option<Subject>,
     /// The place of the server, of the new pool, or of the point of a drill.
-    pub at: Place,
+    pub at: PoolRef,
     /// The work.
-    pub work: Work,
+    pub work: JobKind,
     /// Who asked for it.
     pub by: Actor,
 }
@@ -132,10 +134,12 @@ impl JobStarted {
         subject.iter().for_each(|subject| subject.list_fields(out));
         at.list_fields(out);
         work.target().iter().for_each(|to| out.word("to", to.host));
-        if let Work::Takeover { point, .. } | Work::Restore { point, .. } | Work::Drill { point } = work {
+        if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::Drill { point } =
+            work
+        {
             out.word("point", point);
         }
-        if let Work::Takeover { is_forced, reason, .. } = work {
+        if let JobKind::Takeover { is_forced, reason, .. } = work {
             out.word("forced", is_forced);
             out.string("reason", reason);
         }
@@ -271,7 +275,7 @@ pub struct JobHandedOver {
     /// The job.
     pub job: JobId,
     /// The server's new place.
-    pub to: Place,
+    pub to: PoolRef,
 }
 
 impl JobHandedOver {
@@ -283,7 +287,7 @@ impl JobHandedOver {
 
 /// How a job ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ending {
+pub enum JobOutcome {
     /// All its work is done.
     Completed,
     /// It is undone, for this reason.
@@ -292,7 +296,7 @@ pub enum Ending {
     Cancelled(Actor),
 }
 
-impl Ending {
+impl JobOutcome {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -311,7 +315,7 @@ pub struct JobEnded {
     /// Its virtual server.
     pub subject: Option<Subject>,
     /// How.
-    pub ending: Ending,
+    pub ending: JobOutcome,
 }
 
 impl JobEnded {
@@ -321,16 +325,16 @@ impl JobEnded {
         subject.iter().for_each(|subject| subject.list_fields(out));
         out.word("ending", ending.name());
         match ending {
-            Ending::Completed => {}
-            Ending::Failed(problem) => problem.list_fields(out),
-            Ending::Cancelled(by) => out.actor(by),
+            JobOutcome::Completed => {}
+            JobOutcome::Failed(problem) => problem.list_fields(out),
+            JobOutcome::Cancelled(by) => out.actor(by),
         }
     }
 }
 
 /// The kind of a leftover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Remains {
+pub enum LeftoverKind {
     /// A volume of this epoch.
     Volume(Epoch),
     /// A volume of this epoch with data that a takeover left behind. It becomes this snapshot.
@@ -343,11 +347,11 @@ pub enum Remains {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Leftover {
     /// Where.
-    pub place: Place,
+    pub place: PoolRef,
     /// Its virtual server.
     pub vps: VpsId,
     /// What.
-    pub remains: Remains,
+    pub remains: LeftoverKind,
 }
 
 impl Leftover {
@@ -355,8 +359,8 @@ impl Leftover {
         self.place.list_fields(out);
         out.word("id", self.vps);
         match self.remains {
-            Remains::Volume(epoch) | Remains::Diverged(epoch, _) => out.word("epoch", epoch),
-            Remains::Snapshot(point) => out.word("point", point),
+            LeftoverKind::Volume(epoch) | LeftoverKind::Diverged(epoch, _) => out.word("epoch", epoch),
+            LeftoverKind::Snapshot(point) => out.word("point", point),
         }
     }
 }

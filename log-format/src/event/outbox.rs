@@ -203,7 +203,7 @@ impl MessageSent {
 named! {
     /// What a failed attempt means for the next ones.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-    pub enum Setback {
+    pub enum FailureScope {
         /// The server takes nothing now, so all its messages wait.
         Server = "server",
         /// This message waits; others go on.
@@ -219,7 +219,7 @@ pub struct MessageFailed {
     /// The attempt.
     pub attempt: Attempt,
     /// What follows from it.
-    pub setback: Setback,
+    pub setback: FailureScope,
     /// Why, often in the server's words.
     pub reason: Text,
 }

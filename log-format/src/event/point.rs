@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Keeper, Place, Problem, Subject};
+use super::{Fields, PoolRef, Problem, SnapshotPurpose, Subject};
 use crate::ids::{HostId, PointId};
 use crate::time::Timestamp;
 
@@ -14,9 +14,9 @@ pub struct PointLost {
     /// The snapshot.
     pub point: PointId,
     /// Where it was.
-    pub place: Place,
+    pub place: PoolRef,
     /// Why it was kept.
-    pub keeper: Keeper,
+    pub keeper: SnapshotPurpose,
     /// When it was taken.
     pub taken_at: Timestamp,
 }
@@ -58,7 +58,7 @@ pub struct PointChecked {
     /// The host that has it.
     pub host: HostId,
     /// Why it is kept.
-    pub keeper: Keeper,
+    pub keeper: SnapshotPurpose,
     /// Why it failed; `None`: it passed.
     pub problem: Option<Problem>,
 }

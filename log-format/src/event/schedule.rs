@@ -2,24 +2,24 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Place, Rate, VpsProfile};
+use super::{Fields, PoolRef, Rate, VpsSpec};
 use crate::ids::{HostId, PointId, RunId, VpsId};
 use crate::time::Timestamp;
 
 /// Why a snapshot is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Keeper {
+pub enum SnapshotPurpose {
     /// It is a recovery point of this replication job.
     Replica(String),
     /// It is a backup in this dataset.
     Backup(String),
     /// The next copy to this place needs it as its base.
-    Base(Place),
+    Base(PoolRef),
     /// It has what the former host wrote after the recovery point of a takeover.
     Diverged,
 }
 
-impl Keeper {
+impl SnapshotPurpose {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -39,13 +39,13 @@ pub struct Point {
     /// The snapshot.
     pub id: PointId,
     /// Where it is.
-    pub place: Place,
+    pub place: PoolRef,
     /// Why it is kept.
-    pub keeper: Keeper,
+    pub keeper: SnapshotPurpose,
     /// When it was taken.
     pub taken_at: Timestamp,
     /// The server's settings at that time.
-    pub profile: VpsProfile,
+    pub profile: VpsSpec,
 }
 
 /// A pool holds a whole snapshot, and keeps it.
@@ -86,7 +86,7 @@ pub struct Dataset {
     /// Unique in the cluster.
     pub name: String,
     /// Its pool.
-    pub place: Place,
+    pub place: PoolRef,
     /// Which backups stay.
     pub retention: Retention,
     /// Whether each new backup is started in isolation.

@@ -6,19 +6,19 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{EngineKind, Fields, Mac, Problem, Rule, RuleMode, Stop, Survey};
+use super::{EngineKind, Fields, HostCapabilities, Mac, Problem, Rule, RuleMode, Stop};
 use crate::ids::{HostId, VpsId};
 
 /// A pool of a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Place {
+pub struct PoolRef {
     /// The host.
     pub host: HostId,
     /// The pool.
     pub pool: String,
 }
 
-impl Place {
+impl PoolRef {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("host", self.host);
         out.string("pool", &self.pool);
@@ -31,7 +31,7 @@ pub struct HostSurveyed {
     /// The host.
     pub host: HostId,
     /// `None`: the service does not answer.
-    pub survey: Option<Survey>,
+    pub survey: Option<HostCapabilities>,
     /// How long its replicated servers run on without a majority; 0: without an end.
     pub lease_seconds: u32,
 }
@@ -143,7 +143,7 @@ pub struct OwnRules {
 
 /// The settings of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsProfile {
+pub struct VpsSpec {
     /// Unique in the cluster.
     pub name: String,
     /// The partition that owns it.
@@ -166,7 +166,7 @@ pub struct VpsProfile {
     pub rules: OwnRules,
 }
 
-impl VpsProfile {
+impl VpsSpec {
     fn list_fields(&self, out: &mut Fields) {
         let of_nic = |field: fn(&Nic) -> String| self.nic.as_ref().map(field).unwrap_or_default();
         out.string("vps", &self.name);
@@ -210,9 +210,9 @@ pub struct VpsAdded {
     /// Its identity.
     pub vps: VpsId,
     /// Its settings.
-    pub profile: VpsProfile,
+    pub profile: VpsSpec,
     /// Where it lives.
-    pub place: Place,
+    pub place: PoolRef,
     /// Whether it runs once it is made.
     pub is_on: bool,
 }
@@ -233,9 +233,9 @@ pub struct VpsChanged {
     /// The virtual server.
     pub vps: VpsId,
     /// From now on.
-    pub after: VpsProfile,
+    pub after: VpsSpec,
     /// Until now.
-    pub before: VpsProfile,
+    pub before: VpsSpec,
     /// Whether the MAC address applies at once.
     pub is_live: bool,
 }
@@ -317,7 +317,7 @@ pub struct VpsMoved {
     /// The virtual server.
     pub subject: Subject,
     /// From now on.
-    pub to: Place,
+    pub to: PoolRef,
     /// The server that has the MAC address of its recovery point, so that it got another one.
     pub mac_held_by: Option<String>,
 }

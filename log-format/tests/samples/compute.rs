@@ -27,16 +27,16 @@ pub(super) fn events() -> Vec<(String, Event)> {
     events.iter().enumerate().map(|(place, event)| (case(place, event), event.clone())).collect()
 }
 
-fn place(host: u64) -> Place {
-    Place { host: HostId::new(host), pool: "btrfs".to_owned() }
+fn place(host: u64) -> PoolRef {
+    PoolRef { host: HostId::new(host), pool: "btrfs".to_owned() }
 }
 
 fn subject() -> Subject {
     Subject { id: VPS, name: "pbx1".to_owned(), partition: "city-bank".to_owned() }
 }
 
-fn profile(exclusion: BackupExclusion) -> VpsProfile {
-    VpsProfile {
+fn profile(exclusion: BackupExclusion) -> VpsSpec {
+    VpsSpec {
         name: "pbx1".to_owned(),
         partition: "city-bank".to_owned(),
         engine: EngineKind::Lxc,
@@ -54,9 +54,14 @@ fn profile(exclusion: BackupExclusion) -> VpsProfile {
 }
 
 fn surveys() -> Vec<Event> {
-    let lack = || Some(Lack { what: "QEMU is missing".to_owned(), remedy: "apt install qemu".to_owned() });
+    let lack = || {
+        Some(MissingPrerequisite {
+            what: "QEMU is missing".to_owned(),
+            remedy: "apt install qemu".to_owned(),
+        })
+    };
     let [name, about, location] = ["debian", "Debian.", "/srv/pool"].map(str::to_owned);
-    let survey = Survey {
+    let survey = HostCapabilities {
         engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, lack())],
         stores: vec![(StoreKind::Btrfs, None), (StoreKind::Zfs, None), (StoreKind::Qcow2, lack())],
         virtualization: Virtualization::Active,
@@ -71,7 +76,7 @@ fn surveys() -> Vec<Event> {
         Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
         Virtualization::KvmRunFailed(22),
     ];
-    let surveys = results.map(|virtualization| Some(Survey { virtualization, ..survey.clone() }));
+    let surveys = results.map(|virtualization| Some(HostCapabilities { virtualization, ..survey.clone() }));
     surveys.map(|survey| HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into()).into()
 }
 
@@ -97,21 +102,21 @@ fn servers() -> Vec<Event> {
 
 fn works() -> Vec<Event> {
     let password = Some(Sealed { key: SecretId::new([0xb2; 16]), bytes: vec![0xc3; 40] });
-    let pool = |site| Work::MakePool { kind: StoreKind::Btrfs, site };
-    let keeper = Keeper::Replica("offsite".to_owned());
+    let pool = |site| JobKind::MakePool { kind: StoreKind::Btrfs, site };
+    let keeper = SnapshotPurpose::Replica("offsite".to_owned());
     let works = [
         pool(PoolSite::Default),
         pool(PoolSite::Loop(8 << 30)),
         pool(PoolSite::Existing("/srv/pool".to_owned())),
-        Work::Create { source: Source::Template("debian".to_owned()), password: None, may_move: true },
-        Work::Create { source: Source::Image("/srv/pbx".to_owned()), password, may_move: false },
-        Work::Clone { original: VPS },
-        Work::Restore { of: VPS, point: POINT },
-        Work::Delete,
-        Work::Copy { run: RUN, to: place(2), keeper, limit_mbps: Some(100) },
-        Work::Move { to: place(2) },
-        Work::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
-        Work::Drill { point: POINT },
+        JobKind::Create { source: Source::Template("debian".to_owned()), password: None, may_move: true },
+        JobKind::Create { source: Source::Image("/srv/pbx".to_owned()), password, may_move: false },
+        JobKind::Clone { original: VPS },
+        JobKind::Restore { of: VPS, point: POINT },
+        JobKind::Delete,
+        JobKind::Copy { run: RUN, to: place(2), keeper, limit_mbps: Some(100) },
+        JobKind::Move { to: place(2) },
+        JobKind::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
+        JobKind::Drill { point: POINT },
     ];
     let started =
         |work| JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System };
@@ -134,16 +139,20 @@ fn steps() -> Vec<Event> {
     let problem = |code| Problem::new(code, "it failed");
     let failed =
         ProblemCode::ALL.map(|code| JobStepFailed { job: JOB, step: Step::Send, problem: problem(code) });
-    let endings =
-        [Ending::Completed, Ending::Failed(problem(ProblemCode::NoSpace)), Ending::Cancelled(Actor::System)];
+    let endings = [
+        JobOutcome::Completed,
+        JobOutcome::Failed(problem(ProblemCode::NoSpace)),
+        JobOutcome::Cancelled(Actor::System),
+    ];
     let ended = endings.map(|ending| JobEnded { job: JOB, subject: Some(subject()), ending }.into());
     let leftover = |remains| Leftover { place: place(1), vps: VPS, remains };
     let epoch = Epoch::new(2);
-    let remains = [Remains::Volume(epoch), Remains::Diverged(epoch, POINT), Remains::Snapshot(POINT)];
+    let remains =
+        [LeftoverKind::Volume(epoch), LeftoverKind::Diverged(epoch, POINT), LeftoverKind::Snapshot(POINT)];
     let others = [
         JobHandedOver { job: JOB, to: place(2) }.into(),
         LeftoversNoted { job: Some(JOB), leftovers: remains.map(leftover).into() }.into(),
-        LeftoverRemoved { leftover: leftover(Remains::Snapshot(POINT)) }.into(),
+        LeftoverRemoved { leftover: leftover(LeftoverKind::Snapshot(POINT)) }.into(),
     ];
     done.map(Event::from).chain(failed.map(Event::from)).chain(ended).chain(others).collect()
 }
@@ -173,9 +182,9 @@ fn schedules() -> Vec<Event> {
     };
     let retention = Retention { last: 3, daily: 7, weekly: 4, monthly: 12 };
     vec![
-        kept(Keeper::Backup(name())),
-        kept(Keeper::Base(place(1))),
-        kept(Keeper::Diverged),
+        kept(SnapshotPurpose::Backup(name())),
+        kept(SnapshotPurpose::Base(place(1))),
+        kept(SnapshotPurpose::Diverged),
         DatasetDefined { dataset: Dataset { name: name(), place: place(2), retention, is_checked: true } }
             .into(),
         DatasetRemoved { name: name() }.into(),
@@ -194,8 +203,10 @@ fn schedules() -> Vec<Event> {
 /// The kinds of level 5.
 fn findings() -> Vec<Event> {
     let (network, host) = (|| "LAN".to_owned(), HostId::new(2));
-    let (keeper, problem) =
-        (|| Keeper::Backup("vault".to_owned()), Problem::new(ProblemCode::EngineFailed, "it failed"));
+    let (keeper, problem) = (
+        || SnapshotPurpose::Backup("vault".to_owned()),
+        Problem::new(ProblemCode::EngineFailed, "it failed"),
+    );
     let bridges = BridgeState::ALL.map(|state| BridgeObserved { host, network: network(), state }.into());
     let steps = {
         use Step::{CheckTarget, RecheckTarget, SecondSend, SecondSnapshot, Start, StopAtTarget};

@@ -71,9 +71,9 @@ fn outbox() -> Vec<(&'static str, Event)> {
         ("-webhook", MessagesQueued { topics: incidents, to: Addressees::Webhook }.into()),
         ("", MessageClaimed { attempt }.into()),
         ("", MessageSent { attempt }.into()),
-        ("", failed(Setback::Server)),
-        ("-message", failed(Setback::Message)),
-        ("-final", failed(Setback::Final)),
+        ("", failed(FailureScope::Server)),
+        ("-message", failed(FailureScope::Message)),
+        ("-final", failed(FailureScope::Final)),
         ("", MessagesRetried { count: 12 }.into()),
     ]
 }

@@ -3,8 +3,8 @@
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, Kind, MailEvent, SessionEnd,
-    UserStatus, Value, Work,
+    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, JobKind, Kind, MailEvent,
+    SessionEnd, UserStatus, Value,
 };
 
 use crate::address::shown;
@@ -188,13 +188,13 @@ pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
 fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
     if let ComputeEvent::JobStarted(started) = event {
         return Some(match started.work {
-            Work::MakePool { .. } => "pool.add",
-            Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. } => "vps.add",
-            Work::Delete => "vps.delete",
-            Work::Copy { .. } => "vps.copy",
-            Work::Move { .. } => "vps.move",
-            Work::Takeover { .. } => "vps.takeover",
-            Work::Drill { .. } => "vps.drill",
+            JobKind::MakePool { .. } => "pool.add",
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => "vps.add",
+            JobKind::Delete => "vps.delete",
+            JobKind::Copy { .. } => "vps.copy",
+            JobKind::Move { .. } => "vps.move",
+            JobKind::Takeover { .. } => "vps.takeover",
+            JobKind::Drill { .. } => "vps.drill",
         });
     }
     matches!(event, ComputeEvent::VpsPowerSet(set) if !set.is_on).then_some("vps.stop")

@@ -19,7 +19,7 @@ use sha2::{Digest, Sha256};
 use super::access::sessions;
 use super::cluster::{authorities, chapters, hosts, join_tokens};
 use super::protection::{denylist, endpoints, feeds, lists, release, settings, standing};
-use super::{Caller, Model, Refused, Rejection, Times, Wish};
+use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
 
 /// The id of commands that the cluster issues by itself. They are repeated while they are due and
 /// decided against the current state, so their ids are not remembered: under an attack they would
@@ -275,7 +275,7 @@ pub enum CommandBody {
     /// Change the settings of mail, or move a message through the outbox.
     Mail(Box<MailEvent>),
     /// Make, change, copy or move virtual servers, or report on that.
-    Compute(Box<Wish>),
+    Compute(Box<ComputeCommand>),
     /// Allow newer kinds of events. Only the leader does so, once all members read them.
     RaiseLevel(LevelRaised),
     /// Record that the log is ahead of the clock. Only for the leader.
@@ -307,7 +307,7 @@ impl CommandBody {
     }
 
     /// The command for a wish about virtual servers.
-    pub fn compute(wish: Wish) -> Self {
+    pub fn compute(wish: ComputeCommand) -> Self {
         Self::Compute(Box::new(wish))
     }
 
@@ -412,7 +412,9 @@ impl CommandBody {
             {
                 CommandPriority::Necessary
             }
-            Self::Compute(wish) if matches!(**wish, Wish::Create(_) | Wish::Clone { .. }) => {
+            Self::Compute(wish)
+                if matches!(**wish, ComputeCommand::Create(_) | ComputeCommand::Clone { .. }) =>
+            {
                 CommandPriority::Ordinary
             }
             Self::Mail(_)

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use log_format::envelope::Envelope;
 use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteObserved};
 
-use super::{Letter, Writer};
+use super::{RenderedMail, Writer};
 use crate::decide::Mail;
 use crate::read::describe_attack;
 
 impl Writer<'_> {
-    pub(super) fn abuse(&self, entry: &Envelope, cause: &Event) -> Option<Letter> {
+    pub(super) fn abuse(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let Event::Attack(cause) = cause else { return None };
         let (letter, kind, source) = match cause {
             AttackEvent::Noted(noted) => (self.fraud(entry, noted), Abuse::AccountFraud, noted.source),
@@ -28,7 +28,7 @@ impl Writer<'_> {
         Some(letter.link("Open the page of this address", self.url(&format!("/ip/{source}"))))
     }
 
-    fn fraud(&self, entry: &Envelope, noted: &NoteObserved) -> Letter {
+    fn fraud(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {
         let NoteObserved { source, victim, account, count, user_agent, .. } = noted;
         let lead = format!(
             "An account on {victim} made {count} calls to countries that it had never called. Its password may be stolen."
@@ -47,7 +47,7 @@ impl Writer<'_> {
             ))
     }
 
-    fn guessing(&self, entry: &Envelope, attack: &AttackObserved) -> Letter {
+    fn guessing(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
         let AttackObserved { source, victim, account, rule, count, evidence, user_agent, .. } = attack;
         let (lead, why, advice) = match evidence {
             Evidence::Unproven => (

@@ -7,14 +7,14 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
-use super::{Letter, Writer, visible};
+use super::{RenderedMail, Writer, visible};
 
 const IF_NOT_YOU: &str =
     "If this was not you or your administrator, change your password at once and tell an administrator.";
 
 impl Writer<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events about accounts are not mailed")]
-    pub(super) fn account(&self, entry: &Envelope, cause: &Event) -> Option<Letter> {
+    pub(super) fn account(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let Event::Account(event) = cause else { return None };
         let (what, email) = match &**event {
             AccountEvent::ApiTokenCreated(created) => return Some(self.token_created(entry, created)),
@@ -41,7 +41,7 @@ impl Writer<'_> {
         Some(self.with_caller(letter, entry).note(IF_NOT_YOU).link("Open your account", self.url("/account")))
     }
 
-    fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> Letter {
+    fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> RenderedMail {
         let lead =
             format!("An API token was created for your Palisade account {}.", visible(&created.user.email));
         let letter = self.token("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
@@ -53,13 +53,24 @@ impl Writer<'_> {
         )
     }
 
-    pub(super) fn token_ends(&self, token: (ApiTokenId, &str), until: Timestamp, at: Timestamp) -> Letter {
+    pub(super) fn token_ends(
+        &self,
+        token: (ApiTokenId, &str),
+        until: Timestamp,
+        at: Timestamp,
+    ) -> RenderedMail {
         let lead = format!("One of your API tokens stops working on {}.", self.calendar.in_words(until));
         self.token("API Token Ends Soon", token, lead, at)
             .note("If a script still uses it, create a new token and replace this one.")
     }
 
-    fn token(&self, title: &str, (id, name): (ApiTokenId, &str), lead: String, at: Timestamp) -> Letter {
+    fn token(
+        &self,
+        title: &str,
+        (id, name): (ApiTokenId, &str),
+        lead: String,
+        at: Timestamp,
+    ) -> RenderedMail {
         let id = id.to_string();
         self.begin(title, at, lead)
             .fact("Name", visible(name))
@@ -67,12 +78,17 @@ impl Writer<'_> {
             .link("Open your API tokens", self.url("/account/tokens"))
     }
 
-    pub(super) fn login_of(&self, event: &MailEvent, link: Option<&str>, at: Timestamp) -> Option<Letter> {
+    pub(super) fn login_of(
+        &self,
+        event: &MailEvent,
+        link: Option<&str>,
+        at: Timestamp,
+    ) -> Option<RenderedMail> {
         let MailEvent::LoginOrdered(ordered) = event else { return None };
         Some(self.login(&ordered.user, link, at))
     }
 
-    pub(super) fn login(&self, person: &Person, link: Option<&str>, at: Timestamp) -> Letter {
+    pub(super) fn login(&self, person: &Person, link: Option<&str>, at: Timestamp) -> RenderedMail {
         let user = self.views.accounts.user(person.id);
         let greeting =
             if person.name.is_empty() { String::new() } else { format!(" {}", visible(&person.name)) };
@@ -94,7 +110,7 @@ impl Writer<'_> {
     }
 
     /// Adds who asked for an entry's change, from where, and at which host.
-    fn with_caller(&self, mut letter: Letter, entry: &Envelope) -> Letter {
+    fn with_caller(&self, mut letter: RenderedMail, entry: &Envelope) -> RenderedMail {
         for recorded in &entry.events {
             if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {
                 if let Actor::Administrator(name) = &asked.by {
@@ -109,7 +125,7 @@ impl Writer<'_> {
     }
 }
 
-fn with_changes(letter: Letter, UserChanged { before, after, .. }: &UserChanged) -> Letter {
+fn with_changes(letter: RenderedMail, UserChanged { before, after, .. }: &UserChanged) -> RenderedMail {
     let changed = |field: fn(&Profile) -> String| match (field(before), field(after)) {
         (old, new) if old == new => String::new(),
         (old, new) => format!("{new} instead of {old}"),

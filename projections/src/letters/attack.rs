@@ -8,7 +8,7 @@ use log_format::event::{
     EnforcementMode, Event, Rule, Sanction, Scope,
 };
 
-use super::{Letter, Writer};
+use super::{RenderedMail, Writer};
 use crate::address::shown;
 use crate::block_table::network_of;
 use crate::countries::country_name;
@@ -40,7 +40,7 @@ impl Facts {
 }
 
 impl Writer<'_> {
-    pub(super) fn attack(&self, entry: &Envelope, cause: &Event) -> Option<Letter> {
+    pub(super) fn attack(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let observed = entry.events.first().and_then(|first| {
             if let Event::Attack(AttackEvent::Observed(observed)) = &first.event {
                 Some(observed)

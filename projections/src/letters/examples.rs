@@ -11,7 +11,7 @@ use log_format::event::{
 use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId};
 use log_format::time::Timestamp;
 
-use super::{DayOfAttacks, Letter, Writer};
+use super::{DayOfAttacks, RenderedMail, Writer};
 
 /// The names of the examples.
 pub const EXAMPLES: [&str; 13] = [
@@ -36,7 +36,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 impl Writer<'_> {
     /// The example with one of the names in [`EXAMPLES`].
-    pub fn example(&self, name: &str, now: Timestamp) -> Option<Letter> {
+    pub fn example(&self, name: &str, now: Timestamp) -> Option<RenderedMail> {
         let [email, person] = ["ana@example.net", "Ana Example"].map(str::to_owned);
         let user = Person { id: UserId::default(), email, name: person, partitions: Vec::new() };
         let (token, token_name) = (ApiTokenId::parse("Ex4mple7")?, "monitoring");

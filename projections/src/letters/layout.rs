@@ -14,7 +14,7 @@ const RULE: &str = "border-top:1px solid #dfe3e8";
 
 /// A mail without its addresses. All its texts are plain, and on one line each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Letter {
+pub struct RenderedMail {
     /// The subject.
     pub subject: String,
     title: String,
@@ -27,7 +27,7 @@ pub struct Letter {
     link: Option<(&'static str, String)>,
 }
 
-impl Letter {
+impl RenderedMail {
     pub(super) fn new(title: &str, time: String, lead: String) -> Self {
         Self { subject: title.to_owned(), title: title.to_owned(), time, lead, ..Self::default() }
     }

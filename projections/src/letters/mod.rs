@@ -1,4 +1,4 @@
-//! The words and looks of mails. A [`Letter`] is made from a message's cause when it is sent.
+//! The words and looks of mails. A [`RenderedMail`] is made from a message's cause when it is sent.
 //!
 //! Text of attackers and users appears only in the body, never in the subject, and is made visible
 //! and escaped there.
@@ -21,7 +21,7 @@ use log_format::time::Timestamp;
 pub use examples::EXAMPLES;
 #[cfg(test)]
 pub(crate) use examples::{attack_from, fraud};
-pub use layout::Letter;
+pub use layout::RenderedMail;
 pub use summary::DayOfAttacks;
 
 use crate::decide::{Calendar, Day, Message};
@@ -39,7 +39,7 @@ pub struct Writer<'a> {
 
 /// What a message needs beside the read models.
 #[derive(Debug, Default)]
-pub struct Enclosures {
+pub struct RenderContext {
     /// The entry that queued it.
     pub entry: Option<Envelope>,
     /// The secret of a link that sets a password.
@@ -64,7 +64,7 @@ impl<'a> Writer<'a> {
     }
 
     /// The letter of a message; `None` if its cause was erased, or it is for the webhook.
-    pub fn letter(&self, message: &Message, enclosures: &Enclosures) -> Option<Letter> {
+    pub fn letter(&self, message: &Message, enclosures: &RenderContext) -> Option<RenderedMail> {
         let (entry, at) = (enclosures.entry.as_ref(), message.queued_at);
         let cause = |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
         match &message.topic {
@@ -97,8 +97,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn begin(&self, title: &str, at: Timestamp, lead: String) -> Letter {
-        Letter::new(title, self.calendar.in_words(at), lead)
+    fn begin(&self, title: &str, at: Timestamp, lead: String) -> RenderedMail {
+        RenderedMail::new(title, self.calendar.in_words(at), lead)
     }
 
     fn url(&self, path: &str) -> String {

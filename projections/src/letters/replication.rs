@@ -1,10 +1,12 @@
 //! Mails about the copies of virtual servers.
 
 use log_format::envelope::Envelope;
-use log_format::event::{ComputeEvent, Event, Keeper, Kind, LinkJudged, PointChecked, PointLost, Text};
+use log_format::event::{
+    ComputeEvent, Event, Kind, LinkJudged, PointChecked, PointLost, SnapshotPurpose, Text,
+};
 use log_format::time::Timestamp;
 
-use super::{Letter, Writer, visible};
+use super::{RenderedMail, Writer, visible};
 use crate::decide::{LOW_MBPS, bytes_in_words, link_mbps};
 
 impl Writer<'_> {
@@ -14,7 +16,7 @@ impl Writer<'_> {
         [server, target]: [&Text; 2],
         reason: Option<&Text>,
         at: Timestamp,
-    ) -> Letter {
+    ) -> RenderedMail {
         let what = format!("The replication of {} to {}", server.visible(), target.visible());
         let letter = match reason {
             Some(reason) => self
@@ -30,7 +32,7 @@ impl Writer<'_> {
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
     )]
-    pub(super) fn of_copies(&self, entry: &Envelope, event: &Event, at: Timestamp) -> Option<Letter> {
+    pub(super) fn of_copies(&self, entry: &Envelope, event: &Event, at: Timestamp) -> Option<RenderedMail> {
         let Event::Compute(event) = event else { return None };
         match &**event {
             ComputeEvent::LinkJudged(judged) => Some(self.link(judged, at)),
@@ -44,7 +46,7 @@ impl Writer<'_> {
         &self,
         PointChecked { subject, point, host, keeper, problem }: &PointChecked,
         at: Timestamp,
-    ) -> Letter {
+    ) -> RenderedMail {
         let (title, what, page) = kind_of(keeper);
         let what = format!("A {what} of {} on {}", visible(&subject.name), self.host_name(*host));
         let letter = match problem {
@@ -64,7 +66,7 @@ impl Writer<'_> {
         letter.fact("Point", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
     }
 
-    fn loss(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> Letter {
+    fn loss(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> RenderedMail {
         let (title, what, page) = kind_of(&lost.keeper);
         let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
         let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::PointLost).count();
@@ -79,7 +81,11 @@ impl Writer<'_> {
     }
 
     /// A link has become too slow, or is fast enough again.
-    fn link(&self, LinkJudged { schedule, target, is_slow, rate }: &LinkJudged, at: Timestamp) -> Letter {
+    fn link(
+        &self,
+        LinkJudged { schedule, target, is_slow, rate }: &LinkJudged,
+        at: Timestamp,
+    ) -> RenderedMail {
         let link = format!("The link to {}", visible(target));
         let letter = match is_slow {
             true => self.begin(
@@ -100,10 +106,10 @@ impl Writer<'_> {
 }
 
 /// A point's kind in a title and in a sentence, and its page in the console.
-const fn kind_of(keeper: &Keeper) -> (&'static str, &'static str, &'static str) {
+const fn kind_of(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
     match keeper {
-        Keeper::Backup(_) => ("Backup", "backup", "/backups"),
-        Keeper::Replica(_) | Keeper::Base(_) | Keeper::Diverged => {
+        SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
+        SnapshotPurpose::Replica(_) | SnapshotPurpose::Base(_) | SnapshotPurpose::Diverged => {
             ("Recovery Point", "recovery point", "/replication")
         }
     }

@@ -8,7 +8,7 @@ use log_format::event::{AttackKind, Country, Sanction};
 use log_format::time::Timestamp;
 
 use super::attack::method;
-use super::{Letter, Writer};
+use super::{RenderedMail, Writer};
 use crate::countries::country_name;
 use crate::decide::{Calendar, Day};
 use crate::read::{AttackFilter, AttackLog, AttackOrder, counted};
@@ -55,7 +55,7 @@ impl DayOfAttacks {
 
 impl Writer<'_> {
     /// The summary of a day, written at a time.
-    pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> Letter {
+    pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> RenderedMail {
         let (title, when) =
             ("Daily Attack Summary", format!("{} ({})", day.in_words(), self.calendar.name()));
         let letter = if found.attacks == 0 {

@@ -60,7 +60,7 @@ fn a_hostile_user_agent_adds_no_tag_and_no_line() {
         let events = [Event::from(AttackObserved { user_agent: Text::new(agent), ..attack })];
         writer.attack(&writer.entry(&events, NOW), &events[0]).unwrap()
     };
-    let shape = |letter: &Letter| {
+    let shape = |letter: &RenderedMail| {
         let marks: String = letter.html().chars().filter(|mark| "<>\"\n".contains(*mark)).collect();
         (letter.subject.clone(), marks, letter.text().lines().count())
     };

@@ -6,12 +6,12 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{EngineKind, Mac, PoolSite, Rate, Stop, StoreKind, Survey};
+use log_format::event::{EngineKind, HostCapabilities, Mac, PoolSite, Rate, Stop, StoreKind};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 /// Names a virtual server and its epoch in the log. The service keeps the highest epoch that it has
-/// seen on disk, and refuses lower ones; after [`Order::Wipe`] also the same one, except for that
+/// seen on disk, and refuses lower ones; after [`EngineRequest::Wipe`] also the same one, except for that
 /// order itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence {
@@ -49,7 +49,7 @@ impl std::fmt::Debug for Password {
 
 /// The network card of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Card {
+pub struct NicConfig {
     /// The host's bridge; `None`: the card leads nowhere.
     pub bridge: Option<String>,
     /// Whether the bridge is the administrator's, so that a start fails while it is missing.
@@ -67,7 +67,7 @@ pub struct Card {
 
 /// All that an engine needs to run a volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Definition {
+pub struct RunConfig {
     /// The host name inside. On the host, only ids are used as names.
     pub name: String,
     /// The engine.
@@ -79,8 +79,8 @@ pub struct Definition {
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
     /// Its network card, if it has one.
-    pub card: Option<Card>,
-    /// Whether [`Order::Try`] waits longer for SIP, since the server is known to answer it.
+    pub card: Option<NicConfig>,
+    /// Whether [`EngineRequest::TestBoot`] waits longer for SIP, since the server is known to answer it.
     #[serde(default)]
     pub expects_sip: bool,
 }
@@ -91,7 +91,7 @@ pub struct Needs {
     /// The virtual server.
     pub vps: VpsId,
     /// Its engine, pool and bridge must be usable.
-    pub definition: Definition,
+    pub definition: RunConfig,
     /// The pool must hold this snapshot, and have room for a volume made from it.
     pub point: Option<PointId>,
     /// Whether the server's memory must be available.
@@ -100,23 +100,23 @@ pub struct Needs {
 
 /// An order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Order {
-    /// Answered by [`Answer::Survey`].
+pub enum EngineRequest {
+    /// Answered by [`EngineResponse::HostCapabilities`].
     Survey,
-    /// Answered by [`Answer::Running`].
+    /// Answered by [`EngineResponse::Running`].
     Observe,
-    /// Answered by [`Answer::Space`].
+    /// Answered by [`EngineResponse::Space`].
     Space,
-    /// Answered by [`Answer::Usage`], within a second or two however busy the host is.
+    /// Answered by [`EngineResponse::Usage`], within a second or two however busy the host is.
     Inspect(VpsId),
-    /// Answered by [`Answer::Points`]. A pool that cannot be used is an error, never an empty list.
+    /// Answered by [`EngineResponse::Points`]. A pool that cannot be used is an error, never an empty list.
     Points {
         /// The virtual server whose snapshots are listed.
         vps: VpsId,
         /// The pool.
         pool: String,
     },
-    /// Counts the data of a snapshot, which may take long. Answered by [`Answer::Bytes`].
+    /// Counts the data of a snapshot, which may take long. Answered by [`EngineResponse::Bytes`].
     Measure {
         /// Its virtual server.
         vps: VpsId,
@@ -128,9 +128,9 @@ pub enum Order {
     /// Fails with the reason if this host could not start a virtual server. It changes nothing.
     Check(Needs),
     /// Sends OPTIONS requests to a running server, for two seconds at most. Answered by
-    /// [`Answer::Tried`]; a server that does not run does not answer.
-    Probe(VpsId, Option<Card>),
-    /// Makes a pool, and answers with the new [`Answer::Survey`].
+    /// [`EngineResponse::Tried`]; a server that does not run does not answer.
+    Probe(VpsId, Option<NicConfig>),
+    /// Makes a pool, and answers with the new [`EngineResponse::HostCapabilities`].
     MakePool {
         /// Its name.
         name: String,
@@ -152,15 +152,16 @@ pub enum Order {
     },
     /// Defines a virtual server as given and starts it. One that runs is plugged into its bridge
     /// and continued, if it needs that. Then announces it to its neighbours, and answers with
-    /// [`Answer::Started`].
-    Start(Fence, Definition),
+    /// [`EngineResponse::Started`].
+    Start(Fence, RunConfig),
     /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and answers
-    /// SIP. Then kills it. Answered by [`Answer::Tried`].
-    Try(Fence, Definition),
-    /// Stops a virtual server, and kills it after so many seconds. Answered by [`Answer::Stopped`].
+    /// SIP. Then kills it. Answered by [`EngineResponse::Tried`].
+    #[serde(rename = "Try")]
+    TestBoot(Fence, RunConfig),
+    /// Stops a virtual server, and kills it after so many seconds. Answered by [`EngineResponse::Stopped`].
     Stop(Fence, u32),
     /// Changes the MAC address of a running container and announces it. Answered by
-    /// [`Answer::Started`].
+    /// [`EngineResponse::Started`].
     SetMac(Fence, Mac),
     /// Removes the definition and the volume of a virtual server, and all that a cut order left of
     /// them. Kills it if it runs. Its snapshots stay.
@@ -189,7 +190,7 @@ pub enum Order {
     },
 }
 
-impl Order {
+impl EngineRequest {
     /// The virtual server whose points this order reads or adds to.
     pub const fn concerns_points_of(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })
@@ -210,7 +211,7 @@ pub struct Running {
     pub vps: VpsId,
     /// The MAC address that its card really has.
     pub mac: Option<Mac>,
-    /// Whether it has lost its bridge or is paused. [`Order::Start`] mends that, or says why not.
+    /// Whether it has lost its bridge or is paused. [`EngineRequest::Start`] mends that, or says why not.
     #[serde(default)]
     pub is_impaired: bool,
 }
@@ -258,11 +259,11 @@ pub struct Usage {
 
 /// The answer to an order that succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
+pub enum EngineResponse {
     /// It is done.
     Done,
     /// What the service can do.
-    Survey(Survey),
+    Survey(HostCapabilities),
     /// The virtual servers that run.
     Running(Vec<Running>),
     /// The size of each pool.
@@ -275,7 +276,7 @@ pub enum Answer {
     Bytes(u64),
     /// It runs.
     Started(Running),
-    /// It was asked for SIP; after [`Order::Try`], it also stayed up.
+    /// It was asked for SIP; after [`EngineRequest::TestBoot`], it also stayed up.
     Tried {
         /// Whether it answered an OPTIONS request on port 5060.
         answers_sip: bool,
@@ -286,7 +287,7 @@ pub enum Answer {
 
 /// A snapshot to be copied into another pool, mostly of another host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shipment {
+pub struct TransferRequest {
     /// The job that wants it.
     pub job: JobId,
     /// The snapshot's virtual server.

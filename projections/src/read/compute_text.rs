@@ -1,8 +1,8 @@
 //! Describes an event about virtual servers in one plain sentence.
 
 use log_format::event::{
-    BridgeState, ComputeEvent, Condition, Ending, JobEnded, JobStarted, RunClaimed, Stop, Subject,
-    VpsChanged, Work,
+    BridgeState, ComputeEvent, Condition, JobEnded, JobKind, JobOutcome, JobStarted, RunClaimed, Stop,
+    Subject, VpsChanged,
 };
 use log_format::ids::{HostId, JobId};
 
@@ -91,11 +91,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("{} goes on at {}.", task(handed.job), host(handed.to.host))
         }
         ComputeEvent::JobEnded(JobEnded { job, ending, .. }) => match ending {
-            Ending::Completed => format!("{} is done.", task(*job)),
-            Ending::Failed(problem) => {
+            JobOutcome::Completed => format!("{} is done.", task(*job)),
+            JobOutcome::Failed(problem) => {
                 format!("{} failed and is undone: {}.", task(*job), named(&problem.detail))
             }
-            Ending::Cancelled(by) => did(by, &format!("cancelled the {}", task(*job).to_lowercase())),
+            JobOutcome::Cancelled(by) => did(by, &format!("cancelled the {}", task(*job).to_lowercase())),
         },
         ComputeEvent::LeftoversNoted(noted) => {
             format!("Hosts have to remove {}.", counted(noted.leftovers.len() as u64, "leftover"))
@@ -193,16 +193,16 @@ fn condition(condition: &Condition) -> String {
 fn start(JobStarted { job, subject, at, work, by }: &JobStarted, host: impl Fn(HostId) -> String) -> String {
     let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
-        Work::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
-        Work::Create { .. } => format!("create {name}"),
-        Work::Clone { .. } => format!("make the clone {name}"),
-        Work::Restore { .. } => format!("restore {name}"),
-        Work::Delete => format!("delete {name}"),
-        Work::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
-        Work::Move { to } => format!("move {name} to {}", host(to.host)),
-        Work::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
-        Work::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
-        Work::Drill { .. } => format!("start a copy of {name} in isolation"),
+        JobKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
+        JobKind::Create { .. } => format!("create {name}"),
+        JobKind::Clone { .. } => format!("make the clone {name}"),
+        JobKind::Restore { .. } => format!("restore {name}"),
+        JobKind::Delete => format!("delete {name}"),
+        JobKind::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
+        JobKind::Move { to } => format!("move {name} to {}", host(to.host)),
+        JobKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
+        JobKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
+        JobKind::Drill { .. } => format!("start a copy of {name} in isolation"),
     };
     did(by, &format!("started {} to {what}", task(*job).to_lowercase()))
 }

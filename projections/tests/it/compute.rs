@@ -11,7 +11,7 @@ use copies::expect;
 use log_format::event::*;
 use log_format::ids::*;
 use projections::decide::*;
-use projections::plan::duties::{Action, Duty, duties};
+use projections::plan::duties::{Action, PlannedAction, planned_actions};
 use projections::plan::orders::Running;
 
 use crate::world::World;
@@ -45,7 +45,7 @@ impl Cluster {
         for host in [ONE, TWO, THREE] {
             cluster.report(host, Report::Survey(Some(survey()), 20));
         }
-        cluster.grant(Wish::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM)));
+        cluster.grant(ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM)));
         cluster.pbx = cluster.create(new("pbx"));
         cluster
     }
@@ -71,26 +71,26 @@ impl Cluster {
         self.world.submit(body).unwrap();
     }
 
-    fn ask(&mut self, wish: Wish) -> Result<Vec<Event>, Rejection> {
+    fn ask(&mut self, wish: ComputeCommand) -> Result<Vec<Event>, Rejection> {
         let mut command = self.world.command(1, 0, CommandBody::compute(wish));
         command.by.credential = self.credential;
         self.world.carry_out(command)
     }
 
     #[track_caller]
-    fn grant(&mut self, wish: Wish) -> Vec<Event> {
+    fn grant(&mut self, wish: ComputeCommand) -> Vec<Event> {
         self.ask(wish).unwrap()
     }
 
     /// Checks that a wish is refused with a code and a text that has these words.
     #[track_caller]
-    fn refuse(&mut self, wish: Wish, code: &str, words: &str) {
+    fn refuse(&mut self, wish: ComputeCommand, code: &str, words: &str) {
         let rejection = self.ask(wish.clone()).expect_err(&format!("{wish:?}"));
         assert!(rejection.code() == code && rejection.to_string().contains(words), "{wish:?}: {rejection:?}");
     }
 
     fn report(&mut self, host: HostId, report: Report) -> Vec<Event> {
-        let command = self.world.command(host.get(), 0, CommandBody::compute(Wish::Report(report)));
+        let command = self.world.command(host.get(), 0, CommandBody::compute(ComputeCommand::Report(report)));
         self.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap()
     }
 
@@ -119,19 +119,19 @@ impl Cluster {
         }
     }
 
-    fn complete(&mut self, wish: Wish) {
+    fn complete(&mut self, wish: ComputeCommand) {
         self.grant(wish);
         self.work_until(None);
     }
 
     fn create(&mut self, new: NewVps) -> VpsId {
-        self.complete(Wish::Create(new));
+        self.complete(ComputeCommand::Create(new));
         self.job().vps().unwrap()
     }
 
     /// Runs a schedule now, to its end.
     fn run(&mut self, name: &str) {
-        self.grant(Wish::Run(name.to_owned()));
+        self.grant(ComputeCommand::Run(name.to_owned()));
         self.finish_runs();
     }
 
@@ -143,12 +143,12 @@ impl Cluster {
 
     /// Gives `pbx` a recovery point on the second host, by the job `geo`.
     fn replicate(&mut self) {
-        self.grant(Wish::AddSchedule(geo(2)));
+        self.grant(ComputeCommand::AddSchedule(geo(2)));
         self.run("geo");
     }
 
     fn observe(&mut self, name: &str, condition: Condition) -> Vec<Event> {
-        let Vps { id: vps, turn, place, .. } = self.vps(name).clone();
+        let Vps { id: vps, generation: turn, place, .. } = self.vps(name).clone();
         self.report(place.host, Report::Condition { vps, turn, condition })
     }
 
@@ -158,8 +158,8 @@ impl Cluster {
         self.world.pass(31);
     }
 
-    fn duties(&self, host: HostId, running: &[Running]) -> Vec<Duty> {
-        duties(self.state(), host, Some(running))
+    fn duties(&self, host: HostId, running: &[Running]) -> Vec<PlannedAction> {
+        planned_actions(self.state(), host, Some(running))
     }
 
     fn actions(&self, host: HostId) -> Vec<Action> {
@@ -168,7 +168,7 @@ impl Cluster {
 
     /// Why the newest job failed.
     fn why_failed(&self) -> String {
-        let Some((_, Ending::Failed(problem))) = self.job().end else { panic!("{:?}", self.job()) };
+        let Some((_, JobOutcome::Failed(problem))) = self.job().end else { panic!("{:?}", self.job()) };
         problem.detail
     }
 
@@ -182,14 +182,14 @@ impl Cluster {
         self.work_until(Some(Step::Stop));
     }
 
-    fn takeover(&self, is_forced: bool) -> Wish {
-        Wish::Takeover { vps: self.pbx, to: TWO, point: None, is_forced, reason: "test".to_owned() }
+    fn takeover(&self, is_forced: bool) -> ComputeCommand {
+        ComputeCommand::Takeover { vps: self.pbx, to: TWO, point: None, is_forced, reason: "test".to_owned() }
     }
 }
 
-fn survey() -> Survey {
+fn survey() -> HostCapabilities {
     let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
-    Survey {
+    HostCapabilities {
         engines: vec![(engine, None), (EngineKind::Qemu, None)],
         stores: vec![(kind, None)],
         virtualization: Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
@@ -209,17 +209,17 @@ fn new(name: &str) -> NewVps {
     NewVps::named(name, Source::Template("busybox".to_owned()))
 }
 
-fn clone_of(original: VpsId, name: &str) -> Wish {
-    let (name, card) = (name.to_owned(), CardWish::default());
-    Wish::Clone { original, name, card, replicate: None, exclusion: BackupExclusion::Never }
+fn clone_of(original: VpsId, name: &str) -> ComputeCommand {
+    let (name, card) = (name.to_owned(), NicRequest::default());
+    ComputeCommand::Clone { original, name, card, replicate: None, exclusion: BackupExclusion::Never }
 }
 
 fn mac(last: u8) -> Mac {
     Mac([2, 0, 0, 0, 0, last])
 }
 
-fn set_mac(vps: VpsId, mac: Mac) -> Wish {
-    Wish::Change(vps, VpsChange { mac: Some(mac), ..VpsChange::default() })
+fn set_mac(vps: VpsId, mac: Mac) -> ComputeCommand {
+    ComputeCommand::Change(vps, VpsChange { mac: Some(mac), ..VpsChange::default() })
 }
 
 /// A paused job that replicates all servers to the second host every four hours.
@@ -237,11 +237,14 @@ fn geo(keep: u16) -> Schedule {
 }
 
 /// The dataset `vault` on the third host, and its job `nightly`.
-fn backups(retention: Retention, is_checked: bool) -> [Wish; 2] {
-    let (name, place) = ("vault".to_owned(), Place { host: THREE, pool: "main".to_owned() });
+fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
+    let (name, place) = ("vault".to_owned(), PoolRef { host: THREE, pool: "main".to_owned() });
     let schedule =
         Schedule { name: "nightly".to_owned(), destination: Destination::Dataset(name.clone()), ..geo(1) };
-    [Wish::AddDataset(Dataset { name, place, retention, is_checked }), Wish::AddSchedule(schedule)]
+    [
+        ComputeCommand::AddDataset(Dataset { name, place, retention, is_checked }),
+        ComputeCommand::AddSchedule(schedule),
+    ]
 }
 
 const fn last(count: u16) -> Retention {

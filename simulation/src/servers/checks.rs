@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::envelope::Envelope;
-use log_format::event::{ComputeEvent, Ending, Event, Keeper, Output, Point, Work as Kind};
+use log_format::event::{ComputeEvent, Event, JobKind as Kind, JobOutcome, Output, Point, SnapshotPurpose};
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
@@ -90,8 +90,8 @@ impl Checks {
     }
 
     /// A job is done or undone.
-    fn look_at_end(&mut self, id: JobId, ending: &Ending) -> Result<(), Violation> {
-        let (state, is_done) = (self.model.compute(), *ending == Ending::Completed);
+    fn look_at_end(&mut self, id: JobId, ending: &JobOutcome) -> Result<(), Violation> {
+        let (state, is_done) = (self.model.compute(), *ending == JobOutcome::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
         let vps = job.vps().and_then(|id| state.vps(id));
         let has_effect = match &job.work {
@@ -185,12 +185,13 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
 
 /// Unless a person removes it, a point goes only with its server, or for a newer one.
 fn look_at_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
-    let is_kept = |point: &&Point| matches!(point.keeper, Keeper::Replica(_) | Keeper::Backup(_));
+    let is_kept =
+        |point: &&Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
     for old in before.iter().filter(is_kept).filter(|old| state.point(old.vps, old.id, &old.place).is_none())
     {
         let is_cause = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::VpsRemoved(removed) if removed.subject.id == old.vps
-                && matches!(old.keeper, Keeper::Replica(_)))
+                && matches!(old.keeper, SnapshotPurpose::Replica(_)))
         };
         let is_peer = |new: &&Point| (new.vps, &new.keeper, &new.place) == (old.vps, &old.keeper, &old.place);
         let is_older =

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::{
-    EngineKind, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Survey, Template, Virtualization,
+    EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
 use log_format::ids::{Epoch, PointId, VpsId};
-use projections::plan::orders::{Answer, Contents, Fence, Order, Running};
+use projections::plan::orders::{Contents, EngineRequest, EngineResponse, Fence, Running};
 
 use super::Flaw;
 use super::flight::Flight;
@@ -98,10 +98,10 @@ impl Engine {
         })
     }
 
-    pub(super) fn survey(&self) -> Option<Survey> {
+    pub(super) fn survey(&self) -> Option<HostCapabilities> {
         let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
         let pool = |name: &String| Pool { name: name.clone(), kind, location: String::new(), lack: None };
-        self.is_up().then(|| Survey {
+        self.is_up().then(|| HostCapabilities {
             engines: vec![(engine, None)],
             stores: vec![(kind, None)],
             virtualization: Virtualization::CpuFlagMissing,
@@ -124,82 +124,92 @@ impl Engine {
     }
 
     /// The part of an order that stays when it is cut off.
-    pub(super) fn begin(&mut self, order: &Order) -> Result<(), Problem> {
+    pub(super) fn begin(&mut self, order: &EngineRequest) -> Result<(), Problem> {
         match order {
-            Order::MakeVolume { fence, .. } => {
+            EngineRequest::MakeVolume { fence, .. } => {
                 self.admit(*fence)?;
                 self.drafts.extend((!self.volumes.contains_key(&fence.vps)).then_some(fence.vps));
                 Ok(())
             }
-            Order::Wipe(fence) => self.pass_fence(*fence, true).map(|()| _ = self.guests.remove(&fence.vps)),
-            Order::Start(fence, _)
-            | Order::Try(fence, _)
-            | Order::Stop(fence, _)
-            | Order::SetMac(fence, _)
-            | Order::Snapshot(fence, _) => self.admit(*fence),
-            Order::Survey
-            | Order::Observe
-            | Order::Space
-            | Order::Inspect(_)
-            | Order::Points { .. }
-            | Order::Measure { .. }
-            | Order::Check(_)
-            | Order::Probe(..)
-            | Order::MakePool { .. }
-            | Order::DropSnapshot { .. }
-            | Order::Lease { .. } => Ok(()),
+            EngineRequest::Wipe(fence) => {
+                self.pass_fence(*fence, true).map(|()| _ = self.guests.remove(&fence.vps))
+            }
+            EngineRequest::Start(fence, _)
+            | EngineRequest::TestBoot(fence, _)
+            | EngineRequest::Stop(fence, _)
+            | EngineRequest::SetMac(fence, _)
+            | EngineRequest::Snapshot(fence, _) => self.admit(*fence),
+            EngineRequest::Survey
+            | EngineRequest::Observe
+            | EngineRequest::Space
+            | EngineRequest::Inspect(_)
+            | EngineRequest::Points { .. }
+            | EngineRequest::Measure { .. }
+            | EngineRequest::Check(_)
+            | EngineRequest::Probe(..)
+            | EngineRequest::MakePool { .. }
+            | EngineRequest::DropSnapshot { .. }
+            | EngineRequest::Lease { .. } => Ok(()),
         }
     }
 
     /// Carries an order out. A later epoch may have come since its beginning.
-    pub(super) fn finish(&mut self, order: &Order, now: Duration) -> Result<Answer, Problem> {
+    pub(super) fn finish(&mut self, order: &EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
         self.begin(order)?;
         let missing = || problem(ProblemCode::Missing);
         match order {
-            Order::Survey
-            | Order::Observe
-            | Order::Space
-            | Order::Inspect(_)
-            | Order::Points { .. }
-            | Order::Measure { .. } => {
+            EngineRequest::Survey
+            | EngineRequest::Observe
+            | EngineRequest::Space
+            | EngineRequest::Inspect(_)
+            | EngineRequest::Points { .. }
+            | EngineRequest::Measure { .. } => {
                 return Err(problem(ProblemCode::Invalid));
             }
-            Order::Check(needs) => {
+            EngineRequest::Check(needs) => {
                 let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));
                 key.is_none_or(|key| self.snapshots.contains_key(&key)).then_some(()).ok_or_else(missing)?;
             }
-            Order::Probe(vps, _) => return Ok(Answer::Tried { answers_sip: self.guests.contains_key(vps) }),
-            Order::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
-            Order::MakeVolume { fence, pool, contents, .. } => self.make_volume(*fence, pool, contents)?,
-            Order::Start(Fence { vps, .. }, definition) => {
+            EngineRequest::Probe(vps, _) => {
+                return Ok(EngineResponse::Tried { answers_sip: self.guests.contains_key(vps) });
+            }
+            EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
+            EngineRequest::MakeVolume { fence, pool, contents, .. } => {
+                self.make_volume(*fence, pool, contents)?
+            }
+            EngineRequest::Start(Fence { vps, .. }, definition) => {
                 if self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
                     return Err(problem(ProblemCode::Fenced));
                 }
                 self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
                 let mac = *self.guests.entry(*vps).or_insert(definition.card.as_ref().map(|card| card.mac));
-                return Ok(Answer::Started(Running { vps: *vps, mac, is_impaired: false }));
+                return Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
             }
-            Order::Try(fence, _) => {
+            EngineRequest::TestBoot(fence, _) => {
                 return self
                     .volumes
                     .get(&fence.vps)
-                    .map(|_| Answer::Tried { answers_sip: true })
+                    .map(|_| EngineResponse::Tried { answers_sip: true })
                     .ok_or_else(missing);
             }
-            Order::Stop(fence, grace_seconds) => {
+            EngineRequest::Stop(fence, grace_seconds) => {
                 let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
-                return Ok(Answer::Stopped(self.guests.remove(&fence.vps).map(|_| stop)));
+                return Ok(EngineResponse::Stopped(self.guests.remove(&fence.vps).map(|_| stop)));
             }
-            Order::SetMac(Fence { vps, .. }, mac) => {
+            EngineRequest::SetMac(Fence { vps, .. }, mac) => {
                 *self.guests.get_mut(vps).ok_or_else(missing)? = Some(*mac);
-                return Ok(Answer::Started(Running { vps: *vps, mac: Some(*mac), is_impaired: false }));
+                return Ok(EngineResponse::Started(Running {
+                    vps: *vps,
+                    mac: Some(*mac),
+                    is_impaired: false,
+                }));
             }
-            Order::Wipe(Fence { vps, .. }) => {
+            EngineRequest::Wipe(Fence { vps, .. }) => {
                 self.volumes.remove(vps);
                 self.drafts.remove(vps);
                 self.leases.retain(|leased, (end, _)| leased != vps || now < *end);
             }
-            Order::Snapshot(Fence { vps, .. }, point) => {
+            EngineRequest::Snapshot(Fence { vps, .. }, point) => {
                 let volume = self.volumes.get(vps).ok_or_else(missing)?;
                 let (key, writes) = ((volume.pool.clone(), *vps, *point), volume.writes);
                 if self.flaw != Some(Flaw::DroppedComesBack) {
@@ -207,20 +217,20 @@ impl Engine {
                 }
                 self.snapshots.entry(key).or_insert(writes);
             }
-            Order::DropSnapshot { vps, pool, point } => {
+            EngineRequest::DropSnapshot { vps, pool, point } => {
                 let key = (pool.clone(), *vps, *point);
                 self.snapshots.remove(&key);
                 self.spools.remove(&key);
                 self.dropped.insert(key);
             }
-            Order::Lease { millis, renewed, released } => {
+            EngineRequest::Lease { millis, renewed, released } => {
                 self.leases.retain(|vps, _| !released.contains(vps));
                 let end = now + Duration::from_millis(*millis);
                 let lease = |(vps, grace): &(VpsId, u32)| (*vps, (end, Duration::from_secs((*grace).into())));
                 self.leases.extend(renewed.iter().map(lease));
             }
         }
-        Ok(Answer::Done)
+        Ok(EngineResponse::Done)
     }
 
     fn make_volume(&mut self, fence: Fence, pool: &str, contents: &Contents) -> Result<(), Problem> {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
 use log_format::ids::HostId;
 use projections::decide::Report;
-use projections::plan::duties::{Action, Duty, Name, shipment};
-use projections::plan::orders::{Answer, Shipment};
+use projections::plan::duties::{Action, ActionKey, PlannedAction, transfer_request};
+use projections::plan::orders::{EngineResponse, TransferRequest};
 
 use super::engine::problem;
 use super::{Around, STEP, Site};
@@ -21,7 +21,7 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub(super) struct Flight {
-    duty: Duty,
+    duty: PlannedAction,
     since: Duration,
     /// When it goes on.
     due: Duration,
@@ -38,12 +38,12 @@ pub(super) enum Flown {
 
 impl Flight {
     pub(super) fn is_transfer(&self) -> bool {
-        matches!(self.duty.action, Action::Ship(_))
+        matches!(self.duty.action, Action::Transfer(_))
     }
 }
 
 impl Site {
-    pub(super) fn launch(&mut self, host: HostId, duty: Duty, now: Duration) -> Flight {
+    pub(super) fn launch(&mut self, host: HostId, duty: PlannedAction, now: Duration) -> Flight {
         let life = self.engines.get(&host).map_or(0, |engine| engine.life);
         Flight { duty, since: now, due: now + self.delay(), life, has_begun: false }
     }
@@ -78,26 +78,26 @@ impl Site {
             self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.life == flight.life);
         let duty = &flight.duty;
         let report = match &duty.action {
-            Action::Tell(report) => flight.has_begun.then(|| Some(report.clone())),
+            Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
             _ if !is_served => Some(duty.report(Err(problem(ProblemCode::EnginesUnreachable)))),
             _ if self.is_rough && self.prng.chance(10) => {
                 Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
             }
             // Often enough for moves to turn back in every seed.
             _ if self.is_rough
-                && matches!(duty.name, Name::Step(_, Step::Start, _))
+                && matches!(duty.name, ActionKey::Step(_, Step::Start, _))
                 && self.prng.chance(150) =>
             {
                 Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
             }
-            Action::Ship(shipment) => match self.is_accepted(host, shipment, flight, around) {
+            Action::Transfer(shipment) => match self.is_accepted(host, shipment, flight, around) {
                 None => return Flown::OnItsWay,
                 Some(false) => Some(duty.report(Err(problem(ProblemCode::TargetUnreachable)))),
                 Some(true) => {
                     self.ship(host, shipment, flight).transpose().map(|sent| duty.report_step(sent))
                 }
             },
-            Action::Order(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
+            Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
                 self.order(host, flight, around.now).transpose().map(|answer| duty.report(answer))
             }
         };
@@ -106,15 +106,20 @@ impl Site {
     }
 
     /// `None`: it has only begun.
-    fn order(&mut self, host: HostId, flight: &Flight, now: Duration) -> Result<Option<Answer>, Problem> {
+    fn order(
+        &mut self,
+        host: HostId,
+        flight: &Flight,
+        now: Duration,
+    ) -> Result<Option<EngineResponse>, Problem> {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
         let order = match &flight.duty.action {
             Action::Both(first, second) | Action::Probed(first, second) => {
                 let _whatever = engine.finish(first, now);
                 second
             }
-            Action::Order(order, _) | Action::StartLeased(order) => order,
-            Action::Ship(_) | Action::Tell(_) => return Err(problem(ProblemCode::Invalid)),
+            Action::Request(order, _) | Action::StartLeased(order) => order,
+            Action::Transfer(_) | Action::Report(_) => return Err(problem(ProblemCode::Invalid)),
         };
         if flight.has_begun {
             engine.finish(order, now).map(Some)
@@ -127,7 +132,7 @@ impl Site {
     fn is_accepted(
         &mut self,
         host: HostId,
-        sent: &Shipment,
+        sent: &TransferRequest,
         flight: &Flight,
         around: &Around<'_>,
     ) -> Option<bool> {
@@ -141,11 +146,16 @@ impl Site {
             return (flight.due + CONNECT_WITHIN < around.now).then_some(false);
         }
         let job = state.job(sent.job).filter(|job| job.host() == host);
-        Some(job.and_then(|job| shipment(state, job)).is_some_and(|wanted| wanted == *sent))
+        Some(job.and_then(|job| transfer_request(state, job)).is_some_and(|wanted| wanted == *sent))
     }
 
     /// `None`: it has only begun.
-    fn ship(&mut self, host: HostId, sent: &Shipment, flight: &Flight) -> Result<Option<Output>, Problem> {
+    fn ship(
+        &mut self,
+        host: HostId,
+        sent: &TransferRequest,
+        flight: &Flight,
+    ) -> Result<Option<Output>, Problem> {
         let missing = || problem(ProblemCode::Missing);
         let key = |pool: &String| (pool.clone(), sent.fence.vps, sent.point);
         let source = self.engines.get_mut(&host).ok_or_else(missing)?;

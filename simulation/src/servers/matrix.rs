@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{BackupExclusion, Destination, Ending, Keeper, Step};
+use log_format::event::{BackupExclusion, Destination, JobOutcome, SnapshotPurpose, Step};
 use log_format::ids::{HostId, JobId};
-use projections::decide::{CardWish, Job, Wish};
-use projections::plan::duties::Name;
+use projections::decide::{ComputeCommand, Job, NicRequest};
+use projections::plan::duties::ActionKey;
 
 use super::plain::{BLOWS, Blow, Plain};
 use super::shell::Moment;
@@ -87,7 +87,7 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
         }
         plain.settle()?;
         let end = &job(&plain, id)?.end;
-        let is_done = matches!(end, Some((_, Ending::Completed)));
+        let is_done = matches!(end, Some((_, JobOutcome::Completed)));
         ensure(is_done, Checker::Servers, || format!("{kind:?} ends with {end:?} without any fault"))?;
     }
     Ok(all)
@@ -98,12 +98,15 @@ fn prepare() -> Result<Plain, Violation> {
     let mut plain = Plain::new(0, None)?;
     plain.settle()?;
     let wishes = [
-        Wish::Create(users::new_vps("pbx")),
-        Wish::AddDataset(users::dataset(VAULT)),
-        Wish::AddSchedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
-        Wish::AddSchedule(users::schedule("backup", Destination::Dataset(users::DATASET.to_owned()))),
-        Wish::Run("geo".to_owned()),
-        Wish::Run("backup".to_owned()),
+        ComputeCommand::Create(users::new_vps("pbx")),
+        ComputeCommand::AddDataset(users::dataset(VAULT)),
+        ComputeCommand::AddSchedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
+        ComputeCommand::AddSchedule(users::schedule(
+            "backup",
+            Destination::Dataset(users::DATASET.to_owned()),
+        )),
+        ComputeCommand::Run("geo".to_owned()),
+        ComputeCommand::Run("backup".to_owned()),
     ];
     for wish in users::network().into_iter().chain(wishes) {
         grant(&mut plain, wish)?;
@@ -112,7 +115,7 @@ fn prepare() -> Result<Plain, Violation> {
     Ok(plain)
 }
 
-fn grant(plain: &mut Plain, wish: Wish) -> Result<(), Violation> {
+fn grant(plain: &mut Plain, wish: ComputeCommand) -> Result<(), Violation> {
     let refused = plain.ask(HOME, wish)?;
     ensure(refused.is_none(), Checker::Servers, || format!("a wish is refused: {refused:?}"))
 }
@@ -138,26 +141,35 @@ fn until<T>(plain: &mut Plain, level: impl Fn(&Plain) -> Option<T>) -> Result<T,
 
 fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
     let vps = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
-    let backup = plain.state().points().find(|point| matches!(point.keeper, Keeper::Backup(_)));
+    let backup = plain.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| absent("the backup"))?.id;
-    let takeover =
-        |is_forced| Wish::Takeover { vps, to: STANDBY, point: None, is_forced, reason: String::new() };
-    let (name, card) = ("new".to_owned(), CardWish::default());
+    let takeover = |is_forced| ComputeCommand::Takeover {
+        vps,
+        to: STANDBY,
+        point: None,
+        is_forced,
+        reason: String::new(),
+    };
+    let (name, card) = ("new".to_owned(), NicRequest::default());
     let wish = match kind {
         Kind::Pool => users::pool(HOME),
-        Kind::Create => Wish::Create(users::new_vps(&name)),
-        Kind::Clone => {
-            Wish::Clone { original: vps, name, card, replicate: None, exclusion: BackupExclusion::Never }
-        }
-        Kind::Restore => Wish::Restore { point, name: Some(name), card: Some(card) },
-        Kind::Delete => Wish::Delete(vps),
-        Kind::Replicate => Wish::Run("geo".to_owned()),
-        Kind::Backup => Wish::Run("backup".to_owned()),
-        Kind::Move => Wish::Move(vps, Some(VAULT)),
+        Kind::Create => ComputeCommand::Create(users::new_vps(&name)),
+        Kind::Clone => ComputeCommand::Clone {
+            original: vps,
+            name,
+            card,
+            replicate: None,
+            exclusion: BackupExclusion::Never,
+        },
+        Kind::Restore => ComputeCommand::Restore { point, name: Some(name), card: Some(card) },
+        Kind::Delete => ComputeCommand::Delete(vps),
+        Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
+        Kind::Backup => ComputeCommand::Run("backup".to_owned()),
+        Kind::Move => ComputeCommand::Move(vps, Some(VAULT)),
         Kind::Failback => {
             grant(plain, takeover(false))?;
             until(plain, |plain| plain.state().open_jobs().next().is_none().then_some(()))?;
-            Wish::Move(vps, None)
+            ComputeCommand::Move(vps, None)
         }
         Kind::Takeover => takeover(false),
         Kind::TakeoverAfterLease => {
@@ -170,7 +182,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
             until(plain, |plain| (plain.site.model().host_is_active(HOME) == Some(false)).then_some(()))?;
             takeover(true)
         }
-        Kind::Drill => Wish::Drill(vps, STANDBY),
+        Kind::Drill => ComputeCommand::Drill(vps, STANDBY),
     };
     grant(plain, wish)?;
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
@@ -178,7 +190,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
 
 /// Goes on to a moment of a step. Returns the host that does it.
 fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<HostId, Violation> {
-    let name = Name::Step(id, step, 0);
+    let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
         let mut shells = plain.site.shells.iter();
         shells.find(|(_, shell)| shell.moment(&name) == Some(moment)).map(|(host, _)| *host)
@@ -196,11 +208,11 @@ fn hits(job: &Job, doer: HostId) -> Vec<Hit> {
 fn suffer(plain: &mut Plain, id: JobId, hit: Hit) -> Result<Work, Violation> {
     match hit {
         // Some jobs cannot be undone.
-        Hit::Cancel => drop(plain.ask(VAULT, Wish::Cancel(id))?),
+        Hit::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
         Hit::Blow(host, blow, absence) => plain.strike(host, blow, absence),
     }
     plain.settle()?;
-    let is_done = matches!(job(plain, id)?.end, Some((_, Ending::Completed)));
+    let is_done = matches!(job(plain, id)?.end, Some((_, JobOutcome::Completed)));
     let kills = matches!(hit, Hit::Blow(_, Blow::PowerCut | Blow::Process | Blow::Service, _)).into();
     Ok(Work { done: is_done.into(), undone: (!is_done).into(), kills, ..Work::default() })
 }

@@ -9,7 +9,7 @@ use log_format::event::{Event, LEVEL, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Caller, Command, CommandBody, Compute, Decision, HOUSEKEEPING, Rejection, Report, Wish, decide,
+    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Rejection, Report, decide,
 };
 
 use super::{Around, Flaw, Request, SETTLED_WITHIN, STEP, Site, Work};
@@ -209,7 +209,7 @@ impl Plain {
             }
         }
         if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
-            self.lead(CommandBody::compute(Wish::Report(Report::Due)))?;
+            self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
         }
         Ok(())
     }
@@ -220,8 +220,12 @@ impl Plain {
     }
 
     /// Decides on a wish at once. Returns why it is refused.
-    pub(super) fn ask(&mut self, host: HostId, wish: Wish) -> Result<Option<Rejection>, Violation> {
-        let id = if let Wish::Report(_) = wish { HOUSEKEEPING } else { CommandId::new(self.prng.bytes()) };
+    pub(super) fn ask(&mut self, host: HostId, wish: ComputeCommand) -> Result<Option<Rejection>, Violation> {
+        let id = if let ComputeCommand::Report(_) = wish {
+            HOUSEKEEPING
+        } else {
+            CommandId::new(self.prng.bytes())
+        };
         self.decide(host, id, CommandBody::compute(wish))
     }
 

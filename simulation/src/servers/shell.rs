@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use log_format::event::ProblemCode;
 use log_format::ids::HostId;
-use projections::decide::{Compute, Report, Wish};
-use projections::plan::duties::{Action, Duty, Name, duties, lease, may_start};
+use projections::decide::{Compute, ComputeCommand, Report};
+use projections::plan::duties::{Action, ActionKey, PlannedAction, lease, may_start, planned_actions};
 
 use super::engine::problem;
 use super::flight::{Flight, Flown};
@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Default)]
 pub(super) struct Shell {
-    tasks: BTreeMap<Name, Task>,
+    tasks: BTreeMap<ActionKey, Task>,
     /// The revision of the state at the last look, and when the next look is due.
     looked: (u64, Duration),
     /// When it last asked for a majority.
@@ -36,9 +36,9 @@ pub(super) struct Shell {
 #[derive(Clone)]
 enum Task {
     /// Until then.
-    Waits(Duty, Duration),
+    Waits(PlannedAction, Duration),
     /// For a lease that was asked for after this time.
-    Confirms(Duty, Duration),
+    Confirms(PlannedAction, Duration),
     Flies(Flight),
     /// It has reported; if its name stays, it is repeated after this time.
     Rests(Duration),
@@ -61,7 +61,7 @@ impl Shell {
             .filter_map(|task| if let Task::Flies(flight) = task { Some(flight) } else { None })
     }
 
-    pub(super) fn moment(&self, name: &Name) -> Option<Moment> {
+    pub(super) fn moment(&self, name: &ActionKey) -> Option<Moment> {
         Some(match self.tasks.get(name)? {
             Task::Flies(flight) if flight.has_begun => Moment::Middle,
             Task::Waits(..) | Task::Confirms(..) | Task::Flies(_) => Moment::Before,
@@ -101,7 +101,7 @@ impl Site {
             self.look(host, state, &mut tasks, now);
         }
         let go_on = |(name, task)| Some((name, self.go_on((host, leased_at), task, state, around)?));
-        let tasks: BTreeMap<Name, Task> = tasks.into_iter().filter_map(go_on).collect();
+        let tasks: BTreeMap<ActionKey, Task> = tasks.into_iter().filter_map(go_on).collect();
         let Some(shell) = self.shells.get_mut(&host) else { return };
         let is_urgent = shell.is_urgent || tasks.values().any(|task| matches!(task, Task::Confirms(..)));
         shell.tasks = tasks;
@@ -111,14 +111,15 @@ impl Site {
         }
     }
 
-    fn look(&mut self, host: HostId, state: &Compute, tasks: &mut BTreeMap<Name, Task>, now: Duration) {
+    fn look(&mut self, host: HostId, state: &Compute, tasks: &mut BTreeMap<ActionKey, Task>, now: Duration) {
         let Some(engine) = self.engines.get(&host) else { return };
-        let (survey, due) = (engine.survey(), duties(state, host, engine.running().as_deref()));
+        let (survey, due) = (engine.survey(), planned_actions(state, host, engine.running().as_deref()));
         if !state.has_survey(host, survey.as_ref(), LEASE_SECONDS) {
             self.report(host, Report::Survey(survey, LEASE_SECONDS));
         }
-        let is_gone =
-            |name: &&Name| !matches!(name, Name::Power(_)) && due.iter().all(|duty| duty.name != **name);
+        let is_gone = |name: &&ActionKey| {
+            !matches!(name, ActionKey::Power(_)) && due.iter().all(|duty| duty.name != **name)
+        };
         for name in tasks.keys().filter(is_gone).cloned().collect::<Vec<_>>() {
             if let Some(Task::Flies(flight)) = tasks.remove(&name) {
                 self.abandon(host, flight);
@@ -141,8 +142,8 @@ impl Site {
         let now = around.now;
         Some(match task {
             Task::Waits(duty, until) if until <= now => match duty.action {
-                Action::StartLeased(_) | Action::Ship(_) => Task::Confirms(duty, now),
-                Action::Order(..) | Action::Both(..) | Action::Probed(..) | Action::Tell(_) => {
+                Action::StartLeased(_) | Action::Transfer(_) => Task::Confirms(duty, now),
+                Action::Request(..) | Action::Both(..) | Action::Probed(..) | Action::Report(_) => {
                     Task::Flies(self.launch(host, duty, now))
                 }
             },
@@ -173,6 +174,6 @@ impl Site {
     }
 
     fn report(&mut self, host: HostId, report: Report) {
-        self.requests.push((host, Request::Submit(Box::new(Wish::Report(report)))));
+        self.requests.push((host, Request::Submit(Box::new(ComputeCommand::Report(report)))));
     }
 }

@@ -2,11 +2,11 @@
 //! from so few names and addresses that they collide.
 
 use log_format::event::{
-    BackupExclusion, Dataset, Destination, Mac, Place, PoolSite, Retention, Schedule, Selection, Source,
+    BackupExclusion, Dataset, Destination, Mac, PoolRef, PoolSite, Retention, Schedule, Selection, Source,
     StoreKind, VpsNetwork,
 };
 use log_format::ids::HostId;
-use projections::decide::{CardWish, Compute, NewVps, SYSTEM, Vps, VpsChange, Wish};
+use projections::decide::{Compute, ComputeCommand, NewVps, NicRequest, SYSTEM, Vps, VpsChange};
 
 use super::engine::{POOL, TEMPLATE};
 use crate::prng::Prng;
@@ -15,8 +15,8 @@ use crate::prng::Prng;
 const MOST_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
-pub(super) fn network() -> Option<Wish> {
-    Some(Wish::AddNetwork(VpsNetwork {
+pub(super) fn network() -> Option<ComputeCommand> {
+    Some(ComputeCommand::AddNetwork(VpsNetwork {
         name: "lan".to_owned(),
         partition: SYSTEM.to_owned(),
         range: "10.1.0.0/28".parse().ok()?,
@@ -29,7 +29,7 @@ pub(super) fn network() -> Option<Wish> {
 pub(super) fn dataset(host: HostId) -> Dataset {
     Dataset {
         name: DATASET.to_owned(),
-        place: Place { host, pool: POOL.to_owned() },
+        place: PoolRef { host, pool: POOL.to_owned() },
         retention: Retention { last: 1, daily: 0, weekly: 0, monthly: 0 },
         is_checked: false,
     }
@@ -53,19 +53,34 @@ pub(super) fn new_vps(name: &str) -> NewVps {
     NewVps { grace_seconds: Some(2), ..NewVps::named(name, Source::Template(TEMPLATE.to_owned())) }
 }
 
-pub(super) fn pool(host: HostId) -> Wish {
-    Wish::MakePool { host, name: "second".to_owned(), kind: StoreKind::Btrfs, site: PoolSite::Default }
+pub(super) fn pool(host: HostId) -> ComputeCommand {
+    ComputeCommand::MakePool {
+        host,
+        name: "second".to_owned(),
+        kind: StoreKind::Btrfs,
+        site: PoolSite::Default,
+    }
 }
 
 /// Often the takeover of a server whose host is away, if there is one.
-pub(super) fn rescue(prng: &mut Prng, state: &Compute, is_away: impl Fn(HostId) -> bool) -> Option<Wish> {
+pub(super) fn rescue(
+    prng: &mut Prng,
+    state: &Compute,
+    is_away: impl Fn(HostId) -> bool,
+) -> Option<ComputeCommand> {
     let mut lost = state.servers().filter(|vps| is_away(vps.place.host));
     let point = lost.find_map(|vps| state.replicas(vps).rfind(|point| !is_away(point.place.host)))?;
     let (vps, to, is_forced) = (point.vps, point.place.host, prng.chance(30));
-    prng.chance(500).then(|| Wish::Takeover { vps, to, point: None, is_forced, reason: String::new() })
+    prng.chance(500).then(|| ComputeCommand::Takeover {
+        vps,
+        to,
+        point: None,
+        is_forced,
+        reason: String::new(),
+    })
 }
 
-pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<Wish> {
+pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<ComputeCommand> {
     let host = *prng.pick(hosts)?;
     let (servers, plans): (Vec<_>, Vec<_>) = (state.servers().collect(), state.plans().collect());
     let has_room = servers.len() < MOST_SERVERS;
@@ -73,10 +88,11 @@ pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option
         return network();
     }
     if servers.is_empty() || (has_room && prng.chance(50)) {
-        return Some(Wish::Create(NewVps { card: card(prng), ..new_vps(&name(prng)) }));
+        return Some(ComputeCommand::Create(NewVps { card: card(prng), ..new_vps(&name(prng)) }));
     }
-    let enabled =
-        |name: &str, to| Some(Wish::AddSchedule(Schedule { is_enabled: true, ..schedule(name, to) }));
+    let enabled = |name: &str, to| {
+        Some(ComputeCommand::AddSchedule(Schedule { is_enabled: true, ..schedule(name, to) }))
+    };
     if plans.len() < 2 {
         let keep = if prng.chance(500) { 1 } else { 2 };
         return enabled(&format!("to-{host}"), Destination::Host(host, keep));
@@ -84,17 +100,19 @@ pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option
     let plan = prng.pick(&plans)?.schedule.name.clone();
     let point = prng.pick(&state.points().collect::<Vec<_>>()).map(|point| point.id);
     Some(match prng.below(40) {
-        0..=6 => Wish::Run(plan),
+        0..=6 => ComputeCommand::Run(plan),
         7..=8 if state.dataset(DATASET).is_none() => {
-            Wish::AddDataset(Dataset { is_checked: prng.chance(500), ..dataset(host) })
+            ComputeCommand::AddDataset(Dataset { is_checked: prng.chance(500), ..dataset(host) })
         }
         7..=8 => enabled("backup", Destination::Dataset(DATASET.to_owned()))?,
-        9 if prng.chance(300) => Wish::RemoveSchedule(plan),
+        9 if prng.chance(300) => ComputeCommand::RemoveSchedule(plan),
         9 => pool(host),
-        10 => Wish::RemovePoint(point?),
-        11 => Wish::Check(point?),
-        12 if has_room => Wish::Restore { point: point?, name: Some(name(prng)), card: Some(card(prng)) },
-        13..=14 => Wish::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
+        10 => ComputeCommand::RemovePoint(point?),
+        11 => ComputeCommand::Check(point?),
+        12 if has_room => {
+            ComputeCommand::Restore { point: point?, name: Some(name(prng)), card: Some(card(prng)) }
+        }
+        13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
         _ => {
             let vps = *prng.pick(&servers)?;
             about(prng, state, vps, host)?
@@ -102,14 +120,14 @@ pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option
     })
 }
 
-fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Wish> {
+fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<ComputeCommand> {
     let replica =
         prng.pick(&state.replicas(vps).collect::<Vec<_>>()).map(|point| (point.place.host, point.id));
     Some(match prng.below(24) {
-        0..=2 => Wish::Start(vps.id),
-        3 => Wish::Stop(vps.id, None),
-        4 => Wish::Delete(vps.id),
-        5..=6 if state.servers().count() < MOST_SERVERS => Wish::Clone {
+        0..=2 => ComputeCommand::Start(vps.id),
+        3 => ComputeCommand::Stop(vps.id, None),
+        4 => ComputeCommand::Delete(vps.id),
+        5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone {
             original: vps.id,
             name: name(prng),
             card: card(prng),
@@ -124,15 +142,21 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Wi
                 grace_seconds,
                 ..VpsChange::default()
             };
-            Wish::Change(vps.id, change)
+            ComputeCommand::Change(vps.id, change)
         }
-        9..=11 => Wish::Move(vps.id, Some(host)),
-        12 => Wish::Move(vps.id, None),
-        13 => Wish::Drill(vps.id, replica?.0),
+        9..=11 => ComputeCommand::Move(vps.id, Some(host)),
+        12 => ComputeCommand::Move(vps.id, None),
+        13 => ComputeCommand::Drill(vps.id, replica?.0),
         _ => {
             let (to, point) = replica?;
             let point = prng.chance(300).then_some(point);
-            Wish::Takeover { vps: vps.id, to, point, is_forced: prng.chance(200), reason: String::new() }
+            ComputeCommand::Takeover {
+                vps: vps.id,
+                to,
+                point,
+                is_forced: prng.chance(200),
+                reason: String::new(),
+            }
         }
     })
 }
@@ -141,9 +165,9 @@ fn name(prng: &mut Prng) -> String {
     format!("pbx{}", prng.below(6))
 }
 
-fn card(prng: &mut Prng) -> CardWish {
+fn card(prng: &mut Prng) -> NicRequest {
     let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
-    CardWish {
+    NicRequest {
         network: None,
         address: prng.chance(300).then(|| [10, 1, 0, address].into()),
         mac: prng.chance(700).then_some(Mac([2, 0, 0, 0, 0, mac])),

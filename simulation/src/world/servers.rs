@@ -7,7 +7,7 @@ use consensus::core::{Role, Ticket};
 use log_format::event::{LEVEL, LevelRaised};
 use log_format::ids::{CommandId, HostId};
 use node::Input;
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING, Report, Wish};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
 
 use super::{Event, World};
 use crate::check::Violation;
@@ -53,7 +53,7 @@ impl World {
             let is_due = || node.model().compute().may_be_due(host.now(now).wall);
             let body = match node.model().level() < LEVEL {
                 true => Some(CommandBody::RaiseLevel(LevelRaised { level: LEVEL })),
-                false => is_due().then(|| CommandBody::compute(Wish::Report(Report::Due))),
+                false => is_due().then(|| CommandBody::compute(ComputeCommand::Report(Report::Due))),
             };
             Some((host.id, body?))
         });
@@ -68,7 +68,7 @@ impl World {
     fn pass_on(&mut self, host: HostId, request: Request) {
         match request {
             Request::Submit(wish) => {
-                let id = if let Wish::Report(_) = *wish {
+                let id = if let ComputeCommand::Report(_) = *wish {
                     HOUSEKEEPING
                 } else {
                     CommandId::new(self.prng.bytes())

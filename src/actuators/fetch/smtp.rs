@@ -16,9 +16,9 @@ use lettre::transport::smtp::commands::{Auth, Data, Ehlo, Mail, Quit, Rcpt, Star
 use lettre::transport::smtp::extension::{ClientId, Extension, MailParameter, ServerInfo};
 use lettre::transport::smtp::response::Response;
 use lettre::{Address, Message};
-use log_format::event::{Encryption, MailServer, Setback, Text};
+use log_format::event::{Encryption, FailureScope, MailServer, Text};
 use log_format::time::Timestamp;
-use projections::letters::Letter;
+use projections::letters::RenderedMail;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -37,7 +37,7 @@ const QUIT_TIME: Duration = Duration::from_secs(1);
 const MAX_CHALLENGES: usize = 3;
 
 /// A mail and its way.
-pub struct Parcel<'a> {
+pub struct OutgoingMail<'a> {
     /// The server.
     pub server: &'a MailServer,
     /// Its password in the clear.
@@ -45,7 +45,7 @@ pub struct Parcel<'a> {
     /// The recipient.
     pub to: &'a str,
     /// What it says.
-    pub letter: &'a Letter,
+    pub letter: &'a RenderedMail,
     /// Its Message-ID, without the angle brackets.
     pub id: &'a str,
     /// Its date.
@@ -56,7 +56,7 @@ pub struct Parcel<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undelivered {
     /// What that means for the next attempts.
-    pub setback: Setback,
+    pub setback: FailureScope,
     /// Why, for people.
     pub reason: String,
 }
@@ -64,12 +64,12 @@ pub struct Undelivered {
 impl Undelivered {
     /// The server takes nothing now.
     pub fn by_server(reason: impl Display) -> Self {
-        Self { setback: Setback::Server, reason: reason.to_string() }
+        Self { setback: FailureScope::Server, reason: reason.to_string() }
     }
 
     /// This message can never be sent.
     pub fn for_good(reason: impl Display) -> Self {
-        Self { setback: Setback::Final, reason: reason.to_string() }
+        Self { setback: FailureScope::Final, reason: reason.to_string() }
     }
 }
 
@@ -77,7 +77,7 @@ impl Fetcher {
     /// Sends a mail. `dialogue` gets the lines of both sides, without the password and the body.
     pub async fn send_mail(
         &self,
-        parcel: Parcel<'_>,
+        parcel: OutgoingMail<'_>,
         within: Duration,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
@@ -94,7 +94,7 @@ impl Fetcher {
 
     async fn converse<'a>(
         &self,
-        parcel: &Parcel<'_>,
+        parcel: &OutgoingMail<'_>,
         dialogue: &'a mut Vec<String>,
     ) -> Result<Session<'a>, Undelivered> {
         let server = parcel.server;
@@ -227,9 +227,9 @@ impl Session<'_> {
         let for_this_mail = |answer: Response| {
             let setback = match u16::from(answer.code()) {
                 // The server closes, or wants a sign-in.
-                421 | 530 => Setback::Server,
-                500.. => Setback::Final,
-                _ => Setback::Message,
+                421 | 530 => FailureScope::Server,
+                500.. => FailureScope::Final,
+                _ => FailureScope::Message,
             };
             accepted(answer).map(drop).map_err(|refused| Undelivered { setback, ..refused })
         };
@@ -284,8 +284,8 @@ fn broke_off(error: io::Error) -> Undelivered {
 }
 
 /// The mail with its headers, as text and as HTML.
-fn formatted(parcel: &Parcel<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
-    let Parcel { letter, id, at, .. } = parcel;
+fn formatted(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
+    let OutgoingMail { letter, id, at, .. } = parcel;
     // RFC 3834: it gets no out-of-office replies.
     let automatic =
         HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());

@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
 use engines::Client;
-use log_format::event::Survey;
-use projections::plan::orders::{Answer, Order};
+use log_format::event::HostCapabilities;
+use projections::plan::orders::{EngineRequest, EngineResponse};
 use serde_json::{Value, json};
 
 use super::tasks::Wait;
@@ -146,13 +146,13 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
     Ok(())
 }
 
-fn survey(client: &Client) -> Option<Survey> {
-    let answer = block_on(async { client.order(Order::Survey).await.map_err(anyhow::Error::from) });
-    if let Ok(Answer::Survey(survey)) = answer { Some(survey) } else { None }
+fn survey(client: &Client) -> Option<HostCapabilities> {
+    let answer = block_on(async { client.order(EngineRequest::Survey).await.map_err(anyhow::Error::from) });
+    if let Ok(EngineResponse::Survey(survey)) = answer { Some(survey) } else { None }
 }
 
 /// Starts the engine service unless it runs: as the package's unit, or else by itself.
-fn running_service(Config { data, engines: own, .. }: &Config) -> Result<Survey, Failure> {
+fn running_service(Config { data, engines: own, .. }: &Config) -> Result<HostCapabilities, Failure> {
     let (client, (unit, folder)) = (Client::at(own.clone()), UNIT);
     if let Some(survey) = survey(&client) {
         return Ok(survey);

@@ -82,7 +82,7 @@ pub(in crate::cli) struct Waited {
 }
 
 #[derive(Args)]
-struct Card {
+struct NicArguments {
     /// Its network [default: the only one, or that of the original]
     #[arg(long, value_name = "NAME")]
     network: Option<String>,
@@ -108,7 +108,7 @@ pub(in crate::cli) struct Create {
     #[arg(long)]
     root_password_stdin: bool,
     #[command(flatten)]
-    card: Card,
+    card: NicArguments,
     /// Its memory, such as 64M or 2G [default: 512M]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<u64>,
@@ -143,7 +143,7 @@ pub(in crate::cli) struct CloneVps {
     #[arg(value_parser = named)]
     new: String,
     #[command(flatten)]
-    card: Card,
+    card: NicArguments,
     /// Include the clone in this replication job
     #[arg(long, value_name = "JOB")]
     replicate: Option<String>,
@@ -227,7 +227,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Clone(CloneVps { target, new, card, replicate, exclude_from_backup }) => {
-            let Card { network, address, mac } = card;
+            let NicArguments { network, address, mac } = card;
             let form = json!({
                 "name": new, "network": network, "address": address, "mac": mac,
                 "replicate": replicate, "exclude_from_backup": exclude_from_backup,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, TryLockError};
 use std::time::Duration;
 
-use log_format::event::{EngineKind, Lack, Problem, Template};
+use log_format::event::{EngineKind, MissingPrerequisite, Problem, Template};
 
 use super::root::{Access, Root};
 use super::{layer, programs};
@@ -14,7 +14,7 @@ use crate::lxc::launch::{Launch, SIGTERM, SYSTEMD_HALT};
 use crate::problem::{Doing, invalid, lack_of, missing, quoted};
 use crate::process::wait_for;
 use crate::records;
-use crate::stores::{Work, program};
+use crate::stores::{CallContext, program};
 
 /// An older archive of Debian is built again, for its security updates.
 const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
@@ -28,7 +28,7 @@ struct Recipe {
     about: &'static str,
     /// Programs, each with its Debian package.
     needs: &'static [(&'static str, &'static str)],
-    build: fn(&Root, &Path, &Work) -> Result<Launch, Problem>,
+    build: fn(&Root, &Path, &CallContext) -> Result<Launch, Problem>,
 }
 
 const RECIPES: [Recipe; 3] = [
@@ -53,7 +53,7 @@ const RECIPES: [Recipe; 3] = [
 ];
 
 /// The catalogue. Every template also lacks what its engine lacks.
-pub(crate) fn templates(engine_lack: Option<&Lack>) -> Vec<Template> {
+pub(crate) fn templates(engine_lack: Option<&MissingPrerequisite>) -> Vec<Template> {
     let describe = |recipe: &Recipe| Template {
         name: recipe.name.to_owned(),
         engine: EngineKind::Lxc,
@@ -63,7 +63,7 @@ pub(crate) fn templates(engine_lack: Option<&Lack>) -> Vec<Template> {
     RECIPES.iter().map(describe).collect()
 }
 
-pub(super) fn build(name: &str, root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
+pub(super) fn build(name: &str, root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Problem> {
     let recipe = RECIPES.iter().find(|recipe| recipe.name == name).ok_or_else(|| {
         let names = RECIPES.map(|recipe| recipe.name).join(", ");
         invalid(format!("{} is not a template; the catalogue has {names}", quoted(name)))
@@ -71,7 +71,7 @@ pub(super) fn build(name: &str, root: &Root, cache: &Path, work: &Work) -> Resul
     lack_of(recipe.needs).map_or_else(|| (recipe.build)(root, cache, work), |lack| Err(missing(lack)))
 }
 
-fn busybox(root: &Root, _: &Path, work: &Work) -> Result<Launch, Problem> {
+fn busybox(root: &Root, _: &Path, work: &CallContext) -> Result<Launch, Problem> {
     let path = program::run(program::command("sh").args(["-c", "command -v busybox"]), work)?;
     programs::install(root, Path::new(path.trim()), "bin/busybox", work)?;
     let tools = program::run(program::command("busybox").arg("--list"), work)?;
@@ -91,7 +91,7 @@ fn busybox(root: &Root, _: &Path, work: &Work) -> Result<Launch, Problem> {
     Ok(Launch::of_init(SIGTERM))
 }
 
-fn registrar(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
+fn registrar(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Problem> {
     let launch = busybox(root, cache, work)?;
     // This path stays valid when an upgrade replaces the program's file.
     let this_program = PathBuf::from(format!("/proc/{}/exe", std::process::id()));
@@ -104,7 +104,7 @@ fn registrar(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> 
     Ok(launch)
 }
 
-fn debian(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
+fn debian(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Problem> {
     static BUILDING: Mutex<()> = Mutex::new(());
     let mut turn = None;
     wait_for(Duration::MAX, || {
@@ -131,7 +131,7 @@ fn debian(root: &Root, cache: &Path, work: &Work) -> Result<Launch, Problem> {
     Ok(Launch::of_init(SYSTEMD_HALT))
 }
 
-fn bootstrap(archive: &Path, scratch: &Path, work: &Work) -> Result<(), Problem> {
+fn bootstrap(archive: &Path, scratch: &Path, work: &CallContext) -> Result<(), Problem> {
     records::remove(scratch).and_then(|()| fs::create_dir(scratch)).doing("make room for Debian")?;
     let draft = scratch.join("debian.tar");
     // In namespaces of its own, its mounts and its processes end with it.

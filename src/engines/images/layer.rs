@@ -16,7 +16,7 @@ use tar::{Archive, Entry};
 use super::root::{Access, Root};
 use crate::problem::{Doing, invalid, quoted};
 use crate::records;
-use crate::stores::Work;
+use crate::stores::CallContext;
 
 /// Maximum bytes of the headers of one entry, which the reader keeps in memory.
 const MAX_HEADERS: u64 = 1 << 20;
@@ -31,7 +31,7 @@ const OPAQUE: &[u8] = b".wh..opq";
 struct Allowed<'a, R> {
     source: R,
     bytes: &'a Cell<u64>,
-    work: &'a Work,
+    work: &'a CallContext,
 }
 
 struct Layer<'a> {
@@ -41,7 +41,7 @@ struct Layer<'a> {
     own_bytes: usize,
 }
 
-pub(super) fn apply(source: impl Read, root: &Root, work: &Work) -> Result<(), Problem> {
+pub(super) fn apply(source: impl Read, root: &Root, work: &CallContext) -> Result<(), Problem> {
     let allowance = Cell::new(MAX_HEADERS);
     let mut archive = Archive::new(Allowed { source, bytes: &allowance, work });
     let mut layer = Layer { root, own: BTreeSet::new(), own_bytes: 0 };

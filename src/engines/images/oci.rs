@@ -15,7 +15,7 @@ use super::root::Root;
 use crate::lxc::launch::{Launch, parse_signal};
 use crate::problem::{Doing, invalid, quoted};
 use crate::records;
-use crate::stores::Work;
+use crate::stores::CallContext;
 use crate::user::User;
 
 /// An index may list further indexes.
@@ -68,7 +68,7 @@ struct Config {
 struct Layout<'a> {
     path: &'a Path,
     reader: User,
-    work: &'a Work,
+    work: &'a CallContext,
 }
 
 /// A blob, hashed as it is read. Its file could change between a check and a second reading.
@@ -82,7 +82,7 @@ struct Blob<'a> {
 }
 
 /// Unpacks the layout's image for this machine. After an error the files are of no use.
-pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &Work) -> Result<Launch, Problem> {
+pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &CallContext) -> Result<Launch, Problem> {
     let layout = Layout { path, reader, work };
     let (config, layers) = layout.manifest()?;
     let image: Image = layout.document(&config)?;

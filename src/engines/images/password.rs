@@ -13,14 +13,14 @@ use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::root::{Access, Root};
 use crate::problem::{Doing, failed, invalid, lack_of, missing};
-use crate::stores::{Work, program};
+use crate::stores::{CallContext, program};
 
 const MAX_BYTES: usize = 256;
 /// An image's hash can ask for any amount of work, so Perl gets a minute and 2 GiB.
 const CRYPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
 
 /// Whether this is root's password already.
-pub(super) fn is_current(root: &Root, password: &Password, work: &Work) -> Result<bool, Problem> {
+pub(super) fn is_current(root: &Root, password: &Password, work: &CallContext) -> Result<bool, Problem> {
     for file in ["etc/shadow", "etc/passwd"] {
         let table = root.text(file)?.map(|(table, _)| table).unwrap_or_default();
         let hash = table.lines().find_map(|line| line.strip_prefix("root:")?.split(':').next());
@@ -33,7 +33,7 @@ pub(super) fn is_current(root: &Root, password: &Password, work: &Work) -> Resul
     Ok(false)
 }
 
-pub(super) fn set(root: &Root, password: &Password, work: &Work) -> Result<(), Problem> {
+pub(super) fn set(root: &Root, password: &Password, work: &CallContext) -> Result<(), Problem> {
     let mut salt = [0; 8];
     getrandom::fill(&mut salt).map_err(|error| failed(format!("cannot draw a salt: {error}")))?;
     // SHA-512 is the strongest scheme that glibc, musl and busybox all know.
@@ -56,7 +56,7 @@ fn with_root(table: &str, second: &str, usual_rest: &str) -> String {
     format!("root:{second}:{}\n{others}", rest.unwrap_or(usual_rest))
 }
 
-fn crypt(Password(password): &Password, salt: &str, work: &Work) -> Result<String, Problem> {
+fn crypt(Password(password): &Password, salt: &str, work: &CallContext) -> Result<String, Problem> {
     if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
         return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
     }

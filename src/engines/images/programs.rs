@@ -9,12 +9,12 @@ use log_format::event::Problem;
 
 use super::root::{Access, Root};
 use crate::problem::Doing;
-use crate::stores::{Work, program};
+use crate::stores::{CallContext, program};
 
 /// `\x7fELF`, 64 bits, little-endian.
 const ELF64: &[u8] = b"\x7fELF\x02\x01";
 
-pub(super) fn install(root: &Root, from: &Path, to: &str, work: &Work) -> Result<(), Problem> {
+pub(super) fn install(root: &Root, from: &Path, to: &str, work: &CallContext) -> Result<(), Problem> {
     copy(root, from, Path::new(to))?;
     // For a static program `ldd` fails.
     let listed = program::run(program::command("ldd").arg(from), work).unwrap_or_default();

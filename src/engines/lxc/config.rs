@@ -7,11 +7,11 @@ use std::fs;
 use std::path::Path;
 
 use ipnet::IpNet;
-use projections::plan::orders::{Card, Definition};
+use projections::plan::orders::{NicConfig, RunConfig};
 
 use super::launch::Launch;
 use crate::engine::{FIRST_ID, IDS};
-use crate::network::CARD;
+use crate::network::PRIMARY_NIC;
 use crate::stores::program;
 
 const SECCOMP: &str = "/usr/share/lxc/config/common.seccomp";
@@ -37,7 +37,7 @@ impl Machine {
 }
 
 /// The paths are those of [`super::mounts`].
-pub(super) fn render(name: &str, definition: &Definition, launch: &Launch, machine: &Machine) -> String {
+pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machine: &Machine) -> String {
     let memory =
         if machine.has_memory_in_cgroup_v1 { "cgroup.memory.limit_in_bytes" } else { "cgroup2.memory.max" };
     let mut lines = vec![
@@ -70,14 +70,14 @@ pub(super) fn render(name: &str, definition: &Definition, launch: &Launch, machi
     lines.iter().map(|line| format!("lxc.{line}\n")).collect()
 }
 
-fn card_lines(card: &Card) -> Vec<String> {
+fn card_lines(card: &NicConfig) -> Vec<String> {
     let (family, address) = match card.address {
         IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
         IpNet::V6(address) => ("ipv6", address.to_string()),
     };
     let mut lines = vec![
         "type = veth".to_owned(),
-        format!("name = {CARD}"),
+        format!("name = {PRIMARY_NIC}"),
         "flags = up".to_owned(),
         format!("hwaddr = {}", card.mac),
         format!("{family}.address = {address}"),

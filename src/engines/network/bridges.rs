@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use ipnet::IpNet;
 use log_format::event::{Mac, Problem};
-use projections::plan::orders::Card;
+use projections::plan::orders::NicConfig;
 
 use super::netlink::{self, Link, Prefix};
 use super::{be_gateway, ip, ports};
@@ -55,12 +55,12 @@ pub fn look_for_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Resul
 }
 
 /// Fails with the reason if [`provide`] would. It changes nothing.
-pub(crate) fn check(bridge: &str, card: &Card) -> Result<(), Problem> {
+pub(crate) fn check(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     Site::of(bridge, card)?.need(card).map(drop)
 }
 
 /// Makes sure that a card's bridge is there and up, and that an own one has the gateway's address.
-pub(crate) fn provide(bridge: &str, card: &Card) -> Result<(), Problem> {
+pub(crate) fn provide(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = held(&ONE_AT_A_TIME);
     let site = Site::of(bridge, card)?;
@@ -102,7 +102,7 @@ impl<'a> Site<'a> {
         Ok(Self { bridge, range: range.trunc(), gateway, links, addresses })
     }
 
-    fn of(bridge: &'a str, card: &Card) -> Result<Self, Problem> {
+    fn of(bridge: &'a str, card: &NicConfig) -> Result<Self, Problem> {
         Self::read(bridge, card.address, card.gateway).doing("look for the bridge")
     }
 
@@ -170,7 +170,7 @@ impl<'a> Site<'a> {
         Ok(routes.iter().find_map(|route| describe("the route to", route)))
     }
 
-    fn need(&self, card: &Card) -> Result<Need<'_>, Problem> {
+    fn need(&self, card: &NicConfig) -> Result<Need<'_>, Problem> {
         let (bridge, range) = (quoted(self.bridge), self.range);
         let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
         let way = || self.way_to_range().doing("read the host's routes");
@@ -214,7 +214,7 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    fn make(&self, card: &Card) -> Result<(), Problem> {
+    fn make(&self, card: &NicConfig) -> Result<(), Problem> {
         // Without an address of its own, a bridge changes it as servers come and go.
         let mut address = [0; 6];
         getrandom::fill(&mut address)

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use log_format::event::Problem;
-use projections::plan::orders::Card;
+use projections::plan::orders::NicConfig;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::problem::Doing;
@@ -24,7 +24,7 @@ pub(crate) struct SipProbe(UdpSocket);
 
 impl SipProbe {
     /// For the server with this card, or on loopback.
-    pub(crate) fn new(card: Option<&Card>) -> Result<Self, Problem> {
+    pub(crate) fn new(card: Option<&NicConfig>) -> Result<Self, Problem> {
         let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
         let any = if address.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
         let socket = UdpSocket::bind((any, 0)).doing("open a socket for SIP")?;

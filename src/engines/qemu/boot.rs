@@ -7,7 +7,7 @@ use log_format::event::Problem;
 
 use crate::problem::{Doing, invalid};
 use crate::records;
-use crate::stores::{DISK, Work, program};
+use crate::stores::{CallContext, DISK, program};
 
 /// So much of a disk holds its partition table.
 const START_BYTES: usize = 64 << 10;
@@ -23,7 +23,7 @@ const GPT_EFI: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3
 const CHAIN_LOADERS: [&[u8]; 2] = [b"\xfa\xb8\x00\x10\x8e\xd0\xbc\x00\xb0", b"Invalid partition table"];
 
 /// The disk of the draft is known to name no other file.
-pub(super) fn check(draft: &Path, work: &Work) -> Result<(), Problem> {
+pub(super) fn check(draft: &Path, work: &CallContext) -> Result<(), Problem> {
     let (what, file) = ("read the disk's partitions", "start");
     let mut read = program::command("qemu-img");
     read.current_dir(draft).args(["dd", "-f", "qcow2", "-O", "raw", "count=1"]);

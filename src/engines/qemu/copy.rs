@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 
 use super::qmp::Qmp;
 use super::{Machine, image, qcow2};
-use crate::engine::{Guest, Place};
+use crate::engine::{Guest, InstanceDir};
 use crate::problem::{Doing, failed};
 use crate::process::wait_for;
 use crate::records;
-use crate::stores::Work;
+use crate::stores::CallContext;
 
 pub(super) const DISK_NODE: &str = "disk";
 /// The name of the job, and of its target.
@@ -25,7 +25,12 @@ const MAX_ATTEMPTS: usize = 4;
 const PATIENCE: Duration = Duration::from_secs(120);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 
-pub(super) fn disk(place: &Place, disk: &Path, target: &Path, work: &Work) -> Result<(), Problem> {
+pub(super) fn disk(
+    place: &InstanceDir,
+    disk: &Path,
+    target: &Path,
+    work: &CallContext,
+) -> Result<(), Problem> {
     for _ in 0..MAX_ATTEMPTS {
         records::remove(target).doing("remove a spoilt copy")?;
         if let Some(machine) = Machine::find(place) {
@@ -50,7 +55,7 @@ pub(super) fn disk(place: &Place, disk: &Path, target: &Path, work: &Work) -> Re
 }
 
 /// A backup job: QEMU copies a block before the guest overwrites it.
-fn of_running(machine: &Machine, disk: &Path, target: &Path, work: &Work) -> Result<(), Problem> {
+fn of_running(machine: &Machine, disk: &Path, target: &Path, work: &CallContext) -> Result<(), Problem> {
     let connect = || Qmp::connect(&machine.place.folder, PATIENCE);
     // A killed service may have left a job.
     end_job(&connect)?;
@@ -68,7 +73,7 @@ fn of_running(machine: &Machine, disk: &Path, target: &Path, work: &Work) -> Res
     file.sync_all().doing("write the copy")
 }
 
-fn follow(connect: &impl Fn() -> Result<Qmp, Problem>, work: &Work) -> Result<(), Problem> {
+fn follow(connect: &impl Fn() -> Result<Qmp, Problem>, work: &CallContext) -> Result<(), Problem> {
     loop {
         work.check()?;
         let job = job(&mut connect()?)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;

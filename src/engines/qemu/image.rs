@@ -9,10 +9,10 @@ use log_format::event::Problem;
 use projections::plan::orders::Contents;
 
 use super::boot;
-use crate::engine::Filling;
+use crate::engine::VolumeSource;
 use crate::problem::{Doing, invalid, quoted};
 use crate::records;
-use crate::stores::{DISK, Work, program};
+use crate::stores::{CallContext, DISK, program};
 
 pub(super) const KERNEL: &str = "vmlinuz";
 pub(super) const INITRD: &str = "initrd";
@@ -24,7 +24,7 @@ const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
 /// Among the incompatible features of version 3.
 const EXTERNAL_DATA_FILE: u64 = 1 << 2;
 
-pub(super) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+pub(super) fn fill(draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
     if filling.password.is_some() {
         return Err(invalid(
             "the root password of a virtual machine cannot be set from outside; leave it out",
@@ -49,7 +49,7 @@ pub(super) fn fill(draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(
     }
 }
 
-fn import(path: &Path, draft: &Path, filling: &Filling<'_>, work: &Work) -> Result<(), Problem> {
+fn import(path: &Path, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
     let is_absent = |path: &Path, kind| filling.reader.open(path).is_err_and(|error| error.kind() == kind);
     if is_absent(&path.join(KERNEL), io::ErrorKind::NotADirectory) {
         return copy(filling.reader.open_image(path)?, &draft.join(DISK), work);
@@ -63,13 +63,13 @@ fn import(path: &Path, draft: &Path, filling: &Filling<'_>, work: &Work) -> Resu
     copy(filling.reader.open_image(&path.join(DISK))?, &draft.join(DISK), work)
 }
 
-pub(super) fn make_disk(path: &Path, bytes: u64, work: &Work) -> Result<(), Problem> {
+pub(super) fn make_disk(path: &Path, bytes: u64, work: &CallContext) -> Result<(), Problem> {
     let mut command = program::command("qemu-img");
     program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), work)
         .map(drop)
 }
 
-pub(super) fn copy(source: File, target: &Path, work: &Work) -> Result<(), Problem> {
+pub(super) fn copy(source: File, target: &Path, work: &CallContext) -> Result<(), Problem> {
     let what = "copy the machine's files";
     let total = source.metadata().doing(what)?.len();
     let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);

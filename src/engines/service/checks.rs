@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use log_format::event::{Mac, Problem};
-use projections::plan::orders::{Card, Contents, Definition, Order};
+use projections::plan::orders::{Contents, EngineRequest, NicConfig, RunConfig};
 
 use crate::problem::{invalid, quoted};
 
@@ -16,36 +16,36 @@ const MAX_HOST_NAME: usize = 63;
 /// As Linux allows.
 const MAX_INTERFACE_NAME: usize = 15;
 
-pub(super) fn order(order: &Order) -> Result<(), Problem> {
+pub(super) fn order(order: &EngineRequest) -> Result<(), Problem> {
     match order {
-        Order::Start(_, given) | Order::Try(_, given) => definition(given),
-        Order::Check(needs) => definition(&needs.definition),
-        Order::Probe(_, given) => given.as_ref().map_or(Ok(()), card),
-        Order::Stop(_, seconds) => grace(*seconds),
-        Order::SetMac(_, given) => mac(*given),
-        Order::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
+        EngineRequest::Start(_, given) | EngineRequest::TestBoot(_, given) => definition(given),
+        EngineRequest::Check(needs) => definition(&needs.definition),
+        EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), card),
+        EngineRequest::Stop(_, seconds) => grace(*seconds),
+        EngineRequest::SetMac(_, given) => mac(*given),
+        EngineRequest::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
             Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
         }
-        Order::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
+        EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
             Err(invalid(format!("a lease of {millis} ms is longer than a day")))
         }
-        Order::Lease { renewed, .. } => renewed.iter().try_for_each(|(_, seconds)| grace(*seconds)),
+        EngineRequest::Lease { renewed, .. } => renewed.iter().try_for_each(|(_, seconds)| grace(*seconds)),
         // Pools check their own names and sites; the rest are numbers.
-        Order::Survey
-        | Order::Observe
-        | Order::Space
-        | Order::Inspect(_)
-        | Order::Points { .. }
-        | Order::Measure { .. }
-        | Order::MakePool { .. }
-        | Order::MakeVolume { .. }
-        | Order::Wipe(_)
-        | Order::Snapshot(..)
-        | Order::DropSnapshot { .. } => Ok(()),
+        EngineRequest::Survey
+        | EngineRequest::Observe
+        | EngineRequest::Space
+        | EngineRequest::Inspect(_)
+        | EngineRequest::Points { .. }
+        | EngineRequest::Measure { .. }
+        | EngineRequest::MakePool { .. }
+        | EngineRequest::MakeVolume { .. }
+        | EngineRequest::Wipe(_)
+        | EngineRequest::Snapshot(..)
+        | EngineRequest::DropSnapshot { .. } => Ok(()),
     }
 }
 
-fn definition(definition: &Definition) -> Result<(), Problem> {
+fn definition(definition: &RunConfig) -> Result<(), Problem> {
     if !is_word(&definition.name, MAX_HOST_NAME, "-") {
         let name = quoted(&definition.name);
         return Err(invalid(format!(
@@ -61,7 +61,7 @@ fn definition(definition: &Definition) -> Result<(), Problem> {
     definition.card.as_ref().map_or(Ok(()), card)
 }
 
-fn card(card: &Card) -> Result<(), Problem> {
+fn card(card: &NicConfig) -> Result<(), Problem> {
     if let Some(bridge) = card.bridge.as_ref().filter(|name| !is_word(name, MAX_INTERFACE_NAME, "-_.")) {
         let bridge = quoted(bridge);
         return Err(invalid(format!(

@@ -8,13 +8,13 @@ use std::thread;
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::{Answer, Order};
+use projections::plan::orders::{EngineRequest, EngineResponse};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;
 use crate::problem::{failed, invalid};
 use crate::records::held;
-use crate::stores::Work;
+use crate::stores::CallContext;
 use crate::streams;
 use crate::user::User;
 use crate::wire::{MAX_LINE, Reply, Request};
@@ -57,10 +57,14 @@ fn request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
 }
 
 /// Runs the order on a thread of its own, and cancels it if the client hangs up.
-fn carry_out(service: &Arc<Service>, order: Order, stream: &UnixStream) -> Result<Answer, Problem> {
+fn carry_out(
+    service: &Arc<Service>,
+    order: EngineRequest,
+    stream: &UnixStream,
+) -> Result<EngineResponse, Problem> {
     let latest = Arc::new(Mutex::new(None));
     let reported = Arc::clone(&latest);
-    let work = &Work::new(move |progress| *held(&reported) = Some(progress));
+    let work = &CallContext::new(move |progress| *held(&reported) = Some(progress));
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
         let started =

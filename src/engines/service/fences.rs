@@ -7,14 +7,14 @@ use log_format::ids::{Epoch, VpsId};
 use projections::plan::orders::Fence;
 use serde::{Deserialize, Serialize};
 
-use super::turns::{Lane, Turns};
+use super::turns::{LockKind, ServerLocks};
 use crate::records;
-use crate::stores::Work;
+use crate::stores::CallContext;
 
 pub(super) struct Fences {
     folder: PathBuf,
     /// By server, so that one write to a busy disk holds up no other server.
-    turns: Turns,
+    turns: ServerLocks,
 }
 
 /// It stays when the server is wiped: a late order must not bring the server back.
@@ -28,7 +28,7 @@ pub(super) struct Record {
 
 impl Fences {
     pub(super) fn new(folder: PathBuf) -> Self {
-        Self { folder, turns: Turns::default() }
+        Self { folder, turns: ServerLocks::default() }
     }
 
     /// Refuses an order of an earlier epoch, and remembers a later one.
@@ -66,7 +66,7 @@ impl Fences {
         fence: Fence,
         edit: impl FnOnce(&mut Record) -> Result<(), Problem>,
     ) -> Result<Record, Problem> {
-        let _turn = self.turns.take(fence.vps, Lane::Volume, &Work::default())?;
+        let _turn = self.turns.take(fence.vps, LockKind::Volume, &CallContext::default())?;
         let path = self.path(fence.vps);
         let before: Record = records::read(&path)?.unwrap_or_default();
         if fence.epoch < before.epoch {

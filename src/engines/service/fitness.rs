@@ -6,12 +6,12 @@ use std::sync::Arc;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 use projections::decide::bytes_in_words;
-use projections::plan::orders::{Card, Definition, Needs};
+use projections::plan::orders::{Needs, NicConfig, RunConfig};
 
 use super::{Service, engine, guest};
 use crate::network::bridges;
 use crate::problem::{Doing, invalid, missing, quoted};
-use crate::stores::{Cargo, SPARE_BYTES, Snapshot, VolumeStore, Work, no_snapshot};
+use crate::stores::{CallContext, SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
     pub(super) fn points(&self, vps: VpsId, pool: &str) -> Result<Vec<PointId>, Problem> {
@@ -19,17 +19,23 @@ impl Service {
     }
 
     /// The bytes of a full stream of a snapshot.
-    pub(super) fn weigh(&self, vps: VpsId, pool: &str, point: PointId, work: &Work) -> Result<u64, Problem> {
+    pub(super) fn weigh(
+        &self,
+        vps: VpsId,
+        pool: &str,
+        point: PointId,
+        work: &CallContext,
+    ) -> Result<u64, Problem> {
         let snapshot = self.snapshots(vps, pool)?.into_iter().find(|snapshot| snapshot.point == point);
-        let cargo = Cargo { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        let cargo = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
         self.pools.get(pool)?.estimate(&cargo, work)
     }
 
-    pub(super) fn check(&self, needs: &Needs, work: &Work) -> Result<(), Problem> {
+    pub(super) fn check(&self, needs: &Needs, work: &CallContext) -> Result<(), Problem> {
         let Needs { vps, definition, point, is_memory_checked } = needs;
         self.store_for(definition)?;
         let free = self.free_bytes(&definition.pool)?;
-        if let Some(card @ Card { bridge: Some(bridge), .. }) = &definition.card {
+        if let Some(card @ NicConfig { bridge: Some(bridge), .. }) = &definition.card {
             bridges::check(bridge, card)?;
         }
         // A server that runs here has its memory.
@@ -40,7 +46,7 @@ impl Service {
     }
 
     /// The pool of a server, if its engine can run it here.
-    pub(super) fn store_for(&self, definition: &Definition) -> Result<Arc<dyn VolumeStore>, Problem> {
+    pub(super) fn store_for(&self, definition: &RunConfig) -> Result<Arc<dyn VolumeStore>, Problem> {
         let store = self.pools.get(&definition.pool)?;
         if store.kind().engine() != definition.engine {
             let pool = quoted(&definition.pool);
@@ -64,7 +70,13 @@ impl Service {
         self.free_bytes(pool).map(|_| found)
     }
 
-    fn check_point(&self, key: (VpsId, PointId), pool: &str, free: u64, work: &Work) -> Result<(), Problem> {
+    fn check_point(
+        &self,
+        key: (VpsId, PointId),
+        pool: &str,
+        free: u64,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let ((vps, point), name) = (key, quoted(pool));
         if !self.points(vps, pool)?.contains(&point) {
             return Err(missing(format!(

@@ -4,11 +4,11 @@ use std::{fs, thread};
 
 use log_format::event::{Problem, ProblemCode};
 use projections::decide::bytes_in_words;
-use projections::plan::orders::{Card, Definition, Running};
+use projections::plan::orders::{NicConfig, RunConfig, Running};
 
-use super::trials::is_trial;
+use super::trials::is_test_boot;
 use super::{Service, guest};
-use crate::engine::{Guest, Pause, Place};
+use crate::engine::{Guest, InstanceDir, Pause};
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
 use crate::problem::{Doing, failed, quoted};
@@ -19,28 +19,28 @@ use crate::stores::SPARE_BYTES;
 /// start. A server that an earlier version started has no such file.
 const BRIDGE: &str = "bridge";
 
-pub(super) fn note_bridge(place: &Place, card: Option<&Card>) -> Result<(), Problem> {
+pub(super) fn note_bridge(place: &InstanceDir, card: Option<&NicConfig>) -> Result<(), Problem> {
     let bridge = card.and_then(|card| card.bridge.as_deref());
     records::provide(&place.folder.join(BRIDGE), bridge.unwrap_or_default().as_bytes())
 }
 
 /// A killed service may have started a server without noting its bridge.
-pub(super) fn recover(place: &Place) {
+pub(super) fn recover(place: &InstanceDir) {
     if noted_bridge(place).is_some_and(|name| name.is_empty()) {
         let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGE));
     }
 }
 
-fn noted_bridge(place: &Place) -> Option<String> {
+fn noted_bridge(place: &InstanceDir) -> Option<String> {
     fs::read_to_string(place.folder.join(BRIDGE)).ok()
 }
 
 /// What the engine shows of a server now.
-pub(super) fn look(place: &Place, guest: &dyn Guest) -> Running {
+pub(super) fn look(place: &InstanceDir, guest: &dyn Guest) -> Running {
     look_among(place, guest, netlink::links().ok().as_deref())
 }
 
-fn look_among(place: &Place, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
+fn look_among(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
     // The list may be older than a start that has just ended, so a fresh one confirms it.
     let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
@@ -48,7 +48,7 @@ fn look_among(place: &Place, guest: &dyn Guest, links: Option<&[Link]>) -> Runni
     Running { vps: place.vps, mac: state.mac, is_impaired: is_cut || state.pause.is_some() }
 }
 
-fn is_unplugged(place: &Place, guest: &dyn Guest, links: &[Link]) -> bool {
+fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool {
     let bridge = noted_bridge(place);
     match guest.port(links) {
         _ if bridge.as_ref().is_some_and(String::is_empty) => false,
@@ -62,11 +62,12 @@ fn is_unplugged(place: &Place, guest: &dyn Guest, links: &[Link]) -> bool {
 impl Service {
     /// Machines that hang are waited for side by side, so the list is late by one wait at most.
     pub(super) fn observe(&self) -> Vec<Running> {
-        let found = |place: Place| Some((guest(&place).filter(|_| !is_trial(&place))?, place));
+        let found = |place: InstanceDir| Some((guest(&place).filter(|_| !is_test_boot(&place))?, place));
         let guests: Vec<_> = self.places.all().into_iter().filter_map(found).collect();
         let links = if guests.is_empty() { None } else { netlink::links().ok() };
-        let look =
-            |(guest, place): &(Box<dyn Guest>, Place)| look_among(place, guest.as_ref(), links.as_deref());
+        let look = |(guest, place): &(Box<dyn Guest>, InstanceDir)| {
+            look_among(place, guest.as_ref(), links.as_deref())
+        };
         thread::scope(|scope| {
             let begin = |server| thread::Builder::new().spawn_scoped(scope, move || look(server)).ok();
             let threads: Vec<_> = guests.iter().map(begin).collect();
@@ -78,9 +79,9 @@ impl Service {
     /// Plugs a running server in and continues it, as far as it needs that.
     pub(super) fn mend(
         &self,
-        place: &Place,
+        place: &InstanceDir,
         guest: &dyn Guest,
-        definition: &Definition,
+        definition: &RunConfig,
     ) -> Result<(), Problem> {
         let plugged = plug_in(place, guest, definition.card.as_ref());
         self.resume(guest, &definition.pool).and(plugged)
@@ -101,14 +102,14 @@ impl Service {
     }
 }
 
-fn plug_in(place: &Place, guest: &dyn Guest, card: Option<&Card>) -> Result<(), Problem> {
+fn plug_in(place: &InstanceDir, guest: &dyn Guest, card: Option<&NicConfig>) -> Result<(), Problem> {
     let links = || netlink::links().doing("list the host's interfaces");
     let before = links()?;
     if !is_unplugged(place, guest, &before) {
         return Ok(());
     }
     let no_card = || failed("the server has lost its network card; stop it and start it again");
-    let Some(card @ Card { bridge: Some(bridge), .. }) = card else { return Err(no_card()) };
+    let Some(card @ NicConfig { bridge: Some(bridge), .. }) = card else { return Err(no_card()) };
     let port = guest.port(&before)?.ok_or_else(no_card)?;
     bridges::provide(bridge, card)?;
     ports::plug(&links()?, port, bridge)?;

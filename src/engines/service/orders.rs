@@ -4,39 +4,49 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use log_format::event::{EngineKind, Mac, Problem, ProblemCode, Survey};
+use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode};
 use log_format::ids::PointId;
-use projections::plan::orders::{Answer, Card, Contents, Definition, Fence, Order, Running};
+use projections::plan::orders::{
+    Contents, EngineRequest, EngineResponse, Fence, NicConfig, RunConfig, Running,
+};
 
-use super::trials::{end_trial, is_trial};
-use super::turns::{Lane, Turn};
+use super::trials::{end_trial, is_test_boot};
+use super::turns::{LockKind, ServerLock};
 use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
-use crate::engine::{Filling, Guest};
+use crate::engine::{Guest, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
 use crate::problem::{Doing, failed, invalid, missing, quoted};
-use crate::stores::{Pools, Work};
+use crate::stores::{CallContext, Pools};
 use crate::{records, virtualization};
 
 impl Service {
-    pub(super) fn carry_out(self: &Arc<Self>, order: Order, work: &Work) -> Result<Answer, Problem> {
+    pub(super) fn carry_out(
+        self: &Arc<Self>,
+        order: EngineRequest,
+        work: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
         checks::order(&order)?;
-        let done = |()| Answer::Done;
+        let done = |()| EngineResponse::Done;
         match order {
-            Order::Survey => Ok(Answer::Survey(self.survey())),
-            Order::Observe => Ok(Answer::Running(self.observe())),
-            Order::Space => Ok(Answer::Space(self.pools.space())),
-            Order::Inspect(vps) => self.inspect(vps).map(Answer::Usage),
-            Order::Points { vps, pool } => self.points(vps, &pool).map(Answer::Points),
-            Order::Measure { vps, pool, point } => self.weigh(vps, &pool, point, work).map(Answer::Bytes),
-            Order::Check(needs) => self.check(&needs, work).map(done),
-            Order::Probe(vps, card) => Ok(Answer::Tried { answers_sip: self.probe(vps, card.as_ref()) }),
-            Order::MakePool { name, kind, site } => {
-                self.pools.make(&name, kind, &site, work).map(|()| Answer::Survey(self.survey()))
+            EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
+            EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
+            EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
+            EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
+            EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
+            EngineRequest::Measure { vps, pool, point } => {
+                self.weigh(vps, &pool, point, work).map(EngineResponse::Bytes)
             }
-            Order::MakeVolume { fence, pool, contents, password } => {
+            EngineRequest::Check(needs) => self.check(&needs, work).map(done),
+            EngineRequest::Probe(vps, card) => {
+                Ok(EngineResponse::Tried { answers_sip: self.probe(vps, card.as_ref()) })
+            }
+            EngineRequest::MakePool { name, kind, site } => {
+                self.pools.make(&name, kind, &site, work).map(|()| EngineResponse::Survey(self.survey()))
+            }
+            EngineRequest::MakeVolume { fence, pool, contents, password } => {
                 let cache = self.places.directory.join(folder::CACHE);
-                let filling = Filling {
+                let filling = VolumeSource {
                     contents: &contents,
                     password: password.as_ref(),
                     reader: self.user,
@@ -44,16 +54,18 @@ impl Service {
                 };
                 self.make_volume(fence, &pool, &filling, work).map(done)
             }
-            Order::Start(fence, definition) => self.start(fence, &definition, work).map(Answer::Started),
-            Order::Try(fence, definition) => self.try_out(fence, definition, work),
-            Order::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
-            Order::SetMac(fence, mac) => self.set_mac(fence, mac, work).map(Answer::Started),
-            Order::Wipe(fence) => self.wipe(fence, work).map(done),
-            Order::Snapshot(fence, point) => self.snapshot(fence, point, work).map(done),
-            Order::DropSnapshot { vps, pool, point } => {
+            EngineRequest::Start(fence, definition) => {
+                self.start(fence, &definition, work).map(EngineResponse::Started)
+            }
+            EngineRequest::TestBoot(fence, definition) => self.try_out(fence, definition, work),
+            EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
+            EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, work).map(EngineResponse::Started),
+            EngineRequest::Wipe(fence) => self.wipe(fence, work).map(done),
+            EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, work).map(done),
+            EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
-            Order::Lease { millis, renewed, released } => {
+            EngineRequest::Lease { millis, renewed, released } => {
                 // No order names a deleted server, whose lease has outlasted its wipe.
                 let mut wiped =
                     self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
@@ -63,8 +75,8 @@ impl Service {
         }
     }
 
-    fn survey(&self) -> Survey {
-        Survey {
+    fn survey(&self) -> HostCapabilities {
+        HostCapabilities {
             engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.lack())).collect(),
             stores: Pools::stores(),
             virtualization: virtualization::current(),
@@ -74,7 +86,12 @@ impl Service {
     }
 
     /// Waits for an order's turn. A later epoch may have come meanwhile.
-    pub(super) fn turn(&self, fence: Fence, lane: Lane, work: &Work) -> Result<Turn<'_>, Problem> {
+    pub(super) fn lock(
+        &self,
+        fence: Fence,
+        lane: LockKind,
+        work: &CallContext,
+    ) -> Result<ServerLock<'_>, Problem> {
         self.fences.admit(fence)?;
         let turn = self.turns.take(fence.vps, lane, work)?;
         self.fences.admit(fence).map(|_| turn)
@@ -84,11 +101,11 @@ impl Service {
         &self,
         fence: Fence,
         pool: &str,
-        filling: &Filling<'_>,
-        work: &Work,
+        filling: &VolumeSource<'_>,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
-        let _turn = self.turn(fence, Lane::Volume, work)?;
+        let _turn = self.lock(fence, LockKind::Volume, work)?;
         if let Some((_, folder)) = self.pools.find_volume(vps)? {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
                 return Ok(());
@@ -122,11 +139,11 @@ impl Service {
         made.map(drop)
     }
 
-    fn start(&self, fence: Fence, definition: &Definition, work: &Work) -> Result<Running, Problem> {
-        let _turn = self.turn(fence, Lane::Power, work)?;
+    fn start(&self, fence: Fence, definition: &RunConfig, work: &CallContext) -> Result<Running, Problem> {
+        let _turn = self.lock(fence, LockKind::Power, work)?;
         self.leases.allow_start(fence.vps)?;
         let place = self.places.of(fence.vps);
-        if is_trial(&place) {
+        if is_test_boot(&place) {
             end_trial(&place)?;
         }
         let guest = match guest(&place) {
@@ -141,10 +158,10 @@ impl Service {
         Ok(health::look(&place, guest.as_ref()))
     }
 
-    pub(super) fn boot(&self, fence: Fence, definition: &Definition) -> Result<Box<dyn Guest>, Problem> {
+    pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
         let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
         let bridged = match &definition.card {
-            Some(card @ Card { bridge: Some(bridge), .. }) => Some((bridge, card)),
+            Some(card @ NicConfig { bridge: Some(bridge), .. }) => Some((bridge, card)),
             Some(_) | None => None,
         };
         // A host asks again and again while a bridge is missing, and a store may start programs.
@@ -167,28 +184,29 @@ impl Service {
     }
 
     /// It cannot be cancelled: a server that got its signal must also get its kill.
-    fn stop(&self, fence: Fence, grace: Duration) -> Result<Answer, Problem> {
-        let _turn = self.turn(fence, Lane::Power, &Work::default())?;
+    fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
+        let _turn = self.lock(fence, LockKind::Power, &CallContext::default())?;
         let place = self.places.of(fence.vps);
         let stop = guest(&place).map(|guest| guest.stop(grace)).transpose()?;
         clean_up(&place);
-        Ok(Answer::Stopped(stop))
+        Ok(EngineResponse::Stopped(stop))
     }
 
-    fn set_mac(&self, fence: Fence, mac: Mac, work: &Work) -> Result<Running, Problem> {
-        let _turn = self.turn(fence, Lane::Power, work)?;
+    fn set_mac(&self, fence: Fence, mac: Mac, work: &CallContext) -> Result<Running, Problem> {
+        let _turn = self.lock(fence, LockKind::Power, work)?;
         let place = self.places.of(fence.vps);
         let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         guest.set_mac(mac)?;
         Ok(health::look(&place, guest.as_ref()))
     }
 
-    fn wipe(&self, fence: Fence, work: &Work) -> Result<(), Problem> {
+    fn wipe(&self, fence: Fence, work: &CallContext) -> Result<(), Problem> {
         let (vps, place) = (fence.vps, self.places.of(fence.vps));
         let kill = || guest(&place).map_or(Ok(()), |guest| guest.kill());
         // The first kill ends a stop or a trial that has the turn.
         self.fences.admit_wipe(fence).and_then(|_| kill())?;
-        let _turns = (self.turns.take(vps, Lane::Volume, work)?, self.turns.take(vps, Lane::Power, work)?);
+        let _turns =
+            (self.turns.take(vps, LockKind::Volume, work)?, self.turns.take(vps, LockKind::Power, work)?);
         let record = self.fences.admit_wipe(fence)?;
         kill()?;
         clean_up(&place);
@@ -209,8 +227,8 @@ impl Service {
 
     /// After a takeover, the host wipes a volume whose snapshot is answered with `Missing`. So that
     /// code is only for a volume that a readable pool lacks, never for a pool that is not mounted.
-    fn snapshot(&self, fence: Fence, point: PointId, work: &Work) -> Result<(), Problem> {
-        let _turn = self.turn(fence, Lane::Volume, work)?;
+    fn snapshot(&self, fence: Fence, point: PointId, work: &CallContext) -> Result<(), Problem> {
+        let _turn = self.lock(fence, LockKind::Volume, work)?;
         let unproven =
             |problem: Problem| if problem.code == ProblemCode::Missing { failed(problem) } else { problem };
         if let Some((pool, _)) = self.fences.admit(fence)?.volume {

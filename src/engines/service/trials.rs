@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use log_format::event::Problem;
 use log_format::ids::VpsId;
-use projections::plan::orders::{Answer, Card, Definition, Fence};
+use projections::plan::orders::{EngineResponse, Fence, NicConfig, RunConfig};
 
-use super::turns::Lane;
+use super::turns::LockKind;
 use super::{Service, engine, guest};
-use crate::engine::{Guest, Place};
+use crate::engine::{Guest, InstanceDir};
 use crate::network::sip::Reply;
 use crate::problem::{Doing, failed, invalid};
 use crate::records;
-use crate::stores::Work;
+use crate::stores::CallContext;
 
 /// This file marks a server that runs for a trial.
 const TRIAL: &str = "trial";
@@ -30,11 +30,11 @@ const STEPS: (u32, u32) = (5, 24);
 /// A guest is still starting if it used a processor for more than one part in so many of a step.
 const BUSY_PART: u32 = 50;
 
-pub(super) fn is_trial(place: &Place) -> bool {
+pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
     place.folder.join(TRIAL).exists()
 }
 
-pub(super) fn end_trial(place: &Place) -> Result<(), Problem> {
+pub(super) fn end_trial(place: &InstanceDir) -> Result<(), Problem> {
     guest(place).map_or(Ok(()), |guest| guest.kill())?;
     records::remove(&place.folder.join(TRIAL)).doing("end a trial")
 }
@@ -43,11 +43,11 @@ impl Service {
     pub(super) fn try_out(
         &self,
         fence: Fence,
-        mut definition: Definition,
-        work: &Work,
-    ) -> Result<Answer, Problem> {
-        let _volume = self.turn(fence, Lane::Volume, work)?;
-        let power = self.turn(fence, Lane::Power, work)?;
+        mut definition: RunConfig,
+        work: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
+        let _volume = self.lock(fence, LockKind::Volume, work)?;
+        let power = self.lock(fence, LockKind::Power, work)?;
         let place = self.places.of(fence.vps);
         if guest(&place).is_some() {
             return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
@@ -57,25 +57,30 @@ impl Service {
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
         drop(power);
         let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, work));
-        let _power = self.turns.take(fence.vps, Lane::Power, &Work::default())?;
+        let _power = self.turns.take(fence.vps, LockKind::Power, &CallContext::default())?;
         // Otherwise a start has replaced the trial.
-        if is_trial(&place) {
+        if is_test_boot(&place) {
             end_trial(&place)?;
         }
-        Ok(Answer::Tried { answers_sip: answers_sip? })
+        Ok(EngineResponse::Tried { answers_sip: answers_sip? })
     }
 
     /// Whether a running server answers SIP.
-    pub(super) fn probe(&self, vps: VpsId, card: Option<&Card>) -> bool {
+    pub(super) fn probe(&self, vps: VpsId, card: Option<&NicConfig>) -> bool {
         let (place, (count, patience)) = (self.places.of(vps), LIVE_PROBES);
-        let probe = guest(&place).filter(|_| !is_trial(&place)).and_then(|guest| guest.live_probe(card));
+        let probe = guest(&place).filter(|_| !is_test_boot(&place)).and_then(|guest| guest.live_probe(card));
         let reply = probe.and_then(|probe| (0..count).find_map(|_| probe.ask(patience)));
         reply == Some(Reply::Answered)
     }
 }
 
 /// Whether a server on trial answers SIP. One that ends is an error.
-fn watch(place: &Place, guest: &dyn Guest, definition: &Definition, work: &Work) -> Result<bool, Problem> {
+fn watch(
+    place: &InstanceDir,
+    guest: &dyn Guest,
+    definition: &RunConfig,
+    work: &CallContext,
+) -> Result<bool, Problem> {
     let (start, probe) = (Instant::now(), guest.sip_probe(definition.card.as_ref()));
     let (boot_limit, mut is_answered) = (engine(definition.engine).boot_limit(), false);
     let is_expected = definition.expects_sip && matches!(probe, Ok(Some(_)));

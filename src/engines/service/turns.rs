@@ -8,14 +8,14 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use crate::records::held;
-use crate::stores::Work;
+use crate::stores::CallContext;
 
 /// How often a waiting order looks whether it was cancelled.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// An order that needs both takes `Volume` first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Lane {
+pub(super) enum LockKind {
     /// Making, copying and removing the volume.
     Volume,
     /// Starting, changing and stopping the server.
@@ -24,30 +24,35 @@ pub(super) enum Lane {
 
 /// It has an entry for each order that runs.
 #[derive(Default)]
-pub(super) struct Turns {
-    taken: Mutex<BTreeSet<(VpsId, Lane)>>,
+pub(super) struct ServerLocks {
+    taken: Mutex<BTreeSet<(VpsId, LockKind)>>,
     freed: Condvar,
 }
 
-pub(super) struct Turn<'a> {
-    turns: &'a Turns,
-    key: (VpsId, Lane),
+pub(super) struct ServerLock<'a> {
+    turns: &'a ServerLocks,
+    key: (VpsId, LockKind),
 }
 
-impl Turns {
-    pub(super) fn take(&self, vps: VpsId, lane: Lane, work: &Work) -> Result<Turn<'_>, Problem> {
+impl ServerLocks {
+    pub(super) fn take(
+        &self,
+        vps: VpsId,
+        lane: LockKind,
+        work: &CallContext,
+    ) -> Result<ServerLock<'_>, Problem> {
         let mut taken = held(&self.taken);
         loop {
             work.check()?;
             if taken.insert((vps, lane)) {
-                return Ok(Turn { turns: self, key: (vps, lane) });
+                return Ok(ServerLock { turns: self, key: (vps, lane) });
             }
             taken = self.freed.wait_timeout(taken, LOOK).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for ServerLock<'_> {
     fn drop(&mut self) {
         held(&self.turns.taken).remove(&self.key);
         self.turns.freed.notify_all();

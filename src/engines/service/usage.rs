@@ -14,7 +14,7 @@ use crate::engine::Load;
 use crate::problem::missing;
 use crate::process::{millis, wait_for};
 use crate::records::held;
-use crate::stores::{VolumeSize, Work};
+use crate::stores::{CallContext, VolumeSize};
 
 const DEADLINE: Duration = Duration::from_millis(1_500);
 /// Beyond so many servers, figures that are not being measured are forgotten.
@@ -81,7 +81,7 @@ impl Service {
     fn size(&self, vps: VpsId) -> Result<VolumeSize, Problem> {
         let (store, _) =
             self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
-        store.size(vps, &Work::default())
+        store.size(vps, &CallContext::default())
     }
 
     /// Starts a measurement, unless one runs.

@@ -17,7 +17,10 @@ use self::survey::Survey;
 use super::files::{self, failed};
 use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
-use super::{Cargo, CopyDisk, Guid, Inbox, Incoming, Pause, Room, Snapshot, VolumeSize, VolumeStore, Work};
+use super::{
+    CallContext, Capacity, CopyDisk, Guid, Inbox, Incoming, Pause, Snapshot, StreamHeader, VolumeSize,
+    VolumeStore,
+};
 
 /// The number by which `statfs` names btrfs.
 const MAGIC: u32 = 0x9123_683e;
@@ -51,7 +54,7 @@ impl Btrfs {
         Ok(Self { tree: Tree::open(home, records, delete)? })
     }
 
-    fn send_command(&self, cargo: &Cargo, options: &[&str]) -> Result<Command, Problem> {
+    fn send_command(&self, cargo: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
         let mut send = command("btrfs");
         send.args(["send", "-q"]).args(options);
         if let Some(base) = cargo.base {
@@ -63,7 +66,12 @@ impl Btrfs {
 
     /// The receiver gets a copy of the base, so it needs nothing outside its folder, and the base
     /// can be dropped meanwhile.
-    fn copy_base(&self, cargo: &Cargo, folder: &Path, work: &Work) -> Result<Option<Guid>, Problem> {
+    fn copy_base(
+        &self,
+        cargo: &StreamHeader,
+        folder: &Path,
+        work: &CallContext,
+    ) -> Result<Option<Guid>, Problem> {
         let Some(base) = cargo.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
         freeze(&self.tree.existing_point((cargo.vps, base.point))?, &copy, work)?;
@@ -76,7 +84,7 @@ impl VolumeStore for Btrfs {
         StoreKind::Btrfs
     }
 
-    fn room(&self) -> Result<Room, Problem> {
+    fn room(&self) -> Result<Capacity, Problem> {
         files::room(&self.tree.home)
     }
 
@@ -84,7 +92,12 @@ impl VolumeStore for Btrfs {
         Ok(self.tree.volume(vps))
     }
 
-    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem> {
+    fn draft(
+        &self,
+        vps: VpsId,
+        from: Option<(VpsId, PointId)>,
+        work: &CallContext,
+    ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
         match from {
             Some(key) => run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), work)?,
@@ -109,7 +122,7 @@ impl VolumeStore for Btrfs {
         vps: VpsId,
         point: PointId,
         _: Option<CopyDisk<'_>>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         self.snapshot_paused(vps, point, &|instant| instant(), work)
     }
@@ -119,7 +132,7 @@ impl VolumeStore for Btrfs {
         vps: VpsId,
         point: PointId,
         pause: Pause<'_>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         let _turn = self.inbox().reserve(vps, point, work)?;
         let path = self.tree.point((vps, point));
@@ -145,7 +158,7 @@ impl VolumeStore for Btrfs {
         })
     }
 
-    fn size(&self, vps: VpsId, work: &Work) -> Result<VolumeSize, Problem> {
+    fn size(&self, vps: VpsId, work: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         // Counting fails when a file vanishes under it, which is no fault of the volume.
         let table = run(command("btrfs").args(["filesystem", "du", "-s", "--raw"]).arg(volume), work);
@@ -173,7 +186,7 @@ impl VolumeStore for Btrfs {
         Ok(found.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
-    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
+    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem> {
         let mut send = self.send_command(cargo, &["--no-data"])?;
         let result =
             program::read_from(&mut send, work, |pipe| stream::weigh(&mut BufReader::new(pipe), work));
@@ -181,7 +194,7 @@ impl VolumeStore for Btrfs {
         result
     }
 
-    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
         let mut send = self.send_command(cargo, &[])?;
         let point = File::open(self.tree.point((cargo.vps, cargo.snapshot.point)));
         let result = cache::beside(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
@@ -191,7 +204,12 @@ impl VolumeStore for Btrfs {
         result
     }
 
-    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+    fn receive(
+        &self,
+        cargo: &StreamHeader,
+        input: &mut dyn Incoming,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let key = (cargo.vps, cargo.snapshot.point);
         self.tree.quarantine(key, |folder| {
             run(subvolume("create").arg(folder), work)?;
@@ -233,13 +251,13 @@ fn subvolume(verb: &str) -> Command {
 }
 
 /// Takes a read-only snapshot. It is on the disk when this returns.
-fn freeze(from: &Path, to: &Path, work: &Work) -> Result<(), Problem> {
+fn freeze(from: &Path, to: &Path, work: &CallContext) -> Result<(), Problem> {
     run(subvolume("snapshot").arg("-r").arg(from).arg(to), work).map(drop)
 }
 
 /// Deletes a subvolume, and those in it: a container can make its own.
 fn delete(path: &Path) -> Result<(), Problem> {
-    let work = Work::default();
+    let work = CallContext::default();
     if !path.exists() || run(subvolume("delete").arg(path), &work).is_ok() {
         return Ok(());
     }
@@ -264,7 +282,7 @@ fn show(path: &Path) -> Result<Subvolume, Problem> {
     // After the fields it looks at all subvolumes of the pool, and fails if a guest has one at a
     // very long path.
     let mut output = Vec::new();
-    let ended = program::read_from(subvolume("show").arg(path), &Work::default(), |pipe| {
+    let ended = program::read_from(subvolume("show").arg(path), &CallContext::default(), |pipe| {
         pipe.take(SHOWN_BYTES).read_to_end(&mut output)?;
         io::copy(pipe, &mut io::sink())
     });

@@ -10,7 +10,7 @@ use std::path::Path;
 use log_format::event::{Problem, ProblemCode};
 use rustix::event::{PollFd, PollFlags, Timespec};
 
-use super::{Room, Work};
+use super::{CallContext, Capacity};
 
 /// How soon a waiting call notices that it was cancelled.
 const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
@@ -36,7 +36,7 @@ pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
 pub(super) fn patient<T>(
     descriptor: impl AsFd,
     wanted: PollFlags,
-    work: &Work,
+    work: &CallContext,
     mut call: impl FnMut() -> io::Result<T>,
 ) -> io::Result<T> {
     loop {
@@ -126,10 +126,10 @@ pub(super) fn is_mounted(folder: &Path) -> bool {
 }
 
 /// The size of the file system of a folder.
-pub(super) fn room(folder: &Path) -> Result<Room, Problem> {
+pub(super) fn room(folder: &Path) -> Result<Capacity, Problem> {
     let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
     let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
-    Ok(Room { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })
+    Ok(Capacity { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })
 }
 
 /// The bytes that a file takes on its disk.

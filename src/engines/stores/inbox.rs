@@ -10,8 +10,8 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
-use super::turns::{Turn, Turns};
-use super::{Work, files};
+use super::turns::{Locks, Turn};
+use super::{CallContext, files};
 use crate::records::held;
 
 /// How many dropped snapshots a pool remembers. A late transfer is minutes late, not thousands of
@@ -42,7 +42,7 @@ pub struct Inbox {
     /// Hashes of the last dropped snapshots. The file is outside the pool, which may be full.
     dropped: Mutex<PathBuf>,
     refused: Mutex<VecDeque<Key>>,
-    turns: Turns<Key>,
+    turns: Locks<Key>,
 }
 
 impl Inbox {
@@ -53,19 +53,29 @@ impl Inbox {
             spools,
             dropped: Mutex::new(records.join("dropped")),
             refused: Mutex::default(),
-            turns: Turns::new(),
+            turns: Locks::new(),
         })
     }
 
     /// The right to receive a snapshot. An earlier attempt, whose sender has given up, is
     /// cancelled.
-    pub(crate) fn admit(&self, vps: VpsId, point: PointId, work: &Work) -> Result<Turn<'_, Key>, Problem> {
+    pub(crate) fn admit(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        work: &CallContext,
+    ) -> Result<Turn<'_, Key>, Problem> {
         let turn = self.turns.seize((vps, point), work)?;
         self.refuse_dropped(vps, point).map(|()| turn)
     }
 
     /// The right to make a snapshot here. A late order must not bring a dropped one back.
-    pub(super) fn reserve(&self, vps: VpsId, point: PointId, work: &Work) -> Result<Turn<'_, Key>, Problem> {
+    pub(super) fn reserve(
+        &self,
+        vps: VpsId,
+        point: PointId,
+        work: &CallContext,
+    ) -> Result<Turn<'_, Key>, Problem> {
         let turn = self.turns.wait((vps, point), work)?;
         self.refuse_dropped(vps, point).map(|()| turn)
     }
@@ -99,11 +109,11 @@ impl Inbox {
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
     pub(super) fn close(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.remember(mark((vps, point)))?;
-        let _turn = self.turns.seize((vps, point), &Work::default())?;
+        let _turn = self.turns.seize((vps, point), &CallContext::default())?;
         files::remove(&self.spool(vps, point))
     }
 
-    pub(super) const fn turns(&self) -> &Turns<Key> {
+    pub(super) const fn turns(&self) -> &Locks<Key> {
         &self.turns
     }
 

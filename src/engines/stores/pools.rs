@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use log_format::event::{Lack, Pool, PoolSite, Problem, ProblemCode, StoreKind};
+use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 use projections::plan::orders::Space;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use self::site::Site;
 use super::files::{self, failed};
 use super::program::is_installed;
-use super::{VolumeStore, Work, zfs};
+use super::{CallContext, VolumeStore, zfs};
 use crate::records::held;
 
 const MAX_POOLS: usize = 16;
@@ -61,12 +61,18 @@ impl Pools {
     }
 
     /// Every store, with what the host lacks for it.
-    pub fn stores() -> Vec<(StoreKind, Option<Lack>)> {
+    pub fn stores() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
         [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, lack(kind))).into()
     }
 
     /// Makes a pool, unless this very one exists.
-    pub fn make(&self, name: &str, kind: StoreKind, site: &PoolSite, work: &Work) -> Result<(), Problem> {
+    pub fn make(
+        &self,
+        name: &str,
+        kind: StoreKind,
+        site: &PoolSite,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         let record = Record { name: name.to_owned(), kind, site: site.clone(), is_made: false };
         let mut others = held(&self.records).clone();
@@ -169,7 +175,7 @@ impl Pools {
         Site { record, records: self.folder.join("pools").join(&record.name) }
     }
 
-    fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, Lack> {
+    fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, MissingPrerequisite> {
         let opened = || held(&self.opened).get(&record.name).cloned();
         if let Some(store) = opened() {
             return Ok(store);
@@ -180,7 +186,7 @@ impl Pools {
         }
         lack(record.kind).map_or(Ok(()), Err)?;
         let site = self.site(record);
-        let store = site.open().map_err(|problem| Lack {
+        let store = site.open().map_err(|problem| MissingPrerequisite {
             what: format!("pool {} does not open: {problem}", record.name),
             remedy: match (record.kind, &record.site) {
                 (StoreKind::Zfs, PoolSite::Existing(dataset)) => zfs::remedy(dataset),
@@ -220,7 +226,7 @@ impl Pools {
     }
 }
 
-fn lack(kind: StoreKind) -> Option<Lack> {
+fn lack(kind: StoreKind) -> Option<MissingPrerequisite> {
     let (what, remedy) = match kind {
         StoreKind::Btrfs if !is_installed("btrfs") => {
             ("the tools of btrfs are not installed", "apt-get install btrfs-progs")
@@ -231,5 +237,5 @@ fn lack(kind: StoreKind) -> Option<Lack> {
         StoreKind::Zfs => return zfs::lack(),
         StoreKind::Btrfs | StoreKind::Qcow2 => return None,
     };
-    Some(Lack { what: what.to_owned(), remedy: remedy.to_owned() })
+    Some(MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() })
 }

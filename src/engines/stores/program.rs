@@ -13,7 +13,7 @@ use rustix::event::PollFlags;
 use rustix::fs::{MemfdFlags, OFlags};
 use rustix::process::{Pid, PidfdFlags};
 
-use super::Work;
+use super::CallContext;
 use super::files::{failed, glance, patient};
 
 /// Maximum bytes that are read of a program's output or errors.
@@ -54,31 +54,31 @@ pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
 }
 
 /// Runs a program to its end, and returns its output.
-pub(crate) fn run(command: &mut Command, work: &Work) -> Result<String, Problem> {
+pub(crate) fn run(command: &mut Command, work: &CallContext) -> Result<String, Problem> {
     run_watched(command, work, || {})
 }
 
 /// The same, and calls `watch` many times a second meanwhile.
 pub(super) fn run_watched(
     command: &mut Command,
-    work: &Work,
+    work: &CallContext,
     watch: impl FnMut(),
 ) -> Result<String, Problem> {
     output(command, work, watch).map(|output| text_of(&output))
 }
 
 /// The same as [`run`], for output that need not be text.
-pub(super) fn run_raw(command: &mut Command, work: &Work) -> Result<Vec<u8>, Problem> {
+pub(super) fn run_raw(command: &mut Command, work: &CallContext) -> Result<Vec<u8>, Problem> {
     output(command, work, || {}).map(|output| bytes_of(&output))
 }
 
-fn output(command: &mut Command, work: &Work, watch: impl FnMut()) -> Result<File, Problem> {
+fn output(command: &mut Command, work: &CallContext, watch: impl FnMut()) -> Result<File, Problem> {
     let (output, theirs) = scratch().map_err(failed("make room for a program's output"))?;
     Running::start(command.stdout(theirs))?.finish(work, watch).map(|()| output)
 }
 
 /// Runs a program and passes its output on.
-pub(super) fn pour(command: &mut Command, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+pub(super) fn pour(command: &mut Command, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
     read_from(command, work, |pipe| {
         let mut piece = vec![0; PIECE_BYTES];
         loop {
@@ -101,7 +101,7 @@ pub(super) fn pour(command: &mut Command, out: &mut dyn Write, work: &Work) -> R
 /// Runs a program while `read` takes all of its output.
 pub(super) fn read_from<T>(
     command: &mut Command,
-    work: &Work,
+    work: &CallContext,
     read: impl FnOnce(&mut Pipe<'_>) -> io::Result<T>,
 ) -> Result<T, Problem> {
     let mut running = Running::start(command.stdout(Stdio::piped()))?;
@@ -115,7 +115,7 @@ pub(super) fn read_from<T>(
 pub(super) fn write_to(
     name: &str,
     command: &mut Command,
-    work: &Work,
+    work: &CallContext,
     write: impl FnOnce(&mut Pipe<'_>) -> io::Result<()>,
 ) -> Result<(), Problem> {
     let mut running = Running::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
@@ -131,11 +131,11 @@ pub(super) fn write_to(
 /// Our end of a pipe. It waits only as long as the work is not cancelled.
 pub(super) struct Pipe<'a> {
     end: File,
-    work: &'a Work,
+    work: &'a CallContext,
 }
 
 impl<'a> Pipe<'a> {
-    fn new(end: Option<OwnedFd>, work: &'a Work) -> Result<Self, Problem> {
+    fn new(end: Option<OwnedFd>, work: &'a CallContext) -> Result<Self, Problem> {
         let end = end.ok_or_else(|| Problem::new(ProblemCode::EngineFailed, "a program has no pipe"))?;
         // A small pipe works as well, only slower.
         let _ = rustix::pipe::fcntl_setpipe_size(&end, PIPE_BYTES);
@@ -179,7 +179,7 @@ impl Running {
         Ok(Self { child, name, errors })
     }
 
-    fn finish(&mut self, work: &Work, mut watch: impl FnMut()) -> Result<(), Problem> {
+    fn finish(&mut self, work: &CallContext, mut watch: impl FnMut()) -> Result<(), Problem> {
         let waiting = || failed(format!("wait for `{}`", self.name));
         let end = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
         let end = end.map_err(io::Error::from).map_err(waiting())?;

@@ -19,7 +19,8 @@ use super::inbox::Key;
 use super::program::{self, command};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    Cargo, CopyDisk, DISK, Guid, Inbox, Incoming, Room, SPARE_BYTES, Snapshot, VolumeSize, VolumeStore, Work,
+    CallContext, Capacity, CopyDisk, DISK, Guid, Inbox, Incoming, SPARE_BYTES, Snapshot, StreamHeader,
+    VolumeSize, VolumeStore,
 };
 
 /// In a snapshot: the folder with the volume's files.
@@ -44,7 +45,7 @@ impl Qcow2 {
         Ok(self.tree.existing_point((vps, snapshot.point))?.join(FILES))
     }
 
-    fn base(&self, cargo: &Cargo) -> Result<Option<PathBuf>, Problem> {
+    fn base(&self, cargo: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
         cargo.base.map(|base| self.files(cargo.vps, base)).transpose()
     }
 
@@ -61,7 +62,7 @@ impl Qcow2 {
     }
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
-    fn check_room(&self, disk: &Path, copies: u64, work: &Work) -> Result<(), Problem> {
+    fn check_room(&self, disk: &Path, copies: u64, work: &CallContext) -> Result<(), Problem> {
         // The file's size says little: a disk may be compressed, or have room set aside.
         let mut measure = command("qemu-img");
         measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
@@ -94,7 +95,7 @@ impl VolumeStore for Qcow2 {
         StoreKind::Qcow2
     }
 
-    fn room(&self) -> Result<Room, Problem> {
+    fn room(&self) -> Result<Capacity, Problem> {
         files::room(&self.tree.home)
     }
 
@@ -102,7 +103,12 @@ impl VolumeStore for Qcow2 {
         Ok(self.tree.volume(vps))
     }
 
-    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem> {
+    fn draft(
+        &self,
+        vps: VpsId,
+        from: Option<(VpsId, PointId)>,
+        work: &CallContext,
+    ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
         let point = from.map(|key| self.tree.existing_point(key)).transpose()?;
         files::make_folder(&draft)?;
@@ -130,7 +136,7 @@ impl VolumeStore for Qcow2 {
         vps: VpsId,
         point: PointId,
         running: Option<CopyDisk<'_>>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         let _turn = self.inbox().reserve(vps, point, work)?;
         if self.tree.point((vps, point)).exists() {
@@ -154,7 +160,7 @@ impl VolumeStore for Qcow2 {
         })
     }
 
-    fn size(&self, vps: VpsId, _: &Work) -> Result<VolumeSize, Problem> {
+    fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         let used = allocated(&volume)?;
         // The fourth word of an image is the size of its disk.
@@ -169,7 +175,7 @@ impl VolumeStore for Qcow2 {
         Ok(self.numbered(vps)?.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
-    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
+    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem> {
         if cargo.base.is_none() {
             return allocated(&self.files(cargo.vps, cargo.snapshot)?);
         }
@@ -178,17 +184,22 @@ impl VolumeStore for Qcow2 {
     }
 
     /// The snapshot starts as a copy of its base.
-    fn overhead(&self, cargo: &Cargo) -> Result<u64, Problem> {
+    fn overhead(&self, cargo: &StreamHeader) -> Result<u64, Problem> {
         self.base(cargo)?.map_or(Ok(0), |base| allocated(&base))
     }
 
-    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
         let (folder, base) = (self.files(cargo.vps, cargo.snapshot)?, self.base(cargo)?);
         let mut out = BufWriter::with_capacity(PIECE_BYTES, out);
         stream::write(&folder, base.as_deref(), &mut out, work).map_err(failed("read the snapshot"))
     }
 
-    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+    fn receive(
+        &self,
+        cargo: &StreamHeader,
+        input: &mut dyn Incoming,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let (key, base) = ((cargo.vps, cargo.snapshot.point), self.base(cargo)?);
         self.tree.quarantine(key, |folder| {
             let target = folder.join(FILES);
@@ -216,7 +227,7 @@ impl VolumeStore for Qcow2 {
 }
 
 /// Converts a disk; each side is a format and a path.
-fn convert(from: (&str, &Path), to: (&str, &Path), work: &Work) -> Result<(), Problem> {
+fn convert(from: (&str, &Path), to: (&str, &Path), work: &CallContext) -> Result<(), Problem> {
     let total = files::allocated(from.1);
     let mut convert = command("qemu-img");
     convert.args(["convert", "-f", from.0, "-O", to.0]).arg(from.1).arg(to.1);
@@ -225,7 +236,7 @@ fn convert(from: (&str, &Path), to: (&str, &Path), work: &Work) -> Result<(), Pr
 }
 
 /// Copies the plain files beside the disk.
-fn copy_small_files(from: &Path, to: &Path, work: &Work) -> Result<(), Problem> {
+fn copy_small_files(from: &Path, to: &Path, work: &CallContext) -> Result<(), Problem> {
     for name in files::names(from)?.iter().filter(|name| ![DISK, RAW].contains(&name.as_str())) {
         let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
             true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, work),

@@ -109,7 +109,7 @@ impl Tree {
     }
 
     pub(super) fn remove_point(&self, key: Key) -> Result<(), Problem> {
-        let _turn = self.inbox.turns().seize(key, &super::Work::default())?;
+        let _turn = self.inbox.turns().seize(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
         let (point, gone) = (self.point(key), self.point(key).with_extension(GONE));
         if point.exists() {

@@ -6,48 +6,48 @@ use std::time::Duration;
 
 use log_format::event::Problem;
 
-use super::Work;
+use super::CallContext;
 
 /// How soon a waiting call notices that it was cancelled.
 const GLANCE: Duration = Duration::from_millis(50);
 
 /// Gives each key to one call at a time. It has one entry for each call that has a turn.
-pub(super) struct Turns<K> {
-    taken: Mutex<BTreeMap<K, Work>>,
+pub(super) struct Locks<K> {
+    taken: Mutex<BTreeMap<K, CallContext>>,
     released: Condvar,
 }
 
 /// Ends when it is dropped.
 pub(crate) struct Turn<'a, K: Ord> {
-    turns: &'a Turns<K>,
+    turns: &'a Locks<K>,
     key: K,
 }
 
-impl<K: Ord + Copy> Turns<K> {
+impl<K: Ord + Copy> Locks<K> {
     pub(super) const fn new() -> Self {
         Self { taken: Mutex::new(BTreeMap::new()), released: Condvar::new() }
     }
 
     /// Waits for the call that has the turn.
-    pub(super) fn wait(&self, key: K, work: &Work) -> Result<Turn<'_, K>, Problem> {
+    pub(super) fn wait(&self, key: K, work: &CallContext) -> Result<Turn<'_, K>, Problem> {
         self.take(key, work, |_| {})
     }
 
     /// Cancels the call that has the turn, and waits for it.
-    pub(super) fn seize(&self, key: K, work: &Work) -> Result<Turn<'_, K>, Problem> {
-        self.take(key, work, Work::cancel)
+    pub(super) fn seize(&self, key: K, work: &CallContext) -> Result<Turn<'_, K>, Problem> {
+        self.take(key, work, CallContext::cancel)
     }
 
     /// The turn, if no call has it.
     pub(super) fn if_free(&self, key: K) -> Option<Turn<'_, K>> {
         let mut taken = self.lock();
         (!taken.contains_key(&key)).then(|| {
-            taken.insert(key, Work::default());
+            taken.insert(key, CallContext::default());
             Turn { turns: self, key }
         })
     }
 
-    fn take(&self, key: K, work: &Work, ask: impl Fn(&Work)) -> Result<Turn<'_, K>, Problem> {
+    fn take(&self, key: K, work: &CallContext, ask: impl Fn(&CallContext)) -> Result<Turn<'_, K>, Problem> {
         let mut taken = self.lock();
         while let Some(holder) = taken.get(&key) {
             work.check()?;
@@ -59,8 +59,8 @@ impl<K: Ord + Copy> Turns<K> {
     }
 }
 
-impl<K> Turns<K> {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<K, Work>> {
+impl<K> Locks<K> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<K, CallContext>> {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -11,12 +11,12 @@ pub(crate) const CANCELLED: &str = "the order was cancelled";
 
 /// Carries progress out of a blocking call, and the wish to cancel into it. Clones share both.
 #[derive(Clone, Default)]
-pub struct Work {
+pub struct CallContext {
     is_cancelled: Arc<AtomicBool>,
     report: Option<Arc<dyn Fn(Progress) + Send + Sync>>,
 }
 
-impl Work {
+impl CallContext {
     /// With a receiver of progress, which must not block.
     pub fn new(report: impl Fn(Progress) + Send + Sync + 'static) -> Self {
         Self { is_cancelled: Arc::default(), report: Some(Arc::new(report)) }

@@ -26,8 +26,11 @@ use self::family::{Family, Mark, PROPERTIES, ROLE, Role, gone};
 pub(super) use self::pool::{lack, make, remedy, tune_zpool};
 use super::program::{self, command};
 use super::tree::{bad_stream, has_volume, no_snapshot, no_volume};
-use super::turns::Turns;
-use super::{Cargo, CopyDisk, Inbox, Incoming, Pause, Room, Snapshot, VolumeSize, VolumeStore, Work, files};
+use super::turns::Locks;
+use super::{
+    CallContext, Capacity, CopyDisk, Inbox, Incoming, Pause, Snapshot, StreamHeader, VolumeSize, VolumeStore,
+    files,
+};
 use crate::records::held;
 
 /// Maximum chores in a row; the rest waits for the next call.
@@ -49,9 +52,9 @@ pub(super) struct Zfs {
     mounts: PathBuf,
     inbox: Inbox,
     /// Held while datasets of a virtual server are looked up and changed.
-    changing: Turns<VpsId>,
+    changing: Locks<VpsId>,
     /// Held while a stream arrives, and by everything that would move or destroy its line.
-    receiving: Turns<VpsId>,
+    receiving: Locks<VpsId>,
     /// One entry for each stream that leaves. Destroying or moving its snapshots would fail on
     /// OpenZFS, and wait for its end on zfs-fuse.
     sending: Mutex<Vec<VpsId>>,
@@ -103,8 +106,8 @@ impl Zfs {
             root: root.to_owned(),
             mounts,
             inbox,
-            changing: Turns::new(),
-            receiving: Turns::new(),
+            changing: Locks::new(),
+            receiving: Locks::new(),
             sending: Mutex::default(),
             warned: Mutex::default(),
         })
@@ -134,7 +137,7 @@ impl Zfs {
 
     /// Calls `change` with the datasets of a virtual server, which no other call changes meanwhile.
     fn with<T>(&self, vps: VpsId, change: impl FnOnce(&Family) -> Result<T, Problem>) -> Result<T, Problem> {
-        let _turn = self.changing.wait(vps, &Work::default())?;
+        let _turn = self.changing.wait(vps, &CallContext::default())?;
         change(&self.family(vps)?)
     }
 
@@ -179,7 +182,7 @@ impl Zfs {
     }
 
     /// The arguments of `zfs send` that name the snapshots.
-    fn names_of(&self, cargo: &Cargo) -> Result<Vec<String>, Problem> {
+    fn names_of(&self, cargo: &StreamHeader) -> Result<Vec<String>, Problem> {
         self.with(cargo.vps, |family| {
             let name =
                 |point| family.mark(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point));
@@ -192,7 +195,12 @@ impl Zfs {
 
     /// A line that a stream can go into: a new one, or a carrier that ends with the base, unless
     /// ZFS has refused that.
-    fn line_for(&self, cargo: &Cargo, family: &Family, refused: Option<&str>) -> Result<String, Problem> {
+    fn line_for(
+        &self,
+        cargo: &StreamHeader,
+        family: &Family,
+        refused: Option<&str>,
+    ) -> Result<String, Problem> {
         let Some(base) = cargo.base else { return self.new_line(cargo.vps, family) };
         let mark = family.mark(base.point).ok_or_else(|| no_snapshot(base.point))?;
         if family.may_continue(mark) && refused != Some(&mark.line) {
@@ -210,7 +218,12 @@ impl Zfs {
     }
 
     /// Feeds `zfs receive`, and returns the line.
-    fn feed(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<String, Problem> {
+    fn feed(
+        &self,
+        cargo: &StreamHeader,
+        input: &mut dyn Incoming,
+        work: &CallContext,
+    ) -> Result<String, Problem> {
         let (mut start, mut tries, mut refused) = (Vec::new(), 0, None);
         loop {
             self.collect_in_turn(cargo.vps);
@@ -252,7 +265,12 @@ impl Zfs {
         }
     }
 
-    fn receive_in_turn(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+    fn receive_in_turn(
+        &self,
+        cargo: &StreamHeader,
+        input: &mut dyn Incoming,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let line = self.feed(cargo, input, work)?;
         let part = part_name(&line, cargo);
         input.approve()?;
@@ -262,9 +280,10 @@ impl Zfs {
     }
 
     /// Copies a snapshot of another virtual server into a new line.
-    fn copy(&self, vps: VpsId, (of, point): (VpsId, PointId), work: &Work) -> Result<String, Problem> {
+    fn copy(&self, vps: VpsId, (of, point): (VpsId, PointId), work: &CallContext) -> Result<String, Problem> {
         let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
-        let cargo = Cargo { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        let cargo =
+            StreamHeader { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
         let total = self.estimate(&cargo, work)?;
         let line = self.with(vps, |family| self.new_line(vps, family))?;
         program::write_to(
@@ -284,7 +303,12 @@ impl Zfs {
         Ok(line)
     }
 
-    fn draft_in_turn(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<(), Problem> {
+    fn draft_in_turn(
+        &self,
+        vps: VpsId,
+        from: Option<(VpsId, PointId)>,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let (role, mountpoint) =
             (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(vps).display()));
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
@@ -315,9 +339,9 @@ impl VolumeStore for Zfs {
         StoreKind::Zfs
     }
 
-    fn room(&self) -> Result<Room, Problem> {
+    fn room(&self) -> Result<Capacity, Problem> {
         let [used, free_bytes] = figures(&self.root, ["used", "available"])?;
-        Ok(Room { total_bytes: used + free_bytes, free_bytes })
+        Ok(Capacity { total_bytes: used + free_bytes, free_bytes })
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
@@ -327,7 +351,12 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, work: &Work) -> Result<PathBuf, Problem> {
+    fn draft(
+        &self,
+        vps: VpsId,
+        from: Option<(VpsId, PointId)>,
+        work: &CallContext,
+    ) -> Result<PathBuf, Problem> {
         self.with(vps, |family| match family.line(Role::Volume) {
             Some(_) => Err(has_volume(vps)),
             None => self.retire(vps, family),
@@ -358,7 +387,7 @@ impl VolumeStore for Zfs {
         vps: VpsId,
         point: PointId,
         _: Option<CopyDisk<'_>>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         self.snapshot_paused(vps, point, &|instant| instant(), work)
     }
@@ -368,7 +397,7 @@ impl VolumeStore for Zfs {
         vps: VpsId,
         point: PointId,
         pause: Pause<'_>,
-        work: &Work,
+        work: &CallContext,
     ) -> Result<(), Problem> {
         let _turn = self.inbox().reserve(vps, point, work)?;
         self.with(vps, |family| {
@@ -380,7 +409,7 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn size(&self, vps: VpsId, _: &Work) -> Result<VolumeSize, Problem> {
+    fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let family = self.family(vps)?;
         let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
         let [referenced, free] = figures(&line.name, ["referenced", "available"])?;
@@ -421,7 +450,7 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn estimate(&self, cargo: &Cargo, work: &Work) -> Result<u64, Problem> {
+    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem> {
         let names = self.names_of(cargo)?;
         let arguments: Vec<_> =
             ["send", "-nvP"].into_iter().chain(names.iter().map(String::as_str)).collect();
@@ -436,7 +465,7 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn send(&self, cargo: &Cargo, out: &mut dyn Write, work: &Work) -> Result<(), Problem> {
+    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
         self.sending().push(cargo.vps);
         let result = self
             .names_of(cargo)
@@ -450,7 +479,12 @@ impl VolumeStore for Zfs {
         result
     }
 
-    fn receive(&self, cargo: &Cargo, input: &mut dyn Incoming, work: &Work) -> Result<(), Problem> {
+    fn receive(
+        &self,
+        cargo: &StreamHeader,
+        input: &mut dyn Incoming,
+        work: &CallContext,
+    ) -> Result<(), Problem> {
         let _turn = self.receiving.wait(cargo.vps, work)?;
         let result = self.receive_in_turn(cargo, input, work);
         self.collect_in_turn(cargo.vps);
@@ -490,13 +524,13 @@ impl VolumeStore for Zfs {
 }
 
 /// The name of a snapshot until it is committed.
-fn part_name(line: &str, cargo: &Cargo) -> String {
+fn part_name(line: &str, cargo: &StreamHeader) -> String {
     format!("{line}@part-{}", cargo.snapshot.point)
 }
 
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
-fn check_start(start: &[u8], cargo: &Cargo) -> Result<(), Problem> {
+fn check_start(start: &[u8], cargo: &StreamHeader) -> Result<(), Problem> {
     let words: Vec<u64> = start.as_chunks().0.iter().take(7).map(|word| u64::from_le_bytes(*word)).collect();
     let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
     let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
@@ -518,7 +552,7 @@ struct Counted<'a> {
     pipe: &'a mut dyn Write,
     done: u64,
     total: u64,
-    work: &'a Work,
+    work: &'a CallContext,
     is_broken: bool,
 }
 

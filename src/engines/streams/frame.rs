@@ -8,7 +8,7 @@ use std::io;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::PointId;
-use projections::plan::orders::Shipment;
+use projections::plan::orders::TransferRequest;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -46,7 +46,7 @@ pub(super) struct Plan {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     /// Opens a transfer.
-    Ship(Shipment),
+    Ship(TransferRequest),
     /// Opens a measurement: noise follows.
     Measure,
     /// The target's store, and its snapshots of the virtual server.

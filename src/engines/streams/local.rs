@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::Shipment;
+use projections::plan::orders::TransferRequest;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::sync::Notify;
@@ -41,7 +41,11 @@ fn plain(error: &io::Error) -> String {
 }
 
 /// A connection to this host's service, which has agreed to its part.
-pub(super) async fn open(client: &Client, side: Side, shipment: &Shipment) -> Result<UnixStream, Problem> {
+pub(super) async fn open(
+    client: &Client,
+    side: Side,
+    shipment: &TransferRequest,
+) -> Result<UnixStream, Problem> {
     let opening = async {
         let mut stream = client.connect().await?;
         rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;

@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use log_format::event::Problem;
-use projections::plan::orders::Shipment;
+use projections::plan::orders::TransferRequest;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 
@@ -24,7 +24,7 @@ const PIECE_BYTES: usize = 256 << 10;
 pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    admit: impl FnOnce(&Shipment) -> F,
+    admit: impl FnOnce(&TransferRequest) -> F,
 ) -> Result<(), Problem> {
     let (mut input, mut output) = tokio::io::split(stream);
     let watchdog = Watchdog::default();

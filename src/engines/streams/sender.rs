@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use log_format::event::{Problem, Transfer};
-use projections::plan::orders::{Progress, Shipment};
+use projections::plan::orders::{Progress, TransferRequest};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::sync::Notify;
@@ -28,7 +28,7 @@ const BURST_BYTES: usize = 16 << 10;
 const CREDIT: Duration = Duration::from_millis(50);
 
 struct Sender<'a> {
-    shipment: &'a Shipment,
+    shipment: &'a TransferRequest,
     /// The service is shown none of the target's bases.
     is_full: bool,
     meter: Meter,
@@ -49,7 +49,7 @@ struct Failure {
 pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = Result<S, Problem>>>(
     client: &Client,
     mut connect: impl FnMut() -> F,
-    shipment: &Shipment,
+    shipment: &TransferRequest,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
     let first = match attempt(client, connect().await?, shipment, false, &mut report).await {
@@ -67,7 +67,7 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
 pub async fn send(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
-    shipment: &Shipment,
+    shipment: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
     attempt(client, stream, shipment, false, report).await.map_err(|failure| failure.problem)
@@ -76,7 +76,7 @@ pub async fn send(
 async fn attempt(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
-    shipment: &Shipment,
+    shipment: &TransferRequest,
     is_full: bool,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Failure> {

@@ -8,13 +8,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use log_format::event::Problem;
-use projections::plan::orders::{Answer, Fence, Shipment};
+use projections::plan::orders::{EngineResponse, Fence, TransferRequest};
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};
 use super::local::SOCKET_BYTES;
 use super::{Side, source, target};
-use crate::stores::{Pools, VolumeStore, Work, failed};
+use crate::stores::{CallContext, Pools, VolumeStore, failed};
 use crate::wire::Reply;
 
 /// How often a side that works without sending says so.
@@ -25,9 +25,9 @@ const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 /// One side of one transfer.
 pub(super) struct Part<'a> {
     pub(super) line: &'a Line,
-    pub(super) shipment: &'a Shipment,
+    pub(super) shipment: &'a TransferRequest,
     pub(super) store: &'a dyn VolumeStore,
-    pub(super) work: &'a Work,
+    pub(super) work: &'a CallContext,
     check_epoch: &'a dyn Fn(Fence) -> Result<(), Problem>,
 }
 
@@ -46,17 +46,17 @@ pub(super) struct Line {
 /// Serves a connection whose request was read. `check_epoch` refuses an earlier epoch.
 pub(crate) fn serve(
     socket: UnixStream,
-    (side, shipment): (Side, &Shipment),
+    (side, shipment): (Side, &TransferRequest),
     pools: &Pools,
     check_epoch: &dyn Fn(Fence) -> Result<(), Problem>,
 ) {
     let pool = if side == Side::Source { &shipment.from_pool } else { &shipment.to_pool };
     let store = pools.get(pool).and_then(|store| check_epoch(shipment.fence).map(|()| store));
-    let verdict = store.as_ref().map(|_| Answer::Done).map_err(Problem::clone);
+    let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (answer(&socket, verdict), store) else { return };
     let line = Arc::new(Line { socket, last_sent: Mutex::new(Instant::now()) });
     let reporter = Arc::clone(&line);
-    let work = Work::new(move |_| reporter.say_busy());
+    let work = CallContext::new(move |_| reporter.say_busy());
     std::thread::scope(|scope| {
         scope.spawn(|| line.watch(&work));
         // A panic must end the watch as well.
@@ -78,7 +78,7 @@ impl Drop for Closing<'_> {
     }
 }
 
-fn answer(mut socket: &UnixStream, verdict: Result<Answer, Problem>) -> io::Result<()> {
+fn answer(mut socket: &UnixStream, verdict: Result<EngineResponse, Problem>) -> io::Result<()> {
     socket.set_nonblocking(false)?;
     socket.set_read_timeout(None)?;
     socket.set_write_timeout(None)?;
@@ -128,7 +128,7 @@ impl Line {
     }
 
     /// Cancels the work when the connection closes, and ends reading when the work is cancelled.
-    fn watch(&self, work: &Work) {
+    fn watch(&self, work: &CallContext) {
         while work.check().is_ok() {
             if rustix::event::poll(&mut [PollFd::new(&self.socket, PollFlags::RDHUP)], Some(&GLANCE)) == Ok(1)
             {

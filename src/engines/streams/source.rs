@@ -7,7 +7,7 @@ use log_format::event::{Problem, ProblemCode};
 use super::frame::{self, Hash, MAX_BODY, Message, Plan};
 use super::service::Part;
 use super::{base, retreat};
-use crate::stores::{Cargo, no_snapshot};
+use crate::stores::{StreamHeader, no_snapshot};
 
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     let (cargo, plan) = plan(part)?;
@@ -23,7 +23,7 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     Ok(())
 }
 
-fn plan(part: &Part<'_>) -> io::Result<(Cargo, Plan)> {
+fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
     let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
     let snapshot =
         part.store.snapshots(vps).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
@@ -51,7 +51,7 @@ fn plan(part: &Part<'_>) -> io::Result<(Cargo, Plan)> {
             base::choose(&candidates, &inventory, part.shipment.expected_base)
         }
     };
-    let mut cargo = Cargo { vps, snapshot, base };
+    let mut cargo = StreamHeader { vps, snapshot, base };
     let estimate = match base == Some(snapshot) {
         true => Ok(0),
         false => part.store.estimate(&cargo, part.work),
@@ -70,7 +70,7 @@ fn plan(part: &Part<'_>) -> io::Result<(Cargo, Plan)> {
 
 /// Makes the stream, and sends what follows the prefix. Returns false, with nothing sent, if the
 /// stream does not begin with that prefix.
-fn pour(part: &Part<'_>, cargo: &Cargo, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
+fn pour(part: &Part<'_>, cargo: &StreamHeader, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
     let mut out = Outflow { part, hasher: blake3::Hasher::new(), prefix, differs: false };
     let result = part.store.send(cargo, &mut out, part.work);
     if out.differs || (result.is_ok() && out.prefix.is_some()) {

@@ -12,7 +12,7 @@ use projections::decide::bytes_in_words;
 use super::frame::{self, Message, Plan};
 use super::retreat::{self, GIVEN_UP};
 use super::service::Part;
-use crate::stores::{Cargo, Incoming, Snapshot, bad_stream, failed};
+use crate::stores::{Incoming, Snapshot, StreamHeader, bad_stream, failed};
 
 /// An acknowledgement is sent after so many bytes, or after so much time.
 const ACK_BYTES: u64 = 1 << 20;
@@ -35,7 +35,7 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
         .say(&Message::Inventory(part.store.kind(), own.iter().map(|own| (own.point, own.guid)).collect()))?;
     let Message::Plan(plan) = part.line.listen()? else { return Err(frame::out_of_turn()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
-    let cargo = Cargo { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
+    let cargo = StreamHeader { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
     let spool = part.store.inbox().spool(vps, point);
     let mut result = Ok(());
     if !own.contains(&cargo.snapshot) {
@@ -59,7 +59,7 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     }
 }
 
-fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<()> {
+fn take(part: &Part<'_>, cargo: &StreamHeader, plan: &Plan, path: &Path) -> io::Result<()> {
     let spare = spare_bytes(part, cargo, plan.estimate).map_err(io::Error::other)?;
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
@@ -95,7 +95,7 @@ fn take(part: &Part<'_>, cargo: &Cargo, plan: &Plan, path: &Path) -> io::Result<
 
 /// A source of an earlier version does not turn to a full stream by itself. But it tries again
 /// after a corrupt stream, and is then offered no base.
-fn refusal(part: &Part<'_>, cargo: &Cargo, problem: Problem) -> io::Error {
+fn refusal(part: &Part<'_>, cargo: &StreamHeader, problem: Problem) -> io::Error {
     if cargo.base.is_none() || part.work.check().is_err() || !retreat::is_of_store(&problem) {
         return io::Error::other(problem);
     }
@@ -111,7 +111,7 @@ fn note_cut(part: &Part<'_>, error: &io::Error) {
 }
 
 /// The free bytes that the snapshot leaves.
-fn spare_bytes(part: &Part<'_>, cargo: &Cargo, estimate: u64) -> Result<u64, Problem> {
+fn spare_bytes(part: &Part<'_>, cargo: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
     let estimate = estimate.saturating_add(part.store.overhead(cargo)?);
     let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {

@@ -9,7 +9,7 @@ use log_format::event::{BridgeState, VpsNetwork};
 use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The time between two looks at few networks.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
@@ -18,13 +18,16 @@ const FOR_EACH_NETWORK: Duration = Duration::from_millis(30);
 
 pub(crate) struct BridgeTask(pub(crate) Arc<EngineHost>);
 
-impl Task for BridgeTask {
+impl BackgroundTask for BridgeTask {
     const NAME: &'static str = "vps_bridges";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let networks = u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
         let next = Next::After(LOOK_EVERY + FOR_EACH_NETWORK * networks);
-        self.0.observe_bridges().await.map_or_else(|problem| Ran::badly(next, problem), |()| Ran::well(next))
+        self.0
+            .observe_bridges()
+            .await
+            .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
     }
 }
 
@@ -50,7 +53,7 @@ impl EngineHost {
             });
         }
         for some in seen.chunks(Compute::MAX_BRIDGES_REPORTED) {
-            self.tell(Report::Bridges(some.to_vec())).await?;
+            self.report(Report::Bridges(some.to_vec())).await?;
         }
         Ok(())
     }

@@ -9,13 +9,13 @@ use api::ports::ROOT_PASSWORD;
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
 use projections::decide::Report;
-use projections::plan::duties::{Action, Duty, Name, duties, may_start};
-use projections::plan::orders::{Answer, Order, Password};
+use projections::plan::duties::{Action, ActionKey, PlannedAction, may_start, planned_actions};
+use projections::plan::orders::{EngineRequest, EngineResponse, Password};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the engines are asked what runs, while the log says nothing new.
 const OBSERVE_EVERY: Duration = Duration::from_secs(2);
@@ -35,44 +35,46 @@ const ALONE_AFTER: Duration = Duration::from_secs(30);
 /// Attempts to report a server's condition. A server must be able to start without a majority.
 const CONDITION_TRIES: u32 = 5;
 
-pub(crate) struct DutyTask {
+pub(crate) struct Reconciler {
     engines: Arc<EngineHost>,
     /// Each with its turn. It ends with the rest that it needs.
-    at_work: BTreeMap<Name, (u64, JoinHandle<Duration>)>,
+    at_work: BTreeMap<ActionKey, (u64, JoinHandle<Duration>)>,
     /// The turn of a duty's last attempt, and the end of its rest.
-    resting: BTreeMap<Name, (u64, Duration)>,
+    resting: BTreeMap<ActionKey, (u64, Duration)>,
     /// The state's revision and the monotonic time of the last plan.
     planned: (u64, Duration),
 }
 
-impl Task for DutyTask {
+impl BackgroundTask for Reconciler {
     const NAME: &'static str = "vps_duties";
     const PAUSE: Duration = Duration::from_millis(5);
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let (host, this) = (Arc::clone(&self.engines.host), self.engines.this());
         let (revision, has_engines) = {
             let views = host.views();
             (views.compute.revision(), views.compute.host(this).is_some())
         };
         if !has_engines {
-            return Ran::well(Next::After(OBSERVE_EVERY / 4));
+            return TaskOutcome::ok(Next::After(OBSERVE_EVERY / 4));
         }
         let now = host.clocks.now().monotonic;
         // Before the look at the engines, which must be newer than the end of every duty.
         let has_reaped = self.reap(now);
         if has_reaped || revision != self.planned.0 || self.planned.1 + OBSERVE_EVERY <= now {
             self.planned = (revision, now);
-            let running = if let Ok(Answer::Running(running)) = self.engines.look(Order::Observe).await {
+            let running = if let Ok(EngineResponse::Running(running)) =
+                self.engines.query(EngineRequest::Observe).await
+            {
                 Some(running)
             } else {
                 None
             };
-            let wanted = duties(&host.views().compute, this, running.as_deref());
+            let wanted = planned_actions(&host.views().compute, this, running.as_deref());
             self.follow(wanted);
         }
         // A duty ends a moment after its report is in the log.
-        Ran::well(Next::OnLogOrAfter(if self.at_work.is_empty() {
+        TaskOutcome::ok(Next::OnLogOrAfter(if self.at_work.is_empty() {
             OBSERVE_EVERY
         } else {
             OBSERVE_EVERY / 40
@@ -80,7 +82,7 @@ impl Task for DutyTask {
     }
 }
 
-impl DutyTask {
+impl Reconciler {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
         Self { engines, at_work: BTreeMap::new(), resting: BTreeMap::new(), planned: (0, Duration::ZERO) }
     }
@@ -97,23 +99,25 @@ impl DutyTask {
         has_reaped
     }
 
-    fn follow(&mut self, wanted: Vec<Duty>) {
-        let is_dropped =
-            |name: &Name| !matches!(name, Name::Power(_)) && !wanted.iter().any(|duty| duty.name == *name);
+    fn follow(&mut self, wanted: Vec<PlannedAction>) {
+        let is_dropped = |name: &ActionKey| {
+            !matches!(name, ActionKey::Power(_)) && !wanted.iter().any(|duty| duty.name == *name)
+        };
         for (_, (_, work)) in self.at_work.extract_if(.., |name, _| is_dropped(name)) {
             work.abort();
         }
         let is_at_step =
-            |job| wanted.iter().any(|duty| matches!(duty.name, Name::Step(own, ..) if own == job));
+            |job| wanted.iter().any(|duty| matches!(duty.name, ActionKey::Step(own, ..) if own == job));
         self.engines.progress().retain(|job, _| is_at_step(*job));
         for duty in wanted {
-            let is_alike = |name: &&Name| std::mem::discriminant(*name) == std::mem::discriminant(&duty.name);
-            let is_resting = self.resting.get(&duty.name).is_some_and(|(turn, _)| *turn == duty.turn);
+            let is_alike =
+                |name: &&ActionKey| std::mem::discriminant(*name) == std::mem::discriminant(&duty.name);
+            let is_resting = self.resting.get(&duty.name).is_some_and(|(turn, _)| *turn == duty.generation);
             // Waiting for a lease and telling cost nothing, and a takeover must not queue behind them.
-            let is_telling = matches!(duty.action, Action::Tell(_));
+            let is_telling = matches!(duty.action, Action::Report(_));
             let has_room = is_telling || self.at_work.keys().filter(is_alike).count() < MAX_AT_WORK;
             if has_room && !is_resting && !self.at_work.contains_key(&duty.name) {
-                let (name, turn) = (duty.name.clone(), duty.turn);
+                let (name, turn) = (duty.name.clone(), duty.generation);
                 self.at_work.insert(name, (turn, tokio::spawn(carry_out(Arc::clone(&self.engines), duty))));
             }
         }
@@ -121,22 +125,23 @@ impl DutyTask {
 }
 
 /// Does a duty and reports on it; returns the rest that it needs before it is done again.
-async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> Duration {
+async fn carry_out(engines: Arc<EngineHost>, duty: PlannedAction) -> Duration {
     sleep(duty.after).await;
     let report = match &duty.action {
-        Action::Tell(report) => Some(report.clone()),
-        Action::Ship(shipment) => duty.report_step(engines.ship(shipment).await.map(Output::Sent)),
-        Action::Order(order, secret) => {
-            duty.report(give(&engines, &duty, order.clone(), secret.clone()).await)
+        Action::Report(report) => Some(report.clone()),
+        Action::Transfer(shipment) => duty.report_step(engines.ship(shipment).await.map(Output::Sent)),
+        Action::Request(order, secret) => {
+            duty.report(execute(&engines, &duty, order.clone(), secret.clone()).await)
         }
         Action::Both(first, second) => {
             drop(engines.client.order(first.clone()).await);
             duty.report(engines.client.order(second.clone()).await)
         }
         Action::Probed(probe, snapshot) => {
-            let answers_sip = engines.look(probe.clone()).await == Ok(Answer::Tried { answers_sip: true });
-            let taken = give(&engines, &duty, snapshot.clone(), None).await;
-            duty.report(taken.map(|_| Answer::Tried { answers_sip }))
+            let answers_sip =
+                engines.query(probe.clone()).await == Ok(EngineResponse::Tried { answers_sip: true });
+            let taken = execute(&engines, &duty, snapshot.clone(), None).await;
+            duty.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
         }
         Action::StartLeased(order) => {
             let is_alone = || !engines.has_leases() && ALONE_AFTER <= engines.host.clocks.now().monotonic;
@@ -145,31 +150,31 @@ async fn carry_out(engines: Arc<EngineHost>, duty: Duty) -> Duration {
                 Err(problem) if problem.code == ProblemCode::EnginesUnreachable => duty.report(Err(problem)),
                 Err(_) if !is_alone() => return SHORT_REST,
                 _ if !may_start(&engines.host.views().compute, order) => return SHORT_REST,
-                _ => duty.report(give(&engines, &duty, order.clone(), None).await),
+                _ => duty.report(execute(&engines, &duty, order.clone(), None).await),
             }
         }
     };
-    let is_power = matches!(duty.name, Name::Power(_));
+    let is_power = matches!(duty.name, ActionKey::Power(_));
     let Some(report) = report else { return if is_power { SHORT_REST } else { REST } };
     // The leader ignores a report that comes late, so a step's result is repeated until it is heard.
     for _ in 0..if is_power { CONDITION_TRIES } else { u32::MAX } {
-        match engines.tell(report.clone()).await {
+        match engines.report(report.clone()).await {
             Ok(()) => break,
             Err(_) => sleep(OBSERVE_EVERY / 2).await,
         }
     }
     let is_waiting = matches!(report, Report::Condition { condition: Condition::Failed(problem), .. }
         if problem.code == ProblemCode::Missing);
-    if is_power && !is_waiting && !matches!(duty.action, Action::Tell(_)) { REST } else { SHORT_REST }
+    if is_power && !is_waiting && !matches!(duty.action, Action::Report(_)) { REST } else { SHORT_REST }
 }
 
-async fn give(
+async fn execute(
     engines: &EngineHost,
-    duty: &Duty,
-    mut order: Order,
+    duty: &PlannedAction,
+    mut order: EngineRequest,
     secret: Option<Sealed>,
-) -> Result<Answer, Problem> {
-    if let (Order::MakeVolume { password, .. }, Some(sealed)) = (&mut order, secret) {
+) -> Result<EngineResponse, Problem> {
+    if let (EngineRequest::MakeVolume { password, .. }, Some(sealed)) = (&mut order, secret) {
         let opened = engines.secrets.open(sealed, ROOT_PASSWORD.to_owned()).await;
         let opened = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         *password = Some(Password(String::from_utf8_lossy(&opened).into_owned()));
@@ -178,23 +183,27 @@ async fn give(
         // A point that is gone is struck first, which also ends a job that needs it.
         engines.compare_points(vps).await;
     }
-    if let (Order::Start(fence, _), true) = (&order, duty.is_restart && engines.host.leader().is_some()) {
-        let (vps, turn) = (fence.vps, duty.turn);
-        drop(engines.tell(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
+    if let (EngineRequest::Start(fence, _), true) =
+        (&order, duty.is_restart && engines.host.leader().is_some())
+    {
+        let (vps, turn) = (fence.vps, duty.generation);
+        drop(engines.report(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
     }
     let report = |progress| {
-        if let Name::Step(job, ..) = duty.name {
+        if let ActionKey::Step(job, ..) = duty.name {
             engines.progress().insert(job, progress);
         }
     };
-    let is_check = matches!(order, Order::Check(_));
+    let is_check = matches!(order, EngineRequest::Check(_));
     let answer = engines.client.order_with_progress(order, report).await;
     match &answer {
         // The log has a pool before its job ends.
-        Ok(Answer::Survey(_)) => drop(engines.survey().await),
+        Ok(EngineResponse::Survey(_)) => drop(engines.survey().await),
         Ok(_) => {}
         // A service that was not restarted after an upgrade must not keep a takeover from working.
-        Err(problem) if is_check && problem.detail.starts_with(UNKNOWN_ORDER) => return Ok(Answer::Done),
+        Err(problem) if is_check && problem.detail.starts_with(UNKNOWN_ORDER) => {
+            return Ok(EngineResponse::Done);
+        }
         Err(problem) if is_known(engines, duty, problem) => {}
         Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
     }
@@ -203,8 +212,8 @@ async fn give(
 
 /// Whether the log has this problem of a server already: one that waits for its bridge is tried
 /// every few seconds.
-fn is_known(engines: &EngineHost, duty: &Duty, problem: &Problem) -> bool {
-    let Name::Power(vps) = duty.name else { return false };
+fn is_known(engines: &EngineHost, duty: &PlannedAction, problem: &Problem) -> bool {
+    let ActionKey::Power(vps) = duty.name else { return false };
     let views = engines.host.views();
     views
         .compute

@@ -10,11 +10,11 @@ use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engines::{Client, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{HostRole, Problem, ProblemCode, Rate, Survey, Transfer};
+use log_format::event::{HostCapabilities, HostRole, Problem, ProblemCode, Rate, Transfer};
 use log_format::ids::{HostId, JobId, VpsId};
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING, Rejection, Report, Wish};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
 use projections::plan::duties;
-use projections::plan::orders::{Answer, Order, Progress, Shipment, Space, Usage};
+use projections::plan::orders::{EngineRequest, EngineResponse, Progress, Space, TransferRequest, Usage};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -83,14 +83,14 @@ impl EngineHost {
     }
 
     /// Gives an order that only looks.
-    pub(super) async fn look(&self, order: Order) -> Result<Answer, Problem> {
+    pub(super) async fn query(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         let late =
             || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
         timeout(LOOK_WITHIN, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
     }
 
-    pub(super) async fn tell(&self, report: Report) -> Result<(), String> {
-        let body = CommandBody::compute(Wish::Report(report));
+    pub(super) async fn report(&self, report: Report) -> Result<(), String> {
+        let body = CommandBody::compute(ComputeCommand::Report(report));
         match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
             Ok(_) => Ok(()),
             Err(SubmitError::Rejected(refusal)) => Err(refusal.detail),
@@ -103,11 +103,13 @@ impl EngineHost {
     /// Brings the log up to date with what the service can do. Returns whether that answers.
     pub(super) async fn survey(&self) -> Result<bool, String> {
         let _turn = self.surveying.lock().await;
-        let Ok(Answer::Survey(survey)) = self.look(Order::Survey).await else { return Ok(false) };
-        self.tell_survey(Some(survey)).await.map(|()| true)
+        let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
+            return Ok(false);
+        };
+        self.report_capabilities(Some(survey)).await.map(|()| true)
     }
 
-    pub(super) async fn tell_survey(&self, survey: Option<Survey>) -> Result<(), String> {
+    pub(super) async fn report_capabilities(&self, survey: Option<HostCapabilities>) -> Result<(), String> {
         let lease = self.wanted_lease();
         if self.host.views().compute.has_survey(self.this(), survey.as_ref(), lease) {
             return Ok(());
@@ -116,7 +118,7 @@ impl EngineHost {
         if survey.is_some() && 0 < lease && !self.has_leases() {
             self.renew_leases().await.map_err(|problem| problem.detail)?;
         }
-        self.tell(Report::Survey(survey, lease)).await
+        self.report(Report::Survey(survey, lease)).await
     }
 
     /// The configured lease, or none while the loss of one voter ends the majority: the failure of
@@ -141,7 +143,7 @@ impl EngineHost {
         let order = self.lease_order(asked);
         // An order without an answer may have begun a lease.
         let confirmed = std::mem::take(&mut *last).after(&order);
-        self.look(order).await?;
+        self.query(order).await?;
         *last = confirmed;
         Ok(())
     }
@@ -153,7 +155,7 @@ impl EngineHost {
         last.covers(&order)
     }
 
-    fn lease_order(&self, asked: Duration) -> Order {
+    fn lease_order(&self, asked: Duration) -> EngineRequest {
         let (this, wanted) = (self.this(), self.wanted_lease());
         let compute = &self.host.views().compute;
         let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
@@ -166,7 +168,7 @@ impl EngineHost {
         }
     }
 
-    pub(super) async fn ship(&self, shipment: &Shipment) -> Result<Transfer, Problem> {
+    pub(super) async fn ship(&self, shipment: &TransferRequest) -> Result<Transfer, Problem> {
         let report = |progress| {
             self.progress().insert(shipment.job, progress);
         };
@@ -190,7 +192,7 @@ impl EngineHost {
     pub(crate) async fn receive(self: Arc<Self>, from: HostId, request: StreamRequest) {
         let Ok(stream) = request.accept().await else { return };
         let (engines, host) = (&self, &self.host);
-        let admit = |offered: &Shipment| {
+        let admit = |offered: &TransferRequest| {
             let offered = offered.clone();
             async move {
                 let unconfirmed =
@@ -200,9 +202,10 @@ impl EngineHost {
                 engines.compare_points(offered.fence.vps).await;
                 let views = host.views();
                 let job = views.compute.job(offered.job).filter(|job| job.host() == from);
-                let wanted = job.and_then(|job| duties::shipment(&views.compute, job));
+                let wanted = job.and_then(|job| duties::transfer_request(&views.compute, job));
                 // Points that were removed meanwhile change what is expected, and nothing else.
-                let wanted = wanted.map(|wanted| Shipment { expected_base: offered.expected_base, ..wanted });
+                let wanted =
+                    wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });
                 let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
                 let refused =
                     || Problem::new(ProblemCode::Fenced, "the target's log has no such transfer any more");
@@ -251,11 +254,11 @@ impl EngineHost {
         let json = match question {
             Question::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
             Question::Space => {
-                serde_json::to_vec(&self.look(Order::Space).await.map_err(|problem| problem.detail)?)
+                serde_json::to_vec(&self.query(EngineRequest::Space).await.map_err(|problem| problem.detail)?)
             }
-            Question::Usage(vps) => {
-                serde_json::to_vec(&self.look(Order::Inspect(vps)).await.map_err(|problem| problem.detail)?)
-            }
+            Question::Usage(vps) => serde_json::to_vec(
+                &self.query(EngineRequest::Inspect(vps)).await.map_err(|problem| problem.detail)?,
+            ),
             Question::Survey => serde_json::to_vec(&self.survey().await?),
             Question::Bridges => {
                 // The host that asks may have added a network a moment ago.
@@ -295,12 +298,16 @@ impl Engines for EngineHost {
 
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>> {
         let answer = self.figures(host, Question::Space);
-        answer.map(|answer| if let Some(Answer::Space(space)) = answer { space } else { Vec::new() }).boxed()
+        answer
+            .map(|answer| if let Some(EngineResponse::Space(space)) = answer { space } else { Vec::new() })
+            .boxed()
     }
 
     fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>> {
         let answer = self.figures(host, Question::Usage(vps));
-        answer.map(|answer| if let Some(Answer::Usage(usage)) = answer { Some(usage) } else { None }).boxed()
+        answer
+            .map(|answer| if let Some(EngineResponse::Usage(usage)) = answer { Some(usage) } else { None })
+            .boxed()
     }
 
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {

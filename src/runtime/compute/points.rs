@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use log_format::ids::{PointId, VpsId};
 use projections::decide::Report;
-use projections::plan::orders::{Answer, Order};
+use projections::plan::orders::{EngineRequest, EngineResponse};
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The pause between two comparisons of all points.
 const COMPARE_EVERY: Duration = Duration::from_secs(20);
@@ -24,10 +24,10 @@ const MEASURE_AGAIN_AFTER: Duration = Duration::from_secs(600);
 /// Finds lost points also while no job uses them.
 pub(crate) struct CompareTask(pub(crate) Arc<EngineHost>);
 
-impl Task for CompareTask {
+impl BackgroundTask for CompareTask {
     const NAME: &'static str = "point_inventory";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let this = self.0.this();
         let servers: BTreeSet<VpsId> = {
             let views = self.0.host.views();
@@ -37,7 +37,7 @@ impl Task for CompareTask {
             self.0.compare_points(vps).await;
             sleep(BETWEEN_SERVERS).await;
         }
-        Ran::well(Next::After(COMPARE_EVERY))
+        TaskOutcome::ok(Next::After(COMPARE_EVERY))
     }
 }
 
@@ -56,11 +56,11 @@ impl MeasureTask {
     }
 }
 
-impl Task for MeasureTask {
+impl BackgroundTask for MeasureTask {
     const NAME: &'static str = "point_sizes";
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let now = self.engines.host.clocks.now().monotonic;
         if self.tried.extract_if(.., |_, at| *at + MEASURE_AGAIN_AFTER <= now).count() > 0 {
             self.done_at = None;
@@ -74,16 +74,17 @@ impl Task for MeasureTask {
             next.map(|point| (point.vps, point.place.pool.clone(), point.id))
         };
         let Some((vps, pool, point)) = next else {
-            return Ran::well(Next::OnLogOrAfter(MEASURE_AGAIN_AFTER));
+            return TaskOutcome::ok(Next::OnLogOrAfter(MEASURE_AGAIN_AFTER));
         };
         self.tried.insert(point, now);
         // The list shows an unknown size until an attempt succeeds.
-        if let Ok(Ok(Answer::Bytes(bytes))) =
-            timeout(MEASURE_WITHIN, self.engines.client.order(Order::Measure { vps, pool, point })).await
+        if let Ok(Ok(EngineResponse::Bytes(bytes))) =
+            timeout(MEASURE_WITHIN, self.engines.client.order(EngineRequest::Measure { vps, pool, point }))
+                .await
         {
-            drop(self.engines.tell(Report::Measured(vps, point, bytes)).await);
+            drop(self.engines.report(Report::Measured(vps, point, bytes)).await);
         }
-        Ran::well(Next::After(Self::PAUSE))
+        TaskOutcome::ok(Next::After(Self::PAUSE))
     }
 }
 
@@ -105,7 +106,7 @@ impl EngineHost {
             // A list that is made while ZFS renames a dataset can miss a snapshot, so a loss must show twice.
             let points = self.absent(vps, &pool, self.absent(vps, &pool, points).await).await;
             if !points.is_empty()
-                && let Err(problem) = self.tell(Report::Lost { vps, pool, points }).await
+                && let Err(problem) = self.report(Report::Lost { vps, pool, points }).await
             {
                 tracing::info!(%vps, problem, "cannot report lost points");
             }
@@ -117,7 +118,9 @@ impl EngineHost {
         if points.is_empty() {
             return points;
         }
-        let Ok(Answer::Points(found)) = self.look(Order::Points { vps, pool: pool.to_owned() }).await else {
+        let Ok(EngineResponse::Points(found)) =
+            self.query(EngineRequest::Points { vps, pool: pool.to_owned() }).await
+        else {
             return Vec::new();
         };
         points.retain(|point| !found.contains(point));

@@ -1,7 +1,7 @@
 //! Tells when a host whose servers need no lease may stop sending lease orders.
 
 use log_format::ids::VpsId;
-use projections::plan::orders::Order;
+use projections::plan::orders::EngineRequest;
 
 /// How often the service must have confirmed the same release: an older order that it got late may
 /// have overtaken the first one.
@@ -16,7 +16,7 @@ pub(super) struct Released {
 
 impl Released {
     /// What is known once the service has confirmed this order.
-    pub(super) fn after(self, order: &Order) -> Self {
+    pub(super) fn after(self, order: &EngineRequest) -> Self {
         only_released(order).map_or_else(Self::default, |servers| Self {
             times: if servers == self.servers { self.times.saturating_add(1) } else { 1 },
             servers: servers.to_vec(),
@@ -24,14 +24,14 @@ impl Released {
     }
 
     /// Whether this order would change nothing.
-    pub(super) fn covers(&self, order: &Order) -> bool {
+    pub(super) fn covers(&self, order: &EngineRequest) -> bool {
         RELEASES <= self.times && only_released(order) == Some(&self.servers)
     }
 }
 
 /// The servers that an order releases, if it renews no lease.
-fn only_released(order: &Order) -> Option<&[VpsId]> {
-    let Order::Lease { renewed, released, .. } = order else { return None };
+fn only_released(order: &EngineRequest) -> Option<&[VpsId]> {
+    let EngineRequest::Lease { renewed, released, .. } = order else { return None };
     renewed.is_empty().then_some(released)
 }
 
@@ -42,11 +42,12 @@ mod tests {
     #[test]
     fn only_the_same_release_confirmed_three_times_in_a_row_ends_the_orders() {
         let [one, two] = [1, 2].map(|byte| VpsId::new([byte; 16]));
-        let order = |renewed, released| Order::Lease { millis: 15_000, renewed, released };
+        let order = |renewed, released| EngineRequest::Lease { millis: 15_000, renewed, released };
         let (release, other) = (&order(vec![], vec![one]), &order(vec![], vec![one, two]));
         let renewal = &order(vec![(two, 60)], vec![one]);
-        let after =
-            |orders: &[&Order]| orders.iter().fold(Released::default(), |known, order| known.after(order));
+        let after = |orders: &[&EngineRequest]| {
+            orders.iter().fold(Released::default(), |known, order| known.after(order))
+        };
         assert_eq!(
             [release, other, renewal].map(|next| after(&[release; 3]).covers(next)),
             [true, false, false]

@@ -7,11 +7,11 @@ use std::time::Duration;
 use api::ports::RunsOn;
 use engines::Client;
 use projections::decide::Report;
-use projections::plan::orders::Order;
+use projections::plan::orders::EngineRequest;
 use tokio::time::{sleep, timeout};
 
 use super::host::{EngineHost, LOOK_WITHIN};
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the service is asked what it can do.
 const SURVEY_EVERY: Duration = Duration::from_secs(10);
@@ -35,7 +35,8 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
     }
     let start = || -> anyhow::Result<_> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let answer = runtime.block_on(async { timeout(LOOK_WITHIN, client.order(Order::Observe)).await });
+        let answer =
+            runtime.block_on(async { timeout(LOOK_WITHIN, client.order(EngineRequest::Observe)).await });
         if matches!(answer, Ok(Ok(_))) {
             return Ok(None);
         }
@@ -47,7 +48,7 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
             std::thread::spawn(move || service.wait());
         }
         loop {
-            drop(client.order(Order::Observe).await);
+            drop(client.order(EngineRequest::Observe).await);
             sleep(SURVEY_EVERY / 2).await;
         }
     })
@@ -59,19 +60,19 @@ pub(crate) struct SurveyTask {
     pub(crate) misses: u32,
 }
 
-impl Task for SurveyTask {
+impl BackgroundTask for SurveyTask {
     const NAME: &'static str = "engine_survey";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let mut surveyed = self.engines.survey().await;
         self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
         if MISSES <= self.misses && self.engines.host.views().compute.host(self.engines.this()).is_some() {
-            let told = self.engines.tell_survey(None).await;
+            let told = self.engines.report_capabilities(None).await;
             surveyed = told.and(Err("the engine service does not answer".to_owned()));
         }
         match surveyed {
-            Ok(answers) => Ran::well(Next::After(if answers { SURVEY_EVERY } else { KNOCK_EVERY })),
-            Err(problem) => Ran::badly(Next::After(KNOCK_EVERY), problem),
+            Ok(answers) => TaskOutcome::ok(Next::After(if answers { SURVEY_EVERY } else { KNOCK_EVERY })),
+            Err(problem) => TaskOutcome::failed(Next::After(KNOCK_EVERY), problem),
         }
     }
 }
@@ -79,15 +80,15 @@ impl Task for SurveyTask {
 /// Keeps this host's replicated servers running while it hears a majority.
 pub(crate) struct LeaseTask(pub(crate) Arc<EngineHost>);
 
-impl Task for LeaseTask {
+impl BackgroundTask for LeaseTask {
     const NAME: &'static str = "vps_leases";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let has_servers = self.0.host.views().compute.servers().any(|vps| vps.place.host == self.0.this());
         let is_due = has_servers && !self.0.is_released().await;
         let renewed = if is_due { self.0.renew_leases().await } else { Ok(()) };
         let next = Next::After(RENEW_EVERY);
-        renewed.map_or_else(|problem| Ran::badly(next, problem.detail), |()| Ran::well(next))
+        renewed.map_or_else(|problem| TaskOutcome::failed(next, problem.detail), |()| TaskOutcome::ok(next))
     }
 }
 
@@ -98,28 +99,28 @@ pub(crate) struct ScheduleTask {
     pub(crate) asked: (u64, Duration),
 }
 
-impl Task for ScheduleTask {
+impl BackgroundTask for ScheduleTask {
     const NAME: &'static str = "schedules";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let (now, second) = (self.engines.host.clocks.now(), Duration::from_secs(1));
         let (revision, may_be_due) = {
             let views = self.engines.host.views();
             (views.compute.revision(), views.compute.may_be_due(now.wall))
         };
         if !may_be_due {
-            return Ran::well(Next::After(second / 2));
+            return TaskOutcome::ok(Next::After(second / 2));
         }
         let next = Next::OnLogOrAfter(second);
         if revision == self.asked.0 && now.monotonic < self.asked.1 + second {
-            return Ran::well(next);
+            return TaskOutcome::ok(next);
         }
         self.asked = (revision, now.monotonic);
         self.engines
-            .tell(Report::Due)
+            .report(Report::Due)
             .await
-            .map_or_else(|problem| Ran::badly(next, problem), |()| Ran::well(next))
+            .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
     }
 }

@@ -15,7 +15,7 @@ use crate::config::{Config, FirewallConfig};
 use crate::exemptions::hostnames::Names;
 use crate::exemptions::{self, ExemptNetworks};
 use crate::runtime::clocks::Clocks;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often each name is resolved. Providers change addresses within minutes, and the system's
@@ -105,10 +105,10 @@ pub(crate) struct ResolveNames {
     problem: Option<String>,
 }
 
-impl Task for ResolveNames {
+impl BackgroundTask for ResolveNames {
     const NAME: &'static str = "hostnames";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let now = self.exemptions.clocks.now().monotonic;
         let (names, due) = {
             let mut shared = self.exemptions.lock();
@@ -121,7 +121,7 @@ impl Task for ResolveNames {
         }
         // A reload wakes the tasks as the log does.
         let next = Next::OnLogOrAfter(due - now);
-        self.problem.clone().map_or(Ran::well(next), |problem| Ran::badly(next, problem))
+        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
 

@@ -13,7 +13,7 @@ use super::authority::{KeyFile, newest};
 use super::bulk::WANTS_CA_KEY;
 use crate::provision;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often to check the key: hosts cannot join while the leader lacks it.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -23,27 +23,27 @@ pub(crate) struct CaKeyTask {
     pub(crate) ca_key: KeyFile,
 }
 
-impl Task for CaKeyTask {
+impl BackgroundTask for CaKeyTask {
     const NAME: &'static str = "ca_key";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let next = Next::After(LOOK_EVERY);
         let trust = self.host.state.trust.borrow().clone();
         if self.ca_key.is_current(&trust) {
-            return Ran::well(next);
+            return TaskOutcome::ok(next);
         }
         let picture = self.host.picture().clone();
         let mut problem = None;
         for host in picture.as_ref().map(hosts_to_ask).unwrap_or_default() {
             match self.fetch(host, &trust).await {
-                Ok(()) => return Ran::well(next),
+                Ok(()) => return TaskOutcome::ok(next),
                 Err(error) => {
                     tracing::debug!(%host, %error, "cannot fetch the authority's key yet");
                     problem = Some(format!("host {host}: {error:#}"));
                 }
             }
         }
-        problem.map_or(Ran::well(next), |problem| Ran::badly(next, problem))
+        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
 

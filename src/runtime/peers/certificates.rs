@@ -22,7 +22,7 @@ use super::authority::{self, KeyFile};
 use super::enrolment::{EnrolmentService, NOT_RECORDED};
 use crate::config::ConsoleSecurity;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::state::Certificates;
 
 /// A certificate older than this is renewed. Two thirds of its life remain for retries.
@@ -52,14 +52,14 @@ pub(crate) struct CertificateTask {
     pub(crate) next: Duration,
 }
 
-impl Task for CertificateTask {
+impl BackgroundTask for CertificateTask {
     const NAME: &'static str = "certificates";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let now = self.host.clocks.now().monotonic;
         let has_other_authorities = self.trust.has_changed().unwrap_or_default();
         if now < self.next && !has_other_authorities {
-            return Ran::well(Next::OnLogOrAfter(self.next - now));
+            return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         self.trust.mark_unchanged();
         let looked = match self.follow_the_log() {
@@ -77,7 +77,7 @@ impl Task for CertificateTask {
         };
         self.next = self.host.clocks.now().monotonic + pause;
         let next = Next::OnLogOrAfter(pause);
-        problem.map_or(Ran::well(next), |problem| Ran::badly(next, problem))
+        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
 

@@ -13,7 +13,7 @@ use log_format::event::{FileDigest, SharedFile};
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 
 /// Request for a part of a file; the digest and the offset follow.
@@ -30,13 +30,13 @@ pub(crate) struct FileSyncTask {
     next: Duration,
 }
 
-impl Task for FileSyncTask {
+impl BackgroundTask for FileSyncTask {
     const NAME: &'static str = "file_sync";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let (named, now) = (self.host.views().named_files(), self.host.clocks.now().monotonic);
         if named == self.known && now < self.next {
-            return Ran::well(Next::OnLogOrAfter(self.next - now));
+            return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         let mut problem = None;
         for (digest, size) in &named {
@@ -53,7 +53,7 @@ impl Task for FileSyncTask {
         self.known = named;
         self.next = self.host.clocks.now().monotonic + RETRY_EVERY;
         let next = Next::OnLogOrAfter(RETRY_EVERY);
-        problem.map_or(Ran::well(next), |problem| Ran::badly(next, problem))
+        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
 

@@ -14,8 +14,8 @@ use api::ports::Tail;
 use log_format::event::Topic;
 use log_format::ids::LogIndex;
 
-use super::office::PostOffice;
-use crate::runtime::runner::{Next, Ran};
+use super::office::Notifier;
+use crate::runtime::runner::{Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ const FILE: &str = "webhook-told";
 const SAVE_AFTER: u64 = 1_000;
 
 pub(super) struct Backlog {
-    office: Arc<PostOffice>,
+    office: Arc<Notifier>,
     data: DataDirectory,
     /// The last entry that is done; `None` before the first look, and without a webhook.
     told: Option<LogIndex>,
@@ -43,13 +43,13 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    pub(super) fn new(office: Arc<PostOffice>) -> Self {
+    pub(super) fn new(office: Arc<Notifier>) -> Self {
         let data = DataDirectory::open(&office.host.data);
         Self { office, data, told: None, saved: LogIndex::default(), failing: BTreeSet::new(), setback: None }
     }
 
     /// `None`: nothing from before the outbox is left for this host to do.
-    pub(super) async fn run(&mut self, failures: &[Topic]) -> Option<Ran> {
+    pub(super) async fn run(&mut self, failures: &[Topic]) -> Option<TaskOutcome> {
         let host = Arc::clone(&self.office.host);
         if host.views().settings.current().webhook.is_empty() {
             if self.told.take().is_some() {
@@ -69,7 +69,7 @@ impl Backlog {
             self.deliver_failures(failures).await;
         }
         self.deliver_log(told, end).await;
-        Some(Ran::well(Next::OnLogOrAfter(LOOK_EVERY)))
+        Some(TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY)))
     }
 
     /// The saved position, or the entry that set the webhook.

@@ -6,14 +6,14 @@ use std::time::Duration;
 use actuators::fetch::Undelivered;
 use api::ports::SubmitError;
 use log_format::event::{
-    Addressees, Attempt, MailEvent, MessageClaimed, MessageFailed, MessageSent, MessagesQueued, Setback,
+    Addressees, Attempt, FailureScope, MailEvent, MessageClaimed, MessageFailed, MessageSent, MessagesQueued,
     Text, Topic,
 };
 use log_format::ids::HostId;
 use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState, Message};
 
-use super::office::PostOffice;
-use crate::runtime::runner::{Next, Ran};
+use super::office::Notifier;
+use crate::runtime::runner::{Next, TaskOutcome};
 
 /// Pauses and claims end without an entry in the log.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -21,26 +21,26 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const MAX_IN_A_RUN: usize = 200;
 const INTERRUPTED: &[u8] = b"the host stopped during an attempt, so the message may arrive twice";
 
-pub(super) struct Courier {
-    pub(super) office: Arc<PostOffice>,
+pub(super) struct OutboxWorker {
+    pub(super) office: Arc<Notifier>,
     channel: Channel,
     /// A result that the log lacks yet. It is kept, so that the message is not sent again.
     unrecorded: Option<MailEvent>,
 }
 
-impl Courier {
-    pub(super) const fn new(office: Arc<PostOffice>, channel: Channel) -> Self {
+impl OutboxWorker {
+    pub(super) const fn new(office: Arc<Notifier>, channel: Channel) -> Self {
         Self { office, channel, unrecorded: None }
     }
 
     /// Sends what is due if this host leads. Every host records the results of its own attempts.
-    pub(super) async fn run(&mut self) -> Ran {
+    pub(super) async fn run(&mut self) -> TaskOutcome {
         let next = Next::OnLogOrAfter(LOOK_EVERY);
         if let Err(error) = self.send_all().await {
-            return Ran::badly(next, format!("the log does not take the outbox's records: {error}"));
+            return TaskOutcome::failed(next, format!("the log does not take the outbox's records: {error}"));
         }
         let error = self.office.host.views().mail.outbox.queue(self.channel).error().map(Text::visible);
-        error.map_or(Ran::well(next), |error| Ran::badly(next, error))
+        error.map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
     }
 
     /// Queues a message that has no cause in the log. The leader checks and addresses it.
@@ -74,7 +74,7 @@ impl Courier {
         let (views, this) = (self.office.host.views(), self.office.host.identity.host);
         let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
         let attempt = attempts.find(|attempt| attempt.host == this)?;
-        Some(MessageFailed { attempt, setback: Setback::Message, reason: Text::new(INTERRUPTED) }.into())
+        Some(MessageFailed { attempt, setback: FailureScope::Message, reason: Text::new(INTERRUPTED) }.into())
     }
 
     async fn record(&mut self) -> Result<(), SubmitError> {

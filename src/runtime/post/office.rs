@@ -3,19 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actuators::fetch::{Fetcher, Parcel, Undelivered};
+use actuators::fetch::{Fetcher, OutgoingMail, Undelivered};
 use anyhow::Context;
 use api::incidents;
-use api::ports::{MAIL_PASSWORD, MAILED_LINK, Post, Secrets, Trial};
+use api::ports::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK, Secrets};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::envelope::Envelope;
-use log_format::event::{Event, MailEvent, MailServer, Sealed, Setback, Topic};
+use log_format::event::{Event, FailureScope, MailEvent, MailServer, Sealed, Topic};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::decide::{Calendar, Day, Message};
 use projections::host_status::FirewallMode;
-use projections::letters::{DayOfAttacks, Enclosures, Letter, Writer};
+use projections::letters::{DayOfAttacks, RenderContext, RenderedMail, Writer};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
@@ -35,7 +35,7 @@ const MAX_TESTS: usize = 4;
 const ERASED: &str = "its cause was attack data, which is erased";
 
 /// This host's way to the servers.
-pub(crate) struct PostOffice {
+pub(crate) struct Notifier {
     pub(super) host: Arc<HostHandle>,
     fetcher: Fetcher,
     vault: Vault,
@@ -53,12 +53,12 @@ struct Dispatch<'a> {
     within: Duration,
 }
 
-impl Post for PostOffice {
+impl Delivery for Notifier {
     fn own_console(&self) -> String {
         self.console.clone()
     }
 
-    fn letter(&self, message: Message) -> BoxFuture<'_, Result<Letter, String>> {
+    fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>> {
         async move {
             let mut enclosures = self.enclosures(&message).await.map_err(|failed| failed.reason)?;
             enclosures.link = sealed_link(&enclosures).map(|_| "hidden".to_owned());
@@ -67,28 +67,31 @@ impl Post for PostOffice {
         .boxed()
     }
 
-    fn try_mail(&self, server: MailServer, to: String, letter: Letter) -> BoxFuture<'_, Trial> {
+    fn try_mail(&self, server: MailServer, to: String, letter: RenderedMail) -> BoxFuture<'_, DeliveryTest> {
         async move {
             let _turn = self.tests.acquire().await;
             let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
             let dispatch = Dispatch { to: &to, id: self.message_id(at, "test"), at, within: TEST_TIME };
             let sent = self.mail(&server, dispatch, &letter, &mut dialogue).await;
-            Trial { dialogue, error: sent.err().map(|failed| failed.reason) }
+            DeliveryTest { dialogue, error: sent.err().map(|failed| failed.reason) }
         }
         .boxed()
     }
 
-    fn try_webhook(&self) -> BoxFuture<'_, Trial> {
+    fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest> {
         async move {
             let _turn = self.tests.acquire().await;
             let test = incidents::test(&self.host.cluster(), self.host.clocks.system());
-            Trial { dialogue: Vec::new(), error: self.post(&test).await.err().map(|failed| failed.reason) }
+            DeliveryTest {
+                dialogue: Vec::new(),
+                error: self.post(&test).await.err().map(|failed| failed.reason),
+            }
         }
         .boxed()
     }
 }
 
-impl PostOffice {
+impl Notifier {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, fetcher: Fetcher, vault: Vault) -> Self {
         let (console, key) = (config.console_url(), config.webhook_key.clone());
         Self { host, fetcher, vault, console, key, tests: Semaphore::new(MAX_TESTS) }
@@ -140,14 +143,16 @@ impl PostOffice {
         &self,
         server: &MailServer,
         Dispatch { to, id, at, within }: Dispatch<'_>,
-        letter: &Letter,
+        letter: &RenderedMail,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         let mut password = None;
         if let Some(sealed) = server.password.clone() {
             password = Some(self.open(sealed, MAIL_PASSWORD).await.map_err(Undelivered::by_server)?);
         }
-        self.fetcher().send_mail(Parcel { server, password, to, letter, id: &id, at }, within, dialogue).await
+        self.fetcher()
+            .send_mail(OutgoingMail { server, password, to, letter, id: &id, at }, within, dialogue)
+            .await
     }
 
     /// The same at every host and attempt, so it has nothing of the settings.
@@ -165,7 +170,7 @@ impl PostOffice {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    fn write(&self, message: &Message, enclosures: &Enclosures) -> Result<Letter, Undelivered> {
+    fn write(&self, message: &Message, enclosures: &RenderContext) -> Result<RenderedMail, Undelivered> {
         let cluster = self.host.cluster();
         let modes: Vec<_> =
             cluster.hosts.iter().filter_map(|host| Some(host.status.as_ref()?.firewall.mode)).collect();
@@ -177,17 +182,17 @@ impl PostOffice {
         writer.letter(message, enclosures).ok_or_else(|| Undelivered::for_good(ERASED))
     }
 
-    async fn enclosures(&self, message: &Message) -> Result<Enclosures, Undelivered> {
+    async fn enclosures(&self, message: &Message) -> Result<RenderContext, Undelivered> {
         let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
         let read = spawn_blocking(move || {
             let Topic::Summary { day } = topic else {
-                return Ok(Enclosures { entry: Some(entry(&host, index)?), ..Enclosures::default() });
+                return Ok(RenderContext { entry: Some(entry(&host, index)?), ..RenderContext::default() });
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
             let log = host.views().attacks.clone();
-            anyhow::Ok(Enclosures {
+            anyhow::Ok(RenderContext {
                 attacks: Some(DayOfAttacks::count(log, calendar, Day(day))),
-                ..Enclosures::default()
+                ..RenderContext::default()
             })
         });
         read.await.unwrap_or_else(|error| Err(error.into())).map_err(|error| for_now(format!("{error:#}")))
@@ -202,12 +207,12 @@ fn entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
     read().with_context(|| format!("read entry {index} of the log"))
 }
 
-fn sealed_link(enclosures: &Enclosures) -> Option<Sealed> {
+fn sealed_link(enclosures: &RenderContext) -> Option<Sealed> {
     let Event::Mail(event) = &enclosures.entry.as_ref()?.events.first()?.event else { return None };
     if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
 }
 
 /// This message cannot be written now; others may.
 const fn for_now(reason: String) -> Undelivered {
-    Undelivered { setback: Setback::Message, reason }
+    Undelivered { setback: FailureScope::Message, reason }
 }

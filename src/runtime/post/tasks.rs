@@ -11,9 +11,9 @@ use projections::decide::Channel;
 use projections::host_status::FirewallMode;
 
 use super::backlog::Backlog;
-use super::courier::Courier;
-use super::office::PostOffice;
-use crate::runtime::runner::{Ran, Task};
+use super::courier::OutboxWorker;
+use super::office::Notifier;
+use crate::runtime::runner::{BackgroundTask, TaskOutcome};
 
 /// How often to look for summaries and ending tokens: it reads all tokens.
 const CALENDAR_EVERY: Duration = Duration::from_secs(5);
@@ -23,22 +23,22 @@ const MAX_QUEUED: usize = 100;
 const FAILING_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct MailTask {
-    courier: Courier,
+    courier: OutboxWorker,
     /// By the monotonic clock.
     next_look: Duration,
 }
 
 impl MailTask {
-    pub(crate) const fn new(office: Arc<PostOffice>) -> Self {
-        Self { courier: Courier::new(office, Channel::Mail), next_look: Duration::ZERO }
+    pub(crate) const fn new(office: Arc<Notifier>) -> Self {
+        Self { courier: OutboxWorker::new(office, Channel::Mail), next_look: Duration::ZERO }
     }
 }
 
-impl Task for MailTask {
+impl BackgroundTask for MailTask {
     const NAME: &'static str = "mail";
     const PAUSE: Duration = Duration::from_millis(250);
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let host = &self.courier.office.host;
         let now = host.clocks.now().monotonic;
         if host.is_leader() && self.next_look <= now && host.views().mail.server.is_some() {
@@ -56,16 +56,16 @@ impl Task for MailTask {
 }
 
 pub(crate) struct WebhookTask {
-    courier: Courier,
+    courier: OutboxWorker,
     backlog: Backlog,
     /// Since when each failure of a firewall is seen, by the monotonic clock.
     failing: BTreeMap<(HostId, LogIndex), Duration>,
 }
 
-impl Task for WebhookTask {
+impl BackgroundTask for WebhookTask {
     const NAME: &'static str = "webhook";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let failures = self.lasting_failures();
         if let Some(ran) = self.backlog.run(&failures).await {
             return ran;
@@ -78,9 +78,9 @@ impl Task for WebhookTask {
 }
 
 impl WebhookTask {
-    pub(crate) fn new(office: Arc<PostOffice>) -> Self {
+    pub(crate) fn new(office: Arc<Notifier>) -> Self {
         let backlog = Backlog::new(Arc::clone(&office));
-        Self { courier: Courier::new(office, Channel::Webhook), backlog, failing: BTreeMap::new() }
+        Self { courier: OutboxWorker::new(office, Channel::Webhook), backlog, failing: BTreeMap::new() }
     }
 
     /// The failing firewalls that the leader has to report.

@@ -13,7 +13,7 @@ use log_format::ids::SecretId;
 
 use super::store::{KeyStore, Stage};
 use super::vault::Vault;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the files are checked while the keys in use stay the same.
 const CHECK_EVERY: Duration = Duration::from_secs(60);
@@ -35,10 +35,10 @@ pub(crate) struct SecretKeyTask {
     problem: Option<String>,
 }
 
-impl Task for SecretKeyTask {
+impl BackgroundTask for SecretKeyTask {
     const NAME: &'static str = "secret_keys";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let used = self.in_use();
         let spent = self.vault.host.views().mail.outbox.spent_keys().collect();
         if used != self.used || spent != self.spent || self.next <= self.now() {
@@ -51,7 +51,7 @@ impl Task for SecretKeyTask {
             }
         }
         let next = Next::OnLogOrAfter(self.next.saturating_sub(self.now()));
-        self.problem.clone().map_or(Ran::well(next), |problem| Ran::badly(next, problem))
+        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
 

@@ -14,7 +14,7 @@ use projections::decide::Times;
 use projections::host_status::Alert;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::coverage::silence_warning;
 use crate::runtime::sensing::sensor::SensorState;
 use crate::runtime::system::has_address;
@@ -55,10 +55,10 @@ pub(crate) struct AlertTask {
     pub(crate) logged: BTreeSet<(HostId, String)>,
 }
 
-impl Task for AlertTask {
+impl BackgroundTask for AlertTask {
     const NAME: &'static str = "alerts";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let (this, cluster) = (self.host.identity.host, self.host.cluster());
         let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
         let own = own.into_iter().chain([("reports", self.reports())]).chain(self.coverage(&cluster));
@@ -71,7 +71,7 @@ impl Task for AlertTask {
         let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
         self.host.state.alerts.send_replace(noticed);
-        Ran::well(Next::After(LOOK_EVERY))
+        TaskOutcome::ok(Next::After(LOOK_EVERY))
     }
 }
 

@@ -11,7 +11,7 @@ use sensors::Networks;
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often to count registrations by country.
 const COUNT_EVERY: Duration = Duration::from_secs(5);
@@ -44,11 +44,11 @@ impl CountryBlocks {
     }
 }
 
-impl Task for CountryBlocks {
+impl BackgroundTask for CountryBlocks {
     const NAME: &'static str = "country_blocks";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let (terms, now) = (self.lookup.terms(), self.lookup.host.clocks.now().monotonic);
         let next = Next::OnLogOrAfter(COUNT_EVERY);
         let is_new = terms != self.known && (terms.protection.is_on || self.known.protection.is_on);
@@ -57,7 +57,7 @@ impl Task for CountryBlocks {
             let protection = terms.protection.clone();
             let moved = tokio::task::spawn_blocking(move || orders.countries(lookup.networks(&protection)));
             if moved.await.is_err() {
-                return Ran::badly(next, "cannot read the networks of the countries".to_owned());
+                return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
         }
         self.known = terms;
@@ -66,7 +66,7 @@ impl Task for CountryBlocks {
             let lookup = Arc::clone(&self.lookup);
             let _ = tokio::task::spawn_blocking(move || lookup.count()).await; // The next count replaces it.
         }
-        Ran::well(next)
+        TaskOutcome::ok(next)
     }
 }
 

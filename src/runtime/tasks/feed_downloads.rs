@@ -22,7 +22,7 @@ use projections::feeds::{Pages, provider};
 
 use crate::config::{Config, SharedKey};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 
 /// How often to check for feeds that are due.
@@ -72,11 +72,11 @@ pub(crate) struct FeedDownloadTask {
     office: Option<(Option<Term>, Timestamp)>,
 }
 
-impl Task for FeedDownloadTask {
+impl BackgroundTask for FeedDownloadTask {
     const NAME: &'static str = "feed_downloads";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let term = self.host.picture().as_ref().map(|picture| picture.term);
         let office = self.office.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
         self.office = Some(office);
@@ -104,7 +104,7 @@ impl Task for FeedDownloadTask {
             }
             self.tried.insert(name.clone(), tried);
         }
-        Ran::well(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(LOOK_EVERY) })
+        TaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(LOOK_EVERY) })
     }
 }
 

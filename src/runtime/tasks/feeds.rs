@@ -12,7 +12,7 @@ use projections::feeds::{read, union};
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::state::LoadedFeed;
 use crate::shared_files::SharedFiles;
 
@@ -31,10 +31,10 @@ pub(crate) struct FeedTask {
     pub(crate) applied: Option<Applied>,
 }
 
-impl Task for FeedTask {
+impl BackgroundTask for FeedTask {
     const NAME: &'static str = "feeds";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let (wanted, quorum) = self.live();
         // Files arrive and expire without an entry in the log.
         let next = if self.host.views().feeds.iter().next().is_none() {
@@ -46,24 +46,24 @@ impl Task for FeedTask {
         let files = Arc::clone(&self.files);
         let loaded = tokio::task::spawn_blocking(move || Self::load(&files, wanted, &held)).await;
         let Ok(loaded) = loaded else {
-            return Ran::badly(Next::After(LOOK_EVERY), "cannot read the feeds".to_owned());
+            return TaskOutcome::failed(Next::After(LOOK_EVERY), "cannot read the feeds".to_owned());
         };
         let feeds: Vec<_> = loaded.iter().map(|feed| (feed.name.clone(), feed.mode, feed.digest)).collect();
         let applied = Some((feeds, quorum));
         if self.applied == applied {
-            return Ran::well(next);
+            return TaskOutcome::ok(next);
         }
         *self.host.state.feeds.write().unwrap_or_else(PoisonError::into_inner) = loaded.clone();
         let (firewall, feeds) = (self.firewall.clone(), loaded.len());
         let blocked = tokio::task::spawn_blocking(move || apply(&loaded, quorum, &firewall)).await;
         let Ok(Blocked { v4, v6 }) = blocked else {
-            return Ran::badly(Next::After(LOOK_EVERY), "cannot combine the feeds".to_owned());
+            return TaskOutcome::failed(Next::After(LOOK_EVERY), "cannot combine the feeds".to_owned());
         };
         if self.applied.is_some() || 0 < feeds {
             tracing::info!(feeds, v4, v6, "blocklist feeds applied");
         }
         self.applied = applied;
-        Ran::well(next)
+        TaskOutcome::ok(next)
     }
 }
 

@@ -21,7 +21,7 @@ use sensors::{MAX_COUNTRIES_BYTES, Unfit};
 
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::shared_files::SharedFiles;
 
 /// How often to retry a file that could not be used.
@@ -68,14 +68,14 @@ impl GeoIpTask {
     }
 }
 
-impl Task for GeoIpTask {
+impl BackgroundTask for GeoIpTask {
     const NAME: &'static str = "geoip";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let wanted = self.chosen.wanted();
         if self.chosen.is_settled(wanted) {
             self.reminder = None;
-            return Ran::well(Next::OnLog);
+            return TaskOutcome::ok(Next::OnLog);
         }
         let now = self.chosen.host.clocks.now().monotonic;
         let found = wanted.map(|file| (file, self.chosen.files.has(&file)));
@@ -91,7 +91,7 @@ impl Task for GeoIpTask {
         }
         self.reminder.get_or_insert(now + REMIND_EVERY);
         let next = Next::OnLogOrAfter(RETRY_EVERY);
-        if problem.is_empty() { Ran::well(next) } else { Ran::badly(next, problem) }
+        if problem.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, problem) }
     }
 }
 

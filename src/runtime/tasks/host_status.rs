@@ -19,7 +19,7 @@ use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::firewall::exemptions::Exemptions;
 use crate::runtime::firewall::status::{FirewallStatus, Report};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::sensor;
 use crate::runtime::storage::disk_space::Space;
 
@@ -42,11 +42,11 @@ pub(crate) struct StatusReporter {
     pub(crate) signed_in: SessionSources,
 }
 
-impl Task for StatusReporter {
+impl BackgroundTask for StatusReporter {
     const NAME: &'static str = "host_status";
     const PAUSE: Duration = REPORT_EVERY;
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
         let spared = self.spared.now(self.signed_in.now());
         let is_new = *self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner) != spared;
@@ -54,7 +54,7 @@ impl Task for StatusReporter {
             *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared;
             self.host.wake_tasks();
         }
-        Ran::well(Next::After(REPORT_EVERY))
+        TaskOutcome::ok(Next::After(REPORT_EVERY))
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 pub(crate) struct MemberList {
@@ -17,22 +17,22 @@ pub(crate) struct MemberList {
     pub(crate) written: Option<BTreeMap<HostId, SocketAddr>>,
 }
 
-impl Task for MemberList {
+impl BackgroundTask for MemberList {
     const NAME: &'static str = "member_list";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let members = Some(self.host.peers());
         if self.written == members {
-            return Ran::well(Next::OnLog);
+            return TaskOutcome::ok(Next::OnLog);
         }
         self.written = members;
         let data = DataDirectory::open(&self.host.data);
         match self.written.as_ref().map(|members| data.remember_members(members)) {
             Some(Err(error)) => {
                 tracing::warn!(%error, "cannot save the list of members; with a damaged log this host would ask only the configured hosts");
-                Ran::badly(Next::OnLog, format!("{:#}", anyhow::Error::from(error)))
+                TaskOutcome::failed(Next::OnLog, format!("{:#}", anyhow::Error::from(error)))
             }
-            Some(Ok(())) | None => Ran::well(Next::OnLog),
+            Some(Ok(())) | None => TaskOutcome::ok(Next::OnLog),
         }
     }
 }

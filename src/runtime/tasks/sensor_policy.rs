@@ -13,7 +13,7 @@ use crate::config::Surroundings;
 use crate::exemptions::{connected, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::partners::{LOOK_EVERY, Partners};
 use crate::runtime::sensing::policy::{Servers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
@@ -63,11 +63,11 @@ impl SensorPolicy {
     }
 }
 
-impl Task for SensorPolicy {
+impl BackgroundTask for SensorPolicy {
     const NAME: &'static str = "sensor_policy";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let never_block = networks(&self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner));
         let settings = {
             let views = self.host.views();
@@ -85,6 +85,6 @@ impl Task for SensorPolicy {
         let guests = self.guests();
         self.sensors.set_policy(Policy { partners, no_partners, protected, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.
-        Ran::well(Next::OnLogOrAfter(LOOK_EVERY))
+        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
     }
 }

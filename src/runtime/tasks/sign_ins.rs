@@ -8,7 +8,7 @@ use api::SignInReporter;
 use log_format::event::Kind;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How soon other hosts list a new session.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -20,15 +20,18 @@ pub(crate) struct SignInTask {
     pub(crate) reporter: SignInReporter,
 }
 
-impl Task for SignInTask {
+impl BackgroundTask for SignInTask {
     const NAME: &'static str = "sign_ins";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         // The reports wait until older hosts are upgraded; an alert says so.
         let is_readable = Kind::SignedIn.level() <= self.host.views().level();
         if is_readable && let Err(error) = self.reporter.run_once(self.host.identity.host).await {
-            return Ran::badly(Next::After(RETRY_AFTER), format!("sign-ins are not in the log yet: {error}"));
+            return TaskOutcome::failed(
+                Next::After(RETRY_AFTER),
+                format!("sign-ins are not in the log yet: {error}"),
+            );
         }
-        Ran::well(Next::After(LOOK_EVERY))
+        TaskOutcome::ok(Next::After(LOOK_EVERY))
     }
 }

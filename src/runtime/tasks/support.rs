@@ -8,7 +8,7 @@ use log_format::event::Kind;
 use projections::decide::{Caller, CommandBody};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::support::{self, Note};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -17,14 +17,16 @@ pub(crate) struct SupportNotes {
     pub(crate) host: Arc<HostHandle>,
 }
 
-impl Task for SupportNotes {
+impl BackgroundTask for SupportNotes {
     const NAME: &'static str = "support";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         let next = Next::After(LOOK_EVERY);
         match self.submit().await {
-            Ok(()) => Ran::well(next),
-            Err(error) => Ran::badly(next, format!("remote support is not in the audit log yet: {error:#}")),
+            Ok(()) => TaskOutcome::ok(next),
+            Err(error) => {
+                TaskOutcome::failed(next, format!("remote support is not in the audit log yet: {error:#}"))
+            }
         }
     }
 }

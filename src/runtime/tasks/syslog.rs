@@ -25,7 +25,7 @@ use tokio_rustls::TlsConnector;
 use crate::config::SyslogConfig;
 use crate::runtime::audit_log::AuditReader;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{Next, Ran, Task};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The file with the first entry that was not delivered.
@@ -50,14 +50,14 @@ pub(crate) struct Syslog {
     pause: Duration,
 }
 
-impl Task for Syslog {
+impl BackgroundTask for Syslog {
     const NAME: &'static str = "syslog";
 
-    async fn run_once(&mut self) -> Ran {
+    async fn run_once(&mut self) -> TaskOutcome {
         match self.send_batch().await {
             Ok(next) => {
                 self.pause = Duration::ZERO;
-                Ran::well(next)
+                TaskOutcome::ok(next)
             }
             Err(error) => {
                 let problem = format!("{error:#}");
@@ -65,7 +65,7 @@ impl Task for Syslog {
                     tracing::warn!(error = problem, "audit records wait for the syslog server");
                 }
                 self.pause = (self.pause * 2).clamp(Self::PAUSE, LONGEST_PAUSE);
-                Ran::badly(Next::After(self.pause), problem)
+                TaskOutcome::failed(Next::After(self.pause), problem)
             }
         }
     }

@@ -126,7 +126,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
     set_mark(&lab, "backed up");
     lab.run("backup dataset add vault --host host2 --keep-last 2 --check");
-    backup_job_add_causes_a_traceback(&lab);
+    a_backup_job_with_a_bad_value_is_refused_with_advice(&lab);
     lab.run("backup job add nightly --dataset vault --every 1m");
     lab.run("vps clone pbx1 scratch --exclude-from-backup always");
     lab.run("backup dataset add empty");
@@ -152,10 +152,10 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run("backup restore pbx1");
     lab.register_at(ADDRESS);
     assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("backed up".to_owned(), &mac));
-    vps_list_breaks_during_move(&lab);
+    the_list_keeps_its_servers_during_a_move(&lab);
 }
 
-fn backup_job_add_causes_a_traceback(lab: &Lab) {
+fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
     for (options, words) in [
         ("--dataset valut", "dataset: 'valut' is no dataset"),
         ("--dataset vault --every 5h", "every: '5h' is no cycle"),
@@ -166,7 +166,7 @@ fn backup_job_add_causes_a_traceback(lab: &Lab) {
     }
 }
 
-fn vps_list_breaks_during_move(lab: &Lab) {
+fn the_list_keeps_its_servers_during_a_move(lab: &Lab) {
     let ids = |rows: &[Value]| rows.iter().map(|row| row["id"].clone()).collect::<Vec<_>>();
     let before = ids(&lab.rows("vps list"));
     lab.run("vps move pbx1 --to host1 --no-wait");

@@ -46,8 +46,8 @@ enum Victim {
 }
 
 #[test]
-fn saga_unpredictable_outcomes_a_job_whose_host_is_killed_ends_done_or_undone() {
-    let Some(mut lab) = Lab::start("saga_unpredictable_outcomes") else { return };
+fn a_job_whose_host_is_killed_ends_done_or_undone() {
+    let Some(mut lab) = Lab::start("killed_jobs") else { return };
     // `make kills` runs all.
     let rounds =
         std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));

@@ -47,8 +47,8 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     for (place, address) in [(Host1, "10.77.0.20"), (Host2, "10.77.0.30")] {
         lab.run_at(place, &format!("vps create pbx --template registrar --memory 64M --address {address}"));
         lab.register_at(address);
-        edit_vps_lacks_storage_info(&lab, place);
-        vps_list_breaks_during_rename(&lab);
+        a_server_shows_its_host_and_its_storage(&lab, place);
+        a_rename_changes_only_the_name_in_the_list(&lab);
         clones_get_addresses_of_their_own(&lab, address);
         a_new_mac_address_applies_live_or_at_the_next_start(&lab, address);
         assert_eq!(lab.containers(place), 2);
@@ -62,7 +62,7 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     lab.run("network remove LAN");
 }
 
-fn edit_vps_lacks_storage_info(lab: &Lab, place: Place) {
+fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: Place) {
     wait_until("the volume is counted", || !lab.vps("pbx")["storage"]["referenced_bytes"].is_null());
     let vps = lab.vps("pbx");
     assert_eq!((&vps["state"], &vps["host"]["name"]), (&"running".into(), &place.name().into()));
@@ -71,7 +71,7 @@ fn edit_vps_lacks_storage_info(lab: &Lab, place: Place) {
     assert!(1 << 20 < used && used < room, "{vps}");
 }
 
-fn vps_list_breaks_during_rename(lab: &Lab) {
+fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {
     let mut row = lab.rows("vps list").remove(0);
     lab.run("vps rename pbx main");
     row["name"] = "main".into();

@@ -1,12 +1,12 @@
 //! Recovery points and backups, and the gaps in a server's protection.
 
-use log_format::event::{Keeper, Point};
+use log_format::event::{Point, SnapshotPurpose};
 use projections::decide::{CLOCK_TOLERANCE, Exposure, Vps};
 use serde_json::{Value, json};
 
-use super::{Shown, problem, time, visible};
+use super::{ComputeView, problem, time, visible};
 
-impl Shown<'_> {
+impl ComputeView<'_> {
     pub(crate) fn point(self, point: &Point) -> Value {
         json!({
             "id": point.id.to_string(),
@@ -14,7 +14,7 @@ impl Shown<'_> {
             "vps_exists": self.compute.vps(point.vps).is_some(),
             "original_vps_id": self.compute.original_of(point.vps).to_string(),
             "kind": point.keeper.name(),
-            "keeper": if let Keeper::Replica(name) | Keeper::Backup(name) = &point.keeper { Some(name) } else { None },
+            "keeper": if let SnapshotPurpose::Replica(name) | SnapshotPurpose::Backup(name) = &point.keeper { Some(name) } else { None },
             "host": self.host(point.place.host),
             "pool": point.place.pool,
             "taken_at": point.taken_at.to_string(),
@@ -34,7 +34,9 @@ impl Shown<'_> {
     pub(super) fn check(self, point: &Point) -> Value {
         let last = self.compute.check_of(point);
         let state = match last {
-            _ if self.compute.is_being_checked(point.id) && !matches!(point.keeper, Keeper::Base(_)) => {
+            _ if self.compute.is_being_checked(point.id)
+                && !matches!(point.keeper, SnapshotPurpose::Base(_)) =>
+            {
                 "running"
             }
             Some(check) if check.problem.is_some() => "failed",
@@ -66,8 +68,11 @@ impl Shown<'_> {
                 )
             }
             Exposure::CheckFailed(point, problem) => {
-                let what =
-                    if matches!(point.keeper, Keeper::Backup(_)) { "backup" } else { "recovery point" };
+                let what = if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+                    "backup"
+                } else {
+                    "recovery point"
+                };
                 format!(
                     "its {what} {:.8} failed its check: {}",
                     point.id.to_string(),

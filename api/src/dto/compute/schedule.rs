@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use log_format::event::{Dataset, Destination, Keeper, Selection, Skip, Work};
+use log_format::event::{Dataset, Destination, JobKind, Selection, Skip, SnapshotPurpose};
 use log_format::time::Timestamp;
-use projections::decide::{Job, Plan, Run, RunState, SHORTEST_WITH_START};
+use projections::decide::{Job, Run, RunState, SHORTEST_WITH_START, ScheduleState};
 use serde_json::{Value, json};
 
 use super::task::rate;
-use super::{Shown, time};
+use super::{ComputeView, time};
 
 /// How far ahead slots are listed.
 const AHEAD: Duration = Duration::from_secs(86_400);
 
-impl Shown<'_> {
-    pub(crate) fn schedule(self, plan: &Plan) -> Value {
+impl ComputeView<'_> {
+    pub(crate) fn schedule(self, plan: &ScheduleState) -> Value {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
             Destination::Host(host, keep) => (Some(*host), Some(keep), None),
@@ -61,8 +61,12 @@ impl Shown<'_> {
 
     /// The slots of the next day, each with the other jobs that begin while it is expected to run.
     /// Cycles of minutes overlap everything, so they have no list.
-    fn slots(self, plan: &Plan, took: Option<Duration>) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
-        let is_listed = |plan: &Plan| plan.schedule.is_enabled && 30 <= plan.schedule.cycle_minutes;
+    fn slots(
+        self,
+        plan: &ScheduleState,
+        took: Option<Duration>,
+    ) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
+        let is_listed = |plan: &ScheduleState| plan.schedule.is_enabled && 30 <= plan.schedule.cycle_minutes;
         let own = is_listed(plan).then(|| plan.slots_after(self.now)).into_iter().flatten();
         let length = move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
         let others = self
@@ -101,7 +105,7 @@ impl Shown<'_> {
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?))).next();
         let bytes =
             run.tally.rate.map_or(0, |rate| rate.bytes).saturating_add(live.map_or(0, |(bytes, _)| bytes));
-        let is_check_of_run = |job: &&Job| matches!(job.work, Work::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
+        let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
         json!({
             "id": run.id.to_string(),
             "state": run.state().name(),
@@ -122,7 +126,7 @@ impl Shown<'_> {
     }
 
     pub(crate) fn dataset(self, dataset: &Dataset) -> Value {
-        let keeper = Keeper::Backup(dataset.name.clone());
+        let keeper = SnapshotPurpose::Backup(dataset.name.clone());
         json!({
             "name": dataset.name,
             "host": self.host(dataset.place.host),

@@ -1,11 +1,11 @@
 //! A job of the log, which people know as a task.
 
-use log_format::event::{Actor, Ending, Limiter, Output, Rate, Step, Work};
+use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
 use projections::decide::{Job, LOW_MBPS, blame, link_mbps, mbps};
 use projections::plan::duties::lapse;
 use serde_json::{Value, json};
 
-use super::{Shown, problem, time, visible, vps};
+use super::{ComputeView, problem, time, visible, vps};
 
 /// The warning under a run whose rate is low.
 const LOW_RATE: &str = "Replication transfer rate low.";
@@ -30,7 +30,7 @@ pub(crate) fn rate(rate: &Rate) -> Value {
     })
 }
 
-impl Shown<'_> {
+impl ComputeView<'_> {
     pub(crate) fn task(self, job: &Job) -> Value {
         let progress = self
             .progress
@@ -43,9 +43,9 @@ impl Shown<'_> {
         let outputs = || job.done.iter().map(|(_, output)| output);
         let (failure, cancelled_by) = match &job.end {
             None => (job.problem.as_ref(), None),
-            Some((_, Ending::Completed)) => (None, None),
-            Some((_, Ending::Failed(problem))) => (Some(problem), None),
-            Some((_, Ending::Cancelled(by))) => (None, Some(name(by))),
+            Some((_, JobOutcome::Completed)) => (None, None),
+            Some((_, JobOutcome::Failed(problem))) => (Some(problem), None),
+            Some((_, JobOutcome::Cancelled(by))) => (None, Some(name(by))),
         };
         let made = job.run().and_then(|_| self.compute.point(job.vps()?, job.point(), job.work.target()?));
         let is_cleaning = self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id));
@@ -54,7 +54,7 @@ impl Shown<'_> {
             "kind": job.work.name(),
             "state": job.end.as_ref().map_or("running", |(_, ending)| ending.name()),
             "cleaning_up": is_cleaning,
-            "can_cancel": job.end.is_none() && !job.has_switched() && !matches!(job.work, Work::Delete | Work::MakePool { .. }),
+            "can_cancel": job.end.is_none() && !job.has_switched() && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. }),
             "vps": job.subject.as_ref().map(|subject| {
                 let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
                 json!({ "id": subject.id.to_string(), "name": name })
@@ -96,7 +96,7 @@ impl Shown<'_> {
             return Some(format!("host {} removes an older copy first", self.host_name(host)));
         }
         let is_lapsing = step == Step::Stop
-            && matches!(job.work, Work::Takeover { is_forced: false, .. })
+            && matches!(job.work, JobKind::Takeover { is_forced: false, .. })
             && self.compute.has_leases(job.at.host);
         let lapse =
             job.vps().and_then(|id| self.compute.vps(id)).map(|vps| lapse(self.compute, vps).as_secs());

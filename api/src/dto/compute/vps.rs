@@ -5,9 +5,9 @@ use projections::decide::{Vps, VpsState};
 use projections::plan::orders::Usage;
 use serde_json::{Map, Value, json};
 
-use super::{Shown, problem, time, visible};
+use super::{ComputeView, problem, time, visible};
 
-impl Shown<'_> {
+impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &Vps) -> Value {
         let (profile, nic, state) = (&vps.profile, vps.profile.nic.as_ref(), self.compute.state_of(vps));
         let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
@@ -34,7 +34,7 @@ impl Shown<'_> {
             "state": if is_known { state.name() } else { "unknown" },
             "since": vps.condition.1.to_string(),
             "wanted": if vps.is_on { "running" } else { "stopped" },
-            "settled": vps.is_settled,
+            "settled": vps.is_reconciled,
             "problem": problem(failure),
             "host": self.host(vps.place.host),
             "former_host": vps.former_place.as_ref().map(|place| self.host(place.host)),

@@ -21,7 +21,7 @@ use warp::reply::{Reply, Response};
 use super::search;
 use crate::app::{App, stopped};
 use crate::audit::{Format, Pseudonyms};
-use crate::authorize::Pass;
+use crate::authorize::VerifiedCredential;
 use crate::error::{ApiError, Code};
 use crate::ports::Pieces;
 use crate::routes::call::Call;
@@ -124,7 +124,7 @@ fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, 
 
 struct Export {
     app: Arc<App>,
-    pass: Pass,
+    pass: VerifiedCredential,
     out: mpsc::Sender<Result<Vec<u8>, Broken>>,
 }
 

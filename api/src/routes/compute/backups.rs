@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 
 use http::StatusCode;
-use log_format::event::{Dataset, Keeper, Place, Point, Privilege, Retention};
+use log_format::event::{Dataset, Point, PoolRef, Privilege, Retention, SnapshotPurpose};
 use log_format::ids::{PointId, VpsId};
-use projections::decide::Wish;
+use projections::decide::ComputeCommand;
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::vps::card;
 use super::{find_point, host_or_this, listed};
-use crate::dto::compute::Shown;
+use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -35,7 +35,7 @@ async fn datasets(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let items = views.compute.datasets().map(|dataset| Shown::new(views, now).dataset(dataset));
+        let items = views.compute.datasets().map(|dataset| ComputeView::new(views, now).dataset(dataset));
         List::whole(items.collect(), views.applied(), now)
     }))
 }
@@ -70,12 +70,12 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let [last, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
     let last = if counts == [None; 4] { USUAL_KEEP } else { last };
     let (place, retention) = (
-        Place { host, pool: form.pool.or(first).unwrap_or_default() },
+        PoolRef { host, pool: form.pool.or(first).unwrap_or_default() },
         Retention { last, daily, weekly, monthly },
     );
-    call.wish(
+    call.submit_compute(
         StatusCode::CREATED,
-        Wish::AddDataset(Dataset { name: form.name, place, retention, is_checked: form.check }),
+        ComputeCommand::AddDataset(Dataset { name: form.name, place, retention, is_checked: form.check }),
     )
     .await
 }
@@ -90,7 +90,7 @@ struct Removal {
 async fn remove(call: Call) -> Result<Response, ApiError> {
     let Removal { with_backups } = call.query()?;
     let name = call.path_value("dataset").to_owned();
-    call.wish(StatusCode::OK, Wish::RemoveDataset(name, with_backups)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveDataset(name, with_backups)).await
 }
 
 #[derive(Deserialize)]
@@ -118,10 +118,10 @@ async fn backups(mut call: Call) -> Result<Response, ApiError> {
             None => views.compute.was_called(point, typed) || VpsId::parse(typed) == Some(point.vps),
         };
         let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
-        all.retain(|point| matches!(&point.keeper, Keeper::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
+        all.retain(|point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
         all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_key(|point| Reverse(views.compute.facts(point).map(|facts| facts.order)));
-        let shown = Shown::new(views, now);
+        let shown = ComputeView::new(views, now);
         Ok(listed(shown, all, page, |point| shown.point(point)))
     })?)
 }
@@ -148,15 +148,15 @@ async fn restore(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
     let card = Some(card(network, address.as_deref(), None)?).filter(|_| !isolated);
-    call.start(Wish::Restore { point, name, card }).await
+    call.start(ComputeCommand::Restore { point, name, card }).await
 }
 
 async fn check(mut call: Call) -> Result<Response, ApiError> {
     let point = point(&mut call).await?;
-    call.start(Wish::Check(point)).await
+    call.start(ComputeCommand::Check(point)).await
 }
 
 async fn remove_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point(&mut call).await?;
-    call.wish(StatusCode::OK, Wish::RemovePoint(point)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemovePoint(point)).await
 }

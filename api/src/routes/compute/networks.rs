@@ -3,14 +3,14 @@
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{Privilege, VpsNetwork};
-use projections::decide::{SYSTEM, Wish};
+use projections::decide::{ComputeCommand, SYSTEM};
 use serde::Deserialize;
 use serde_json::json;
 use warp::reply::Response;
 
 use super::storage::members;
 use super::{ask_for_bridges, listed, page_of, parsed};
-use crate::dto::compute::Shown;
+use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
@@ -28,7 +28,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (rights, page, now) = (call.rights()?, page_of(&call)?, context.now());
     context.json(&context.view(|views| {
         let own = views.compute.networks().filter(|network| rights.reaches(&network.partition));
-        let shown = Shown::new(views, now);
+        let shown = ComputeView::new(views, now);
         listed(shown, own.collect(), page, |network| {
             let lacking = members(views).filter_map(|host| {
                 let detail = format!("host {} {}", shown.host_name(host), views.compute.bridge_trouble(network, host)?);
@@ -78,7 +78,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         has_decoys: decoys,
     };
     let app = call.app.clone();
-    let added = call.wish(StatusCode::CREATED, Wish::AddNetwork(network)).await?;
+    let added = call.submit_compute(StatusCode::CREATED, ComputeCommand::AddNetwork(network)).await?;
     // What the hosts have at this moment decides whether they will make the bridge.
     let hosts = Vec::from_iter(members(&app.ports.reads.views()));
     ask_for_bridges(&app, hosts).await;
@@ -95,10 +95,10 @@ struct PatchNetwork {
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let PatchNetwork { decoys } = call.json().await?;
     let name = call.path_value("name").to_owned();
-    call.wish(StatusCode::OK, Wish::SetDecoys(name, decoys)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::SetDecoys(name, decoys)).await
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("name").to_owned();
-    call.wish(StatusCode::OK, Wish::RemoveNetwork(name)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveNetwork(name)).await
 }

@@ -6,14 +6,16 @@ use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, Privilege, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
-use projections::decide::{Calendar, CommandBody, Job, Plan, Refused, SHORTEST_WITH_START, Wish, link_mbps};
+use projections::decide::{
+    Calendar, CommandBody, ComputeCommand, Job, Refused, SHORTEST_WITH_START, ScheduleState, link_mbps,
+};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use warp::reply::Response;
 
 use super::{find_by_prefix, find_host, find_vps, listed, page_of, progress, quoted};
-use crate::dto::compute::{Shown, rate};
+use crate::dto::compute::{ComputeView, rate};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -40,7 +42,7 @@ const USUAL_KEEP: u16 = 2;
 /// Servers whose size is asked for an estimate; the others count as their average.
 const MAX_SIZED: usize = 32;
 
-fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a Plan, ApiError> {
+fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, ApiError> {
     let name = call.path_value("schedule");
     Ok(views.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
 }
@@ -48,12 +50,15 @@ fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a Plan, ApiError> {
 /// Answers with what `read` makes of the state and of the progress of all copies.
 async fn with_progress(
     mut call: Call,
-    read: fn(Shown<'_>, &Call) -> Result<Value, ApiError>,
+    read: fn(ComputeView<'_>, &Call) -> Result<Value, ApiError>,
 ) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let app = call.app.clone();
     let (progress, now) = (progress(&app, |job| job.run().is_some()).await, context.now());
-    context.json(&context.view(|views| read(Shown { progress: &progress, ..Shown::new(views, now) }, &call))?)
+    context.json(
+        &context
+            .view(|views| read(ComputeView { progress: &progress, ..ComputeView::new(views, now) }, &call))?,
+    )
 }
 
 async fn list(call: Call) -> Result<Response, ApiError> {
@@ -197,9 +202,12 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     };
     let is_timed = form.at.is_some() && knows_first_runs(&call);
     let schedule = form.apply(&call, schedule)?;
-    let wish =
-        if is_timed { Wish::StartScheduleAt { schedule, is_new: true } } else { Wish::AddSchedule(schedule) };
-    call.wish(StatusCode::CREATED, wish).await
+    let wish = if is_timed {
+        ComputeCommand::StartScheduleAt { schedule, is_new: true }
+    } else {
+        ComputeCommand::AddSchedule(schedule)
+    };
+    call.submit_compute(StatusCode::CREATED, wish).await
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -215,11 +223,11 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let schedule = form.apply(&call, before)?;
     let is_timed = schedule.start_minute != old_start && knows_first_runs(&call);
     let wish = if is_timed {
-        Wish::StartScheduleAt { schedule, is_new: false }
+        ComputeCommand::StartScheduleAt { schedule, is_new: false }
     } else {
-        Wish::ChangeSchedule(schedule)
+        ComputeCommand::ChangeSchedule(schedule)
     };
-    call.wish(StatusCode::OK, wish).await
+    call.submit_compute(StatusCode::OK, wish).await
 }
 
 /// Whether every host could read a first run. Until then the start time only places the slots.
@@ -229,13 +237,13 @@ fn knows_first_runs(call: &Call) -> bool {
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("schedule").to_owned();
-    call.wish(StatusCode::OK, Wish::RemoveSchedule(name)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSchedule(name)).await
 }
 
 async fn run_now(call: Call) -> Result<Response, ApiError> {
     let (write, ports, name) =
         (call.write()?, call.app.ports.clone(), call.path_value("schedule").to_owned());
-    let index = write.submit(&ports, CommandBody::compute(Wish::Run(name.clone()))).await?;
+    let index = write.submit(&ports, CommandBody::compute(ComputeCommand::Run(name.clone()))).await?;
     let views = ports.reads.views();
     let run =
         views.compute.plan(&name).and_then(|plan| plan.runs.iter().rfind(|run| run.command == write.id));
@@ -289,7 +297,7 @@ async fn measure(mut call: Call) -> Result<Response, ApiError> {
     let seconds =
         bytes.map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
     let views = app.ports.reads.views();
-    let [from, to] = [from, to].map(|host| Shown::new(&views, views.last_accepted_at()).host(host));
+    let [from, to] = [from, to].map(|host| ComputeView::new(&views, views.last_accepted_at()).host(host));
     let answer = json!({ "from": from, "to": to, "rate": rate(&measured), "first_copy_bytes": bytes, "first_copy_seconds": seconds });
     respond::json(StatusCode::OK, &answer)
 }

@@ -1,9 +1,9 @@
 //! What each host can run, its pools, and the catalogue of templates.
 
 use futures_util::future::join_all;
-use log_format::event::{HostRole, PoolSite, Privilege, StoreKind, Survey, Virtualization};
+use log_format::event::{HostCapabilities, HostRole, PoolSite, Privilege, StoreKind, Virtualization};
 use log_format::ids::HostId;
-use projections::decide::{HostState, Wish};
+use projections::decide::{ComputeCommand, HostState};
 use projections::plan::orders::Space;
 use projections::read::ReadModels;
 use serde::Deserialize;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use warp::reply::Response;
 
 use super::{chosen, host_or_this};
-use crate::dto::compute::{Shown, lack, visible};
+use crate::dto::compute::{ComputeView, lack, visible};
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -35,8 +35,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (now, app) = (context.now(), call.app.clone());
     let asked: Vec<HostId> = context.view(|views| {
-        let answers =
-            |host: &HostId| Shown::new(views, now).is_active(*host) && views.compute.survey_of(*host).is_ok();
+        let answers = |host: &HostId| {
+            ComputeView::new(views, now).is_active(*host) && views.compute.survey_of(*host).is_ok()
+        };
         members(views).filter(answers).collect()
     });
     let spaces = join_all(asked.iter().map(|host| app.ports.engines.space(*host))).await;
@@ -44,13 +45,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let space = |host| {
             asked.iter().zip(&spaces).find(|(asked, _)| **asked == host).map(|(_, space)| space.as_slice())
         };
-        let rows =
-            members(views).map(|host| row(Shown::new(views, now), host, space(host).unwrap_or_default()));
+        let rows = members(views)
+            .map(|host| row(ComputeView::new(views, now), host, space(host).unwrap_or_default()));
         List::whole(rows.collect(), views.applied(), now)
     }))
 }
 
-fn row(shown: Shown<'_>, host: HostId, spaces: &[Space]) -> Value {
+fn row(shown: ComputeView<'_>, host: HostId, spaces: &[Space]) -> Value {
     let survey = shown.compute.host(host).map(|known| &known.survey);
     let pools = survey.into_iter().flat_map(|survey| &survey.pools).map(|pool| {
         let space = spaces.iter().find(|space| space.pool == pool.name);
@@ -68,7 +69,7 @@ fn row(shown: Shown<'_>, host: HostId, spaces: &[Space]) -> Value {
     let stores =
         survey.into_iter().flat_map(|survey| &survey.stores).map(|(kind, lacks)| (kind.name(), lacks));
     let able = |(name, lacks): (&str, &Option<_>)| json!({ "name": name, "missing": lack(lacks.as_ref()) });
-    let warning = |survey: &Survey| {
+    let warning = |survey: &HostCapabilities| {
         (survey.virtualization != Virtualization::Active).then(|| {
             let (name, reason) = (shown.host_name(host), visible(&survey.virtualization.to_string()));
             format!(
@@ -115,8 +116,13 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let host = host_or_this(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
-    call.start(Wish::MakePool { host, name: name.unwrap_or_else(|| kind.name().to_owned()), kind, site })
-        .await
+    call.start(ComputeCommand::MakePool {
+        host,
+        name: name.unwrap_or_else(|| kind.name().to_owned()),
+        kind,
+        site,
+    })
+    .await
 }
 
 async fn templates(mut call: Call) -> Result<Response, ApiError> {

@@ -1,12 +1,12 @@
 //! Recovery points, and giving a virtual server another host.
 
 use log_format::event::Privilege;
-use projections::decide::Wish;
+use projections::decide::ComputeCommand;
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{find_host, find_point, find_vps, listed, page_of};
-use crate::dto::compute::Shown;
+use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
@@ -24,7 +24,8 @@ async fn points(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (page, now) = (page_of(&call)?, context.now());
     context.json(&context.view(|views| {
-        let (shown, vps) = (Shown::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
+        let (shown, vps) =
+            (ComputeView::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
         let points = views.compute.points_of(vps).iter().rev().collect();
         Ok::<_, ApiError>(listed(shown, points, page, |point| shown.point(point)))
     })?)
@@ -40,12 +41,12 @@ async fn move_to(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.start(Wish::Move(vps, Some(to))).await
+    call.start(ComputeCommand::Move(vps, Some(to))).await
 }
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.start(Wish::Move(vps, None)).await
+    call.start(ComputeCommand::Move(vps, None)).await
 }
 
 #[derive(Deserialize)]
@@ -65,12 +66,12 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let to = find_host(&call.app, "to", &to)?;
     let point =
         point.map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
-    call.start(Wish::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
+    call.start(ComputeCommand::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
 }
 
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.start(Wish::Drill(vps, to)).await
+    call.start(ComputeCommand::Drill(vps, to)).await
 }

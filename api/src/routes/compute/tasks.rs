@@ -3,12 +3,12 @@
 use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::JobId;
-use projections::decide::{Job, Refused, Rights, SYSTEM, Wish};
+use projections::decide::{ComputeCommand, Job, Refused, Rights, SYSTEM};
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{find_by_prefix, find_vps, listed, progress};
-use crate::dto::compute::Shown;
+use crate::dto::compute::ComputeView;
 use crate::dto::page;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -49,7 +49,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         |job: &Job| is_visible(job, &rights) && (vps.is_none() || [job.vps(), job.reads()].contains(&vps));
     let (progress, now) = (progress(&app, is_shown).await, context.now());
     context.json(&context.view(|views| {
-        let shown = Shown { progress: &progress, ..Shown::new(views, now) };
+        let shown = ComputeView { progress: &progress, ..ComputeView::new(views, now) };
         listed(shown, views.compute.jobs().filter(|job| is_shown(job)).collect(), page, |job| shown.task(job))
     }))
 }
@@ -59,7 +59,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (id, app) = (find(&call)?, call.app.clone());
     let (progress, now) = (progress(&app, |job| job.id == id).await, context.now());
     let task = context.view(|views| {
-        views.compute.job(id).map(|job| Shown { progress: &progress, ..Shown::new(views, now) }.task(job))
+        views
+            .compute
+            .job(id)
+            .map(|job| ComputeView { progress: &progress, ..ComputeView::new(views, now) }.task(job))
     });
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
 }
@@ -67,5 +70,5 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 async fn cancel(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up().await;
     let id = find(&call)?;
-    call.wish(StatusCode::OK, Wish::Cancel(id)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Cancel(id)).await
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use http::StatusCode;
 use log_format::event::{BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source};
-use projections::decide::{CardWish, NewVps, Refused, VpsChange, Wish};
+use projections::decide::{ComputeCommand, NewVps, NicRequest, Refused, VpsChange};
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{chosen, find_host, find_vps, host_or_this, listed, page_of, parsed};
-use crate::dto::compute::Shown;
+use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::ports::ROOT_PASSWORD;
 use crate::routes::call::Call;
@@ -38,7 +38,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (rights, page) = (call.rights()?, page_of(&call)?);
     let now = context.now();
     context.json(&context.view(|views| {
-        let shown = Shown::new(views, now);
+        let shown = ComputeView::new(views, now);
         let mut own: Vec<_> =
             views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
         own.sort_by_key(|vps| &vps.profile.name);
@@ -58,7 +58,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (id, host) = context.view(|views| {
         let id = find_vps(views, call.rights()?, call.path_value("vps"))?;
         let host = views.compute.vps(id).map(|vps| vps.place.host);
-        Ok::<_, ApiError>((id, host.filter(|host| Shown::new(views, now).is_active(*host))))
+        Ok::<_, ApiError>((id, host.filter(|host| ComputeView::new(views, now).is_active(*host))))
     })?;
     let Query { usage: wants_usage } = call.query()?;
     let usage = match host.filter(|_| wants_usage != Some(false)) {
@@ -66,7 +66,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         None => None,
     };
     let shown = context.view(|views| {
-        views.compute.vps(id).map(|vps| Shown::new(views, now).vps_with_usage(vps, usage.as_ref()))
+        views.compute.vps(id).map(|vps| ComputeView::new(views, now).vps_with_usage(vps, usage.as_ref()))
     });
     context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
@@ -96,9 +96,9 @@ pub(super) fn card(
     network: Option<String>,
     address: Option<&str>,
     mac: Option<&str>,
-) -> Result<CardWish, ApiError> {
+) -> Result<NicRequest, ApiError> {
     let address = address.map(|typed| parsed("address", typed, "an address such as 10.1.0.5")).transpose()?;
-    Ok(CardWish { network, address, mac: mac.map(read_mac).transpose()? })
+    Ok(NicRequest { network, address, mac: mac.map(read_mac).transpose()? })
 }
 
 fn read_mac(typed: &str) -> Result<Mac, ApiError> {
@@ -152,7 +152,7 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
     if app.ports.reads.views().compute.lack_of(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
-    call.start(Wish::Create(NewVps { password, ..new })).await
+    call.start(ComputeCommand::Create(NewVps { password, ..new })).await
 }
 
 #[derive(Deserialize)]
@@ -192,7 +192,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let (exclusion, rules) =
         (read_exclusion(exclude_from_backup.as_deref())?, protection.map(Protection::read).transpose()?);
     let change = VpsChange { name, memory_bytes, grace_seconds, exclusion, rules, ..VpsChange::default() };
-    call.wish(StatusCode::OK, Wish::Change(vps, change)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
 }
 
 #[derive(Deserialize)]
@@ -207,17 +207,17 @@ async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PutMac { mac, live } = call.json().await?;
     let change = VpsChange { mac: Some(read_mac(&mac)?), is_live: live, ..VpsChange::default() };
-    call.wish(StatusCode::OK, Wish::Change(vps, change)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
 }
 
 async fn delete(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.start(Wish::Delete(vps)).await
+    call.start(ComputeCommand::Delete(vps)).await
 }
 
 async fn start(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.wish(StatusCode::OK, Wish::Start(vps)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Start(vps)).await
 }
 
 #[derive(Deserialize)]
@@ -229,7 +229,7 @@ struct PostStop {
 async fn stop(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostStop { grace_seconds } = call.json().await?;
-    call.wish(StatusCode::OK, Wish::Stop(vps, grace_seconds)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Stop(vps, grace_seconds)).await
 }
 
 #[derive(Deserialize)]
@@ -248,5 +248,5 @@ async fn clone(mut call: Call) -> Result<Response, ApiError> {
     let PostClone { name, network, address, mac, replicate, exclude_from_backup } = call.json().await?;
     let card = card(network, address.as_deref(), mac.as_deref())?;
     let exclusion = read_exclusion(exclude_from_backup.as_deref())?.unwrap_or_default();
-    call.start(Wish::Clone { original, name, card, replicate, exclusion }).await
+    call.start(ComputeCommand::Clone { original, name, card, replicate, exclusion }).await
 }

@@ -9,7 +9,7 @@ use log_format::ids::VpsId;
 use super::networks::is_usable;
 use super::rules::Rules;
 use super::state::{Compute, Vps};
-use super::wish::CardWish;
+use super::wish::NicRequest;
 use crate::decide::{Refused, SYSTEM};
 
 impl Compute {
@@ -30,7 +30,7 @@ impl Rules<'_> {
     /// The card of a new server of a partition; `usual` is the network of its original.
     pub(super) fn card(
         &self,
-        wish: CardWish,
+        wish: NicRequest,
         partition: &str,
         usual: Option<&str>,
     ) -> Result<Option<Nic>, Refused> {
@@ -53,7 +53,7 @@ impl Rules<'_> {
 
     fn network_for(
         &self,
-        wish: &CardWish,
+        wish: &NicRequest,
         partition: &str,
         usual: Option<&str>,
     ) -> Result<Option<&VpsNetwork>, Refused> {

@@ -1,8 +1,8 @@
 //! What the start of a point in isolation proves, and the mails about checks and lost points.
 
 use log_format::event::{
-    ComputeEvent, Ending, Event, Keeper, Leftover, Output, Point, PointChecked, Problem, ProblemCode, Step,
-    Topic, Work,
+    ComputeEvent, Event, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem, ProblemCode,
+    SnapshotPurpose, Step, Topic,
 };
 
 use super::job::Job;
@@ -24,7 +24,7 @@ impl Compute {
 
     /// The point that a drill starts, unless it is gone.
     pub fn tried_by(&self, job: &Job) -> Option<&Point> {
-        let Work::Drill { point } = job.work else { return None };
+        let JobKind::Drill { point } = job.work else { return None };
         self.point(job.vps()?, point, &job.at)
     }
 }
@@ -49,21 +49,21 @@ impl Rules<'_> {
     pub(super) fn conclude_check(
         &self,
         job: &Job,
-        ending: &Ending,
+        ending: &JobOutcome,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
         let Some(point) = self.compute.tried_by(job) else { return };
         let verdict = match ending {
-            Ending::Completed => Some(None),
+            JobOutcome::Completed => Some(None),
             // A point that has passed stays good when a later check cannot even start it.
-            Ending::Failed(problem)
+            JobOutcome::Failed(problem)
                 if self.compute.has_passed(point) == Some(true) && !is_about_the_copy(job, problem) =>
             {
                 None
             }
-            Ending::Failed(problem) => Some(Some(problem.clone())),
-            Ending::Cancelled(_) => None,
+            JobOutcome::Failed(problem) => Some(Some(problem.clone())),
+            JobOutcome::Cancelled(_) => None,
         };
         let all: Vec<&Point> = self.compute.peers_of(point).collect();
         if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
@@ -92,7 +92,7 @@ impl Rules<'_> {
             if let ComputeEvent::PointChecked(checked) = &**event {
                 return checked.problem.is_some() != self.has_failed_last(checked);
             }
-            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, Keeper::Base(_)))
+            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_)))
         };
         let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
         self.mail(vec![Topic::Incident { ordinal }])

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Actor, Dataset, Destination, Ending, EndpointUnnamed, Event, JobEnded, Keeper, Leftover, Place, Point,
-    PointKept, Privilege, Problem, ProblemCode, Remains, VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved, Work,
+    Actor, Dataset, Destination, EndpointUnnamed, Event, JobEnded, JobKind, JobOutcome, Leftover,
+    LeftoverKind, Point, PointKept, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, VpsChanged,
+    VpsMoved, VpsPowerSet, VpsRemoved,
 };
 use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
@@ -21,10 +22,10 @@ use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 const BASES: usize = 2;
 
 pub(super) fn snapshot(point: &Point) -> Leftover {
-    left(&point.place, point.vps, Remains::Snapshot(point.id))
+    left(&point.place, point.vps, LeftoverKind::Snapshot(point.id))
 }
 
-pub(super) fn left(place: &Place, vps: VpsId, remains: Remains) -> Leftover {
+pub(super) fn left(place: &PoolRef, vps: VpsId, remains: LeftoverKind) -> Leftover {
     Leftover { place: place.clone(), vps, remains }
 }
 
@@ -37,32 +38,37 @@ impl Rules<'_> {
             self.compute.job(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
         let refuse = |why: &str| Err(Refused::Conflict("cannot_cancel", format!("this task {why}")));
         self.rights.need(match job.work {
-            Work::Move { .. } | Work::Takeover { .. } => Privilege::VpsTakeover,
-            Work::Copy { .. } => Privilege::ReplicationEdit,
-            Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. } | Work::Drill { .. } => {
-                Privilege::VpsEdit
+            JobKind::Move { .. } | JobKind::Takeover { .. } => Privilege::VpsTakeover,
+            JobKind::Copy { .. } => Privilege::ReplicationEdit,
+            JobKind::Create { .. }
+            | JobKind::Clone { .. }
+            | JobKind::Restore { .. }
+            | JobKind::Drill { .. } => Privilege::VpsEdit,
+            JobKind::MakePool { .. } | JobKind::Delete => {
+                return refuse("cannot be undone; wait for its end");
             }
-            Work::MakePool { .. } | Work::Delete => return refuse("cannot be undone; wait for its end"),
         })?;
         match &job.end {
             None if job.has_switched() => {
                 refuse("has given the server to its new host; move it back afterwards")
             }
-            None => Ok(self.end(job, Ending::Cancelled(self.by()))),
-            Some((_, Ending::Cancelled(_))) => Ok(Vec::new()),
+            None => Ok(self.end(job, JobOutcome::Cancelled(self.by()))),
+            Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
             Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
         }
     }
 
     /// Ends a job.
-    pub(super) fn end(&self, job: &Job, ending: Ending) -> Vec<Event> {
+    pub(super) fn end(&self, job: &Job, ending: JobOutcome) -> Vec<Event> {
         let mut events =
             vec![JobEnded { job: job.id, subject: job.subject.clone(), ending: ending.clone() }.into()];
         let mut leftovers = scaffolding(job);
         if let Some(vps) = job.vps().and_then(|id| self.compute.vps(id)) {
             match ending {
-                Ending::Completed => self.complete(job, vps, &mut events, &mut leftovers),
-                Ending::Failed(_) | Ending::Cancelled(_) => self.undo(job, vps, &mut events, &mut leftovers),
+                JobOutcome::Completed => self.complete(job, vps, &mut events, &mut leftovers),
+                JobOutcome::Failed(_) | JobOutcome::Cancelled(_) => {
+                    self.undo(job, vps, &mut events, &mut leftovers)
+                }
             }
         }
         self.conclude_check(job, &ending, &mut events, &mut leftovers);
@@ -74,13 +80,13 @@ impl Rules<'_> {
     fn complete(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
         let points = self.compute.points_of(vps.id).iter();
         match &job.work {
-            Work::MakePool { .. } | Work::Drill { .. } => {}
-            Work::Create { .. } | Work::Clone { .. } => events.extend(name_endpoint(&vps.profile)),
-            Work::Restore { of, .. } => {
+            JobKind::MakePool { .. } | JobKind::Drill { .. } => {}
+            JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_endpoint(&vps.profile)),
+            JobKind::Restore { of, .. } => {
                 events.extend(name_endpoint(&vps.profile));
                 events.extend(self.rejoin_jobs(vps, *of));
             }
-            Work::Delete => {
+            JobKind::Delete => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 events.extend(self.hand_jobs_on(vps));
                 let address = vps.profile.nic.as_ref().map(|nic| nic.address);
@@ -89,14 +95,15 @@ impl Rules<'_> {
                     .extend(named.map(|address| {
                         EndpointUnnamed { network: address.into(), by: Actor::System }.into()
                     }));
-                leftovers
-                    .extend(points.filter(|point| !matches!(point.keeper, Keeper::Backup(_))).map(snapshot));
+                leftovers.extend(
+                    points.filter(|point| !matches!(point.keeper, SnapshotPurpose::Backup(_))).map(snapshot),
+                );
                 if job.step().is_some() {
-                    leftovers.push(left(&job.at, vps.id, Remains::Volume(job.epoch)));
+                    leftovers.push(left(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
             }
-            Work::Copy { to, keeper, .. } => {
-                let copies = [(to, keeper.clone()), (&job.at, Keeper::Base(to.clone()))];
+            JobKind::Copy { to, keeper, .. } => {
+                let copies = [(to, keeper.clone()), (&job.at, SnapshotPurpose::Base(to.clone()))];
                 for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
                     let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
                     let taken_at = self.by_clock(job.done.first().map_or(job.started_at, |(at, _)| *at));
@@ -108,27 +115,28 @@ impl Rules<'_> {
                     );
                 }
             }
-            Work::Move { to } => {
+            JobKind::Move { to } => {
                 events.extend((!job.has_switched()).then(|| moved(vps, to)));
                 leftovers.push(left(&job.at, vps.id, self.remains_at_source(job)));
                 // Only a base in common with the new host is of use at the former one.
-                let is_spent = |point: &&Point| matches!(&point.keeper, Keeper::Base(of) if of != to);
+                let is_spent =
+                    |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
                 leftovers.extend(points.filter(|point| point.place == job.at).filter(is_spent).map(snapshot));
             }
-            Work::Takeover { to, point, .. } => {
+            JobKind::Takeover { to, point, .. } => {
                 events.extend(self.continue_from(vps, to, *point));
                 // Stopping a server is the way to prepare its takeover.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
                 events
                     .extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
-                leftovers.push(left(&job.at, vps.id, Remains::Diverged(job.epoch, job.point())));
+                leftovers.push(left(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
             }
         }
     }
 
     /// The server gets the MAC address of its recovery point, to which licences inside are bound,
     /// unless another server has taken it.
-    fn continue_from(&self, vps: &Vps, to: &Place, point: PointId) -> Vec<Event> {
+    fn continue_from(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         let then = self.compute.point(vps.id, point, to).and_then(|point| point.profile.nic.as_ref());
         let holder = then.and_then(|nic| self.compute.other_holder(nic.mac, Some(vps.id)));
@@ -146,22 +154,23 @@ impl Rules<'_> {
 
     fn undo(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
         match &job.work {
-            Work::MakePool { .. } | Work::Drill { .. } | Work::Delete => {}
-            Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. } => {
+            JobKind::MakePool { .. } | JobKind::Drill { .. } | JobKind::Delete => {}
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
-                leftovers.push(left(&job.at, vps.id, Remains::Volume(job.epoch)));
+                leftovers.push(left(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
             }
             // No host has seen a job that ends in the entry of its start.
-            Work::Copy { .. } if self.compute.job(job.id).is_none() => {}
-            Work::Copy { to, .. } => {
+            JobKind::Copy { .. } if self.compute.job(job.id).is_none() => {}
+            JobKind::Copy { to, .. } => {
                 let places = [&job.at, to].into_iter().take(job.done.len() + 1);
-                leftovers.extend(places.map(|place| left(place, vps.id, Remains::Snapshot(job.point()))));
+                leftovers
+                    .extend(places.map(|place| left(place, vps.id, LeftoverKind::Snapshot(job.point()))));
             }
-            Work::Move { to } | Work::Takeover { to, .. } => {
+            JobKind::Move { to } | JobKind::Takeover { to, .. } => {
                 events.extend(job.has_switched().then(|| moved(vps, &job.at)));
                 // While an older volume is in the way, the job has made none.
                 if self.compute.awaited_by(job).is_none() {
-                    leftovers.push(left(to, vps.id, Remains::Volume(job.epoch)));
+                    leftovers.push(left(to, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
             }
         }
@@ -176,7 +185,7 @@ impl Rules<'_> {
         let all: Vec<&Point> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
         let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
         leftovers.extend(match (&point.keeper, destination, dataset) {
-            (Keeper::Base(_), ..) => self.surplus(&all, &(0..BASES).collect()),
+            (SnapshotPurpose::Base(_), ..) => self.surplus(&all, &(0..BASES).collect()),
             (_, _, Some(dataset)) => {
                 self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
             }
@@ -227,20 +236,22 @@ impl Rules<'_> {
 fn scaffolding(job: &Job) -> Vec<Leftover> {
     let Some(vps) = job.reads() else { return Vec::new() };
     match &job.work {
-        Work::Clone { .. } => vec![left(&job.at, vps, Remains::Snapshot(job.point()))],
-        Work::Move { to } => {
+        JobKind::Clone { .. } => vec![left(&job.at, vps, LeftoverKind::Snapshot(job.point()))],
+        JobKind::Move { to } => {
             let second = job.planned.as_ref().map(|_| job.second_point());
             let points = [job.point(), job.last_point()].into_iter().chain(second);
             points
-                .flat_map(|point| [&job.at, to].map(|place| left(place, vps, Remains::Snapshot(point))))
+                .flat_map(|point| [&job.at, to].map(|place| left(place, vps, LeftoverKind::Snapshot(point))))
                 .collect()
         }
-        Work::Drill { .. } => vec![left(&job.at, job.stand_in(), Remains::Volume(Epoch::new(1)))],
-        Work::MakePool { .. }
-        | Work::Create { .. }
-        | Work::Restore { .. }
-        | Work::Delete
-        | Work::Copy { .. }
-        | Work::Takeover { .. } => Vec::new(),
+        JobKind::Drill { .. } => {
+            vec![left(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
+        }
+        JobKind::MakePool { .. }
+        | JobKind::Create { .. }
+        | JobKind::Restore { .. }
+        | JobKind::Delete
+        | JobKind::Copy { .. }
+        | JobKind::Takeover { .. } => Vec::new(),
     }
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, Ending, Limiter, Output, Place, Problem, Rate, Skip, Step, Subject, Transfer,
-    VpsProfile, Work,
+    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PoolRef, Problem, Rate, Skip, Step, Subject,
+    Transfer, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -20,13 +20,13 @@ pub struct Job {
     /// Its virtual server.
     pub subject: Option<Subject>,
     /// That server's settings at the start.
-    pub profile: Option<VpsProfile>,
+    pub profile: Option<VpsSpec>,
     /// That server's epoch during the job; of a move, from its stop on.
     pub epoch: Epoch,
     /// The place of the server, of the new pool, or of the point of a drill.
-    pub at: Place,
+    pub at: PoolRef,
     /// The work.
-    pub work: Work,
+    pub work: JobKind,
     /// Who asked for it.
     pub by: Actor,
     /// Its start.
@@ -44,7 +44,7 @@ pub struct Job {
     /// The server that had the MAC address of its recovery point at a takeover.
     pub mac_held_by: Option<String>,
     /// When and how it ended.
-    pub end: Option<(Timestamp, Ending)>,
+    pub end: Option<(Timestamp, JobOutcome)>,
 }
 
 impl Job {
@@ -55,16 +55,16 @@ impl Job {
             return planned;
         }
         match &self.work {
-            Work::MakePool { .. } => &[MakePool],
-            Work::Create { .. } | Work::Restore { .. } => &[MakeVolume],
-            Work::Clone { .. } => &[Snapshot, MakeVolume],
-            Work::Delete => &[Stop, Wipe],
+            JobKind::MakePool { .. } => &[MakePool],
+            JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
+            JobKind::Clone { .. } => &[Snapshot, MakeVolume],
+            JobKind::Delete => &[Stop, Wipe],
             // A backup in the server's own pool is its snapshot.
-            Work::Copy { to, .. } if *to == self.at => &[Snapshot],
-            Work::Copy { .. } => &[Snapshot, Send],
-            Work::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
-            Work::Takeover { .. } => &[Stop, MakeVolume],
-            Work::Drill { .. } => &[MakeVolume, Try],
+            JobKind::Copy { to, .. } if *to == self.at => &[Snapshot],
+            JobKind::Copy { .. } => &[Snapshot, Send],
+            JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
+            JobKind::Takeover { .. } => &[Stop, MakeVolume],
+            JobKind::Drill { .. } => &[MakeVolume, Try],
         }
     }
 
@@ -85,7 +85,7 @@ impl Job {
 
     /// Whether it is a move whose target has become the server's owner.
     pub fn has_switched(&self) -> bool {
-        matches!(self.work, Work::Move { .. })
+        matches!(self.work, JobKind::Move { .. })
             && self.planned.is_some()
             && self.output_of(Step::MakeVolume).is_some()
     }
@@ -106,7 +106,7 @@ impl Job {
 
     /// The virtual server whose volume or snapshots it reads.
     pub fn reads(&self) -> Option<VpsId> {
-        if let Work::Clone { original: of } | Work::Restore { of, .. } = self.work {
+        if let JobKind::Clone { original: of } | JobKind::Restore { of, .. } = self.work {
             Some(of)
         } else {
             self.vps()
@@ -115,7 +115,8 @@ impl Job {
 
     /// The recovery point or backup from which it makes a volume.
     pub const fn source_point(&self) -> Option<PointId> {
-        if let Work::Takeover { point, .. } | Work::Restore { point, .. } | Work::Drill { point } = self.work
+        if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::Drill { point } =
+            self.work
         {
             Some(point)
         } else {
@@ -139,29 +140,29 @@ impl Job {
     }
 
     /// The identity of the isolated copy of a drill.
-    pub const fn stand_in(&self) -> VpsId {
+    pub const fn drill_copy_id(&self) -> VpsId {
         VpsId::new(self.id.get())
     }
 
     /// The run to which it belongs.
     pub const fn run(&self) -> Option<RunId> {
-        if let Work::Copy { run, .. } = self.work { Some(run) } else { None }
+        if let JobKind::Copy { run, .. } = self.work { Some(run) } else { None }
     }
 
     /// Whether it makes its virtual server.
     pub const fn is_making(&self) -> bool {
-        matches!(self.work, Work::Create { .. } | Work::Clone { .. } | Work::Restore { .. })
+        matches!(self.work, JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. })
     }
 
     /// Whether it gives its virtual server another host.
     pub const fn is_switching(&self) -> bool {
-        matches!(self.work, Work::Move { .. } | Work::Takeover { .. })
+        matches!(self.work, JobKind::Move { .. } | JobKind::Takeover { .. })
     }
 
     /// Whether only this job may start or stop its virtual server now.
     pub fn holds_power(&self) -> bool {
-        let is_before_stop = matches!(self.work, Work::Move { .. }) && self.is_before(Step::Stop);
-        self.is_making() || self.work == Work::Delete || (self.is_switching() && !is_before_stop)
+        let is_before_stop = matches!(self.work, JobKind::Move { .. }) && self.is_before(Step::Stop);
+        self.is_making() || self.work == JobKind::Delete || (self.is_switching() && !is_before_stop)
     }
 
     /// Its transfers so far.
@@ -221,11 +222,11 @@ pub struct Tally {
 }
 
 impl Tally {
-    pub(super) fn add(&mut self, job: &Job, ending: &Ending) {
+    pub(super) fn add(&mut self, job: &Job, ending: &JobOutcome) {
         match ending {
-            Ending::Completed => self.completed += 1,
-            Ending::Failed(_) => self.failed += 1,
-            Ending::Cancelled(_) => self.cancelled += 1,
+            JobOutcome::Completed => self.completed += 1,
+            JobOutcome::Failed(_) => self.failed += 1,
+            JobOutcome::Cancelled(_) => self.cancelled += 1,
         }
         for Transfer { rate, .. } in job.transfers() {
             let none = Rate { bytes: 0, millis: 0, busy_millis: 0, limiter: Limiter::TooLittleData };

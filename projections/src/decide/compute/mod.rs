@@ -30,6 +30,6 @@ pub use protection::Exposure;
 pub use rate::{LOW_MBPS, blame, bytes_in_words, link_mbps, mbps};
 pub(in crate::decide) use rules::decide;
 pub use slots::{CYCLES, SHORTEST_WITH_START, Slots};
-pub use state::{Compute, EngineHost, Plan, Vps, VpsState};
+pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};
-pub use wish::{CardWish, NewVps, Report, VpsChange, Wish};
+pub use wish::{ComputeCommand, NewVps, NicRequest, Report, VpsChange};

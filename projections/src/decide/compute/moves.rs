@@ -8,7 +8,8 @@
 //! ```
 
 use log_format::event::{
-    Ending, Event, JobPlanned, JobStarted, Output, Place, Problem, ProblemCode, Remains, Step, VpsMoved, Work,
+    Event, JobKind, JobOutcome, JobPlanned, JobStarted, LeftoverKind, Output, PoolRef, Problem, ProblemCode,
+    Step, VpsMoved,
 };
 use log_format::ids::PointId;
 
@@ -33,29 +34,29 @@ const MOVE: [Step; 11] = [
 ];
 const TAKEOVER: [Step; 3] = [Step::CheckTarget, Step::Stop, Step::MakeVolume];
 
-pub(super) fn moved(vps: &Vps, to: &Place) -> Event {
+pub(super) fn moved(vps: &Vps, to: &PoolRef) -> Event {
     VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
 }
 
 impl Rules<'_> {
     /// The plan of a job that has other steps than at level 4.
     pub(super) fn plan_of(&self, started: &JobStarted) -> Option<Event> {
-        let is_move = matches!(started.work, Work::Move { .. });
+        let is_move = matches!(started.work, JobKind::Move { .. });
         let steps = if is_move { MOVE.to_vec() } else { TAKEOVER.to_vec() };
         let is_planned =
-            self.compute.has_level_5() && (is_move || matches!(started.work, Work::Takeover { .. }));
+            self.compute.has_level_5() && (is_move || matches!(started.work, JobKind::Takeover { .. }));
         is_planned.then(|| JobPlanned { job: started.job, steps, cause: None }.into())
     }
 
     /// What follows from a step of a move that goes on.
     pub(super) fn go_on_moving(&self, job: &Job, done: Step) -> Vec<Event> {
-        let (Work::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
+        let (JobKind::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
         else {
             return Vec::new();
         };
         if done == Step::SecondSend {
             // Each snapshot of a machine takes the room of its disk.
-            let first = [&job.at, to].map(|place| left(place, vps.id, Remains::Snapshot(job.point())));
+            let first = [&job.at, to].map(|place| left(place, vps.id, LeftoverKind::Snapshot(job.point())));
             return self.note(Some(job.id), first.into());
         }
         // The target has to own the server before it starts it, or that server would have no lease.
@@ -89,7 +90,7 @@ impl Rules<'_> {
     /// may run there, and a start at the source would make two.
     pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
         if job.step() != Some(Step::Start) || may_pass(problem.code) {
-            return self.end(job, Ending::Completed);
+            return self.end(job, JobOutcome::Completed);
         }
         let steps = job.steps().iter().copied().take(job.done.len()).chain([Step::StopAtTarget]).collect();
         vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
@@ -97,11 +98,11 @@ impl Rules<'_> {
 
     /// What a completed move leaves at its source. Until the target has confirmed the start, the
     /// source's volume may be the only one that works, so it stays as a snapshot.
-    pub(super) fn remains_at_source(&self, job: &Job) -> Remains {
+    pub(super) fn remains_at_source(&self, job: &Job) -> LeftoverKind {
         if job.has_switched() && job.output_of(Step::Start).is_none() {
-            Remains::Diverged(job.epoch, PointId::new(self.fresh(b"left behind")))
+            LeftoverKind::Diverged(job.epoch, PointId::new(self.fresh(b"left behind")))
         } else {
-            Remains::Volume(job.epoch)
+            LeftoverKind::Volume(job.epoch)
         }
     }
 

@@ -1,8 +1,8 @@
 //! Which host and pool can take a virtual server, and what the others lack.
 
 use log_format::event::{
-    EngineKind, Lack, Place, Pool, PoolSite, Privilege, Source, StoreKind, Survey, Virtualization,
-    VpsProfile, Work,
+    EngineKind, HostCapabilities, JobKind, MissingPrerequisite, Pool, PoolRef, PoolSite, Privilege, Source,
+    StoreKind, Virtualization, VpsSpec,
 };
 use log_format::ids::HostId;
 
@@ -31,7 +31,7 @@ pub(super) struct Needs<'a> {
 }
 
 impl<'a> Needs<'a> {
-    pub(super) fn of(profile: &'a VpsProfile) -> Self {
+    pub(super) fn of(profile: &'a VpsSpec) -> Self {
         Self {
             engine: profile.engine,
             may_emulate: profile.may_emulate,
@@ -43,11 +43,11 @@ impl<'a> Needs<'a> {
     }
 }
 
-fn lack(what: &str, remedy: &str) -> Lack {
-    Lack { what: what.to_owned(), remedy: remedy.to_owned() }
+fn lack(what: &str, remedy: &str) -> MissingPrerequisite {
+    MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() }
 }
 
-fn no_pool(kind: StoreKind) -> Lack {
+fn no_pool(kind: StoreKind) -> MissingPrerequisite {
     let options = match kind {
         StoreKind::Btrfs => "--loop 8G",
         StoreKind::Zfs => "--loop 8G --kind zfs",
@@ -58,7 +58,7 @@ fn no_pool(kind: StoreKind) -> Lack {
 
 impl Compute {
     /// What a host's engine service can do, or what the host lacks to have one.
-    pub fn survey_of(&self, host: HostId) -> Result<&Survey, Lack> {
+    pub fn survey_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
         match self.host(host) {
             Some(known) if known.is_answering => Ok(&known.survey),
             Some(_) => Err(lack("its engine service does not answer", "sudo palisade storage init")),
@@ -70,7 +70,7 @@ impl Compute {
     }
 
     /// What a host lacks to run a container.
-    pub fn lack_of(&self, host: HostId) -> Option<Lack> {
+    pub fn lack_of(&self, host: HostId) -> Option<MissingPrerequisite> {
         let needs = Needs {
             engine: EngineKind::Lxc,
             may_emulate: false,
@@ -83,11 +83,11 @@ impl Compute {
     }
 
     /// The pool that keeps snapshots of this store on a host.
-    pub(super) fn pool_of(&self, host: HostId, kind: StoreKind) -> Result<&Pool, Lack> {
+    pub(super) fn pool_of(&self, host: HostId, kind: StoreKind) -> Result<&Pool, MissingPrerequisite> {
         usable(self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind), no_pool(kind))
     }
 
-    fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, Lack> {
+    fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
         let survey = self.survey_of(host)?;
         let engine = survey.engines.iter().find(|(engine, _)| *engine == needs.engine);
         if let Some(lack) = engine.and_then(|(_, lack)| lack.clone()) {
@@ -120,13 +120,16 @@ impl Compute {
 }
 
 /// The first pool that works, or the trouble of the first one.
-fn usable<'a>(pools: impl Iterator<Item = &'a Pool>, none: Lack) -> Result<&'a Pool, Lack> {
+fn usable<'a>(
+    pools: impl Iterator<Item = &'a Pool>,
+    none: MissingPrerequisite,
+) -> Result<&'a Pool, MissingPrerequisite> {
     let pool = pools.min_by_key(|pool| pool.lack.is_some()).ok_or(none)?;
     pool.lack.clone().map_or(Ok(pool), Err)
 }
 
 impl Rules<'_> {
-    pub(super) fn not_ready(&self, host: HostId, lack: &Lack) -> Refused {
+    pub(super) fn not_ready(&self, host: HostId, lack: &MissingPrerequisite) -> Refused {
         Refused::Conflict(
             "host_not_ready",
             format!("host {} is not ready: {lack} there", self.host_name(host)),
@@ -145,7 +148,7 @@ impl Rules<'_> {
     }
 
     /// The place for a virtual server on this host.
-    pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<Place, Refused> {
+    pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<PoolRef, Refused> {
         self.need_active(host)?;
         let survey = self.compute.survey_of(host).map_err(|lack| self.not_ready(host, &lack))?;
         if needs.engine == EngineKind::Qemu
@@ -169,17 +172,17 @@ impl Rules<'_> {
                 format!("host {} {trouble}", self.host_name(host)),
             ));
         }
-        Ok(Place { host, pool: pool.name.clone() })
+        Ok(PoolRef { host, pool: pool.name.clone() })
     }
 
     /// The place on the suitable host with the fewest virtual servers.
-    pub(super) fn place_anywhere(&self, needs: Needs<'_>, suits: impl Fn(HostId) -> bool) -> Option<Place> {
+    pub(super) fn place_anywhere(&self, needs: Needs<'_>, suits: impl Fn(HostId) -> bool) -> Option<PoolRef> {
         let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
         let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
         places.min_by_key(|place| self.compute.servers().filter(|vps| vps.place.host == place.host).count())
     }
 
-    pub(super) fn make_pool(&self, place: Place, kind: StoreKind, site: PoolSite) -> Decided {
+    pub(super) fn make_pool(&self, place: PoolRef, kind: StoreKind, site: PoolSite) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
         check_name("name", &place.pool)?;
         match &site {
@@ -201,6 +204,6 @@ impl Rules<'_> {
         if MAX_POOLS <= survey.pools.len() {
             return Err(Refused::Full("pools on this host", MAX_POOLS));
         }
-        self.start(None, place, Work::MakePool { kind, site })
+        self.start(None, place, JobKind::MakePool { kind, site })
     }
 }

@@ -2,8 +2,8 @@
 //! true to the pools.
 
 use log_format::event::{
-    Dataset, Ending, Event, Keeper, Output, Place, Point, PointChecked, PointLost, PointMeasured, Problem,
-    ProblemCode, Step, Subject, Work,
+    Dataset, Event, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured, PoolRef,
+    Problem, ProblemCode, SnapshotPurpose, Step, Subject,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -49,7 +49,7 @@ impl Compute {
 
     /// A point's last check. A base is never started, so it shows none.
     pub fn check_of(&self, point: &Point) -> Option<&Check> {
-        self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, Keeper::Base(_)))
+        self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
     }
 
     /// Whether a point has passed its last check; `None`: it had none.
@@ -59,7 +59,7 @@ impl Compute {
 
     /// Whether a point is being started in isolation.
     pub fn is_being_checked(&self, point: PointId) -> bool {
-        self.open_jobs().any(|job| job.work == Work::Drill { point })
+        self.open_jobs().any(|job| job.work == JobKind::Drill { point })
     }
 
     /// The points of the same server that are kept for the same reason in the same pool, the newest
@@ -72,7 +72,7 @@ impl Compute {
     }
 
     pub(super) fn dataset_of(&self, point: &Point) -> Option<&Dataset> {
-        if let Keeper::Backup(name) = &point.keeper { self.dataset(name) } else { None }
+        if let SnapshotPurpose::Backup(name) = &point.keeper { self.dataset(name) } else { None }
     }
 
     /// The server of a point, under the last name that it had.
@@ -87,11 +87,11 @@ impl Compute {
     /// The points whose data a host has yet to count.
     pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &Point> {
         let is_wanted = |point: &&Point| match &point.keeper {
-            Keeper::Base(_) => false,
-            Keeper::Replica(job) => {
+            SnapshotPurpose::Base(_) => false,
+            SnapshotPurpose::Replica(job) => {
                 self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
             }
-            Keeper::Backup(_) | Keeper::Diverged => true,
+            SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged => true,
         };
         let own = self.points().filter(move |point| point.place.host == host).filter(is_wanted);
         own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
@@ -108,8 +108,8 @@ impl Compute {
         self.facts.entry(point.id).or_insert(PointFacts { order, answered_sip, ..PointFacts::default() });
         self.points.entry(point.vps).or_default().push(point.clone());
         if let Some(vps) = self.servers.get_mut(&point.vps) {
-            vps.history.had_replica |= matches!(point.keeper, Keeper::Replica(_));
-            vps.history.had_backup |= matches!(point.keeper, Keeper::Backup(_));
+            vps.history.had_replica |= matches!(point.keeper, SnapshotPurpose::Replica(_));
+            vps.history.had_backup |= matches!(point.keeper, SnapshotPurpose::Backup(_));
         }
     }
 
@@ -140,7 +140,7 @@ impl Compute {
 impl Rules<'_> {
     /// Strikes the points that a pool lacks, and ends the jobs that wanted to make a volume of one.
     pub(super) fn strike_points(&self, vps: VpsId, pool: &str, ids: &[PointId]) -> Vec<Event> {
-        let place = Place { host: self.command.origin.host, pool: pool.to_owned() };
+        let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
         let there = self.compute.points_of(vps).iter().filter(|point| point.place == place);
         let lost: Vec<&Point> = there.filter(|point| ids.contains(&point.id)).take(MAX_STRUCK).collect();
         let mut events = Vec::new();
@@ -157,7 +157,7 @@ impl Rules<'_> {
             lost.iter().copied().find(|point| is_there && job.source_point() == Some(point.id))
         };
         if let Some((job, point)) = self.compute.open_jobs().find_map(|job| Some((job, wanted(job)?))) {
-            events.extend(self.end(job, Ending::Failed(self.loss(point, ids))));
+            events.extend(self.end(job, JobOutcome::Failed(self.loss(point, ids))));
         }
         events
     }

@@ -1,11 +1,11 @@
 //! Protection follows a server through a restore, and a server that loses it needs attention.
 
-use log_format::event::{BackupExclusion, Event, Keeper, Point, Problem, Selection};
+use log_format::event::{BackupExclusion, Event, Point, Problem, Selection, SnapshotPurpose};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::rules::Rules;
-use super::state::{Compute, Plan, Vps};
+use super::state::{Compute, ScheduleState, Vps};
 
 /// Where a server comes from, and the protection that it has had.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,13 +74,14 @@ impl Exposure<'_> {
 impl Compute {
     /// The worst gap in a server's protection. A server that never had a job has none.
     pub fn exposure<'a>(&'a self, vps: &'a Vps) -> Option<Exposure<'a>> {
-        let job = |suits: &dyn Fn(&Plan) -> bool| {
+        let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
         let replicating = job(&|plan| plan.is_replication() && plan.copies(vps));
         let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));
         let (had, is_excluded) = (vps.history, vps.profile.exclusion == BackupExclusion::Always);
-        let has_backup = self.points_of(vps.id).iter().any(|point| matches!(point.keeper, Keeper::Backup(_)));
+        let has_backup =
+            self.points_of(vps.id).iter().any(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
             Some(job) => self.replicas(vps).next().is_none().then_some(Exposure::NoRecoveryPoint(job)),
             None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(Exposure::OnTarget),
@@ -110,7 +111,7 @@ impl Compute {
     }
 
     /// Whether a schedule has no server to copy.
-    pub fn is_without_servers(&self, plan: &Plan) -> bool {
+    pub fn is_without_servers(&self, plan: &ScheduleState) -> bool {
         let is_left_out_once = |vps: &Vps| {
             !plan.is_replication() && plan.selects(vps) && vps.profile.exclusion == BackupExclusion::Next
         };
@@ -139,7 +140,7 @@ impl Compute {
         self.vps(id).map(|vps| vps.history).or(self.deleted.get(&id).map(|gone| gone.history))
     }
 
-    fn listing(&self, id: VpsId) -> impl Iterator<Item = &Plan> {
+    fn listing(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
         self.plans().filter(
             move |plan| matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id)),
         )
@@ -203,7 +204,7 @@ impl Rules<'_> {
             .collect()
     }
 
-    fn replace_in(&self, plan: &Plan, old: VpsId, new: VpsId) -> Vec<Event> {
+    fn replace_in(&self, plan: &ScheduleState, old: VpsId, new: VpsId) -> Vec<Event> {
         let mut schedule = plan.schedule.clone();
         let Selection::Listed(servers) = &mut schedule.selection else { return Vec::new() };
         servers.retain(|listed| ![old, new].contains(listed));

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Condition, Ending, Event, HostSurveyed, JobHandedOver, JobStepDone, JobStepFailed, Keeper, Leftover,
-    LeftoverRemoved, Output, Point, PointKept, Problem, ProblemCode, Remains, Step, Survey, VpsObserved,
-    Work,
+    Condition, Event, HostCapabilities, HostSurveyed, JobHandedOver, JobKind, JobOutcome, JobStepDone,
+    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Point, PointKept, Problem, ProblemCode,
+    SnapshotPurpose, Step, VpsObserved,
 };
 use log_format::ids::{HostId, VpsId};
 
@@ -42,7 +42,7 @@ impl Rules<'_> {
         .unwrap_or_default()
     }
 
-    fn survey(&self, survey: Option<Survey>, lease_seconds: u32) -> Option<Vec<Event>> {
+    fn survey(&self, survey: Option<HostCapabilities>, lease_seconds: u32) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let is_new = !self.compute.has_survey(host, survey.as_ref(), lease_seconds);
         is_new.then(|| vec![HostSurveyed { host, survey, lease_seconds }.into()])
@@ -52,13 +52,13 @@ impl Rules<'_> {
         let vps = self
             .compute
             .vps(id)
-            .filter(|vps| vps.place.host == self.command.origin.host && vps.turn == turn)?;
+            .filter(|vps| vps.place.host == self.command.origin.host && vps.generation == turn)?;
         let is_same = match (&vps.condition.0, &condition) {
             // The text may differ at every attempt, and each entry would bring the next attempt.
             (Condition::Failed(known), Condition::Failed(found)) => known.code == found.code,
             (known, found) => known == found,
         };
-        let is_news = !vps.is_settled || !is_same;
+        let is_news = !vps.is_reconciled || !is_same;
         is_news.then(|| vec![VpsObserved { subject: vps.subject(), condition }.into()])
     }
 
@@ -66,7 +66,7 @@ impl Rules<'_> {
         let is_lapse = result == Ok(Output::Lapsed);
         let reporter = if is_lapse { job.work.target()?.host } else { job.host() };
         // A host that reports trouble with the stop is alive, and so may its server be.
-        let has_ended = matches!(job.work, Work::Takeover { is_forced, .. }
+        let has_ended = matches!(job.work, JobKind::Takeover { is_forced, .. }
             if is_forced || self.compute.has_leases(job.at.host));
         let may_lapse = has_ended && step == Step::Stop && job.failures == 0;
         if reporter != self.command.origin.host
@@ -91,18 +91,18 @@ impl Rules<'_> {
                 match job.failures < RETRIES && may_pass(code) {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // Its data is half gone, so only the way forward is left.
-                    false if step == Step::Wipe => self.end(job, Ending::Completed),
+                    false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
                     false if job.has_switched() => self.after_failed_start(job, problem),
-                    false => self.end(job, Ending::Failed(self.explained(job, problem))),
+                    false => self.end(job, JobOutcome::Failed(self.explained(job, problem))),
                 }
             }
         })
     }
 
     /// How a job ends now that this step is done; `None`: it goes on.
-    fn ending_after(&self, job: &Job, step: Step) -> Option<Ending> {
+    fn ending_after(&self, job: &Job, step: Step) -> Option<JobOutcome> {
         let problem = self.lost_sip(job).or_else(|| self.move_fails(job, step));
-        problem.map(Ending::Failed).or(job.step().is_none().then_some(Ending::Completed))
+        problem.map(JobOutcome::Failed).or(job.step().is_none().then_some(JobOutcome::Completed))
     }
 
     fn clear(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
@@ -112,17 +112,17 @@ impl Rules<'_> {
             .get(&leftover)
             .filter(|_| leftover.place.host == self.command.origin.host)?;
         let mut events = vec![LeftoverRemoved { leftover: leftover.clone() }.into()];
-        if let Remains::Diverged(epoch, id) = leftover.remains {
-            let mut rest = vec![Remains::Volume(epoch)];
+        if let LeftoverKind::Diverged(epoch, id) = leftover.remains {
+            let mut rest = vec![LeftoverKind::Volume(epoch)];
             match self.compute.vps(leftover.vps).filter(|_| is_kept) {
                 Some(vps) => {
                     let (place, keeper, profile) =
-                        (leftover.place.clone(), Keeper::Diverged, vps.profile.clone());
+                        (leftover.place.clone(), SnapshotPurpose::Diverged, vps.profile.clone());
                     let taken_at = self.by_clock(self.now.log);
                     let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
                     events.push(PointKept { point }.into());
                 }
-                None => rest.push(Remains::Snapshot(id)),
+                None => rest.push(LeftoverKind::Snapshot(id)),
             }
             events.extend(self.note(
                 job,
@@ -139,7 +139,7 @@ impl Rules<'_> {
 
     /// Why a job cannot go on: a host that it waits for stays silent.
     fn obstacle(&self, job: &Job) -> Option<Problem> {
-        let (to, doer) = match job.work.target().filter(|_| matches!(job.work, Work::Takeover { .. })) {
+        let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
             // It outwaits its silent source, unless that has reported trouble with the stop.
             Some(to) => (Some(to.host), (0 < job.failures).then(|| job.host())),
             None => (self.removed_target(job), Some(job.host())),
@@ -163,20 +163,20 @@ impl Rules<'_> {
             let mut left = self.compute.leftovers.keys();
             !left.any(|leftover| (Some(leftover.vps), leftover.place.host) == (job.vps(), host))
         };
-        if let (Work::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
+        if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
             && let Some(to) =
                 self.place_anywhere(Needs { source: Some(source), ..Needs::of(profile) }, is_clean)
         {
             let volume =
-                Leftover { place: job.at.clone(), vps: job.vps()?, remains: Remains::Volume(job.epoch) };
+                Leftover { place: job.at.clone(), vps: job.vps()?, remains: LeftoverKind::Volume(job.epoch) };
             return Some(
                 [vec![JobHandedOver { job: job.id, to }.into()], self.note(Some(job.id), vec![volume])]
                     .concat(),
             );
         }
         // A silent target may run the server that it owns already.
-        let has_no_way_back = job.work == Work::Delete || job.has_switched();
-        Some(self.end(job, if has_no_way_back { Ending::Completed } else { Ending::Failed(problem) }))
+        let has_no_way_back = job.work == JobKind::Delete || job.has_switched();
+        Some(self.end(job, if has_no_way_back { JobOutcome::Completed } else { JobOutcome::Failed(problem) }))
     }
 
     pub(super) fn inactive(&self, host: HostId) -> Problem {
@@ -186,7 +186,7 @@ impl Rules<'_> {
 
 impl Compute {
     /// Whether the log has this survey of a host.
-    pub fn has_survey(&self, host: HostId, survey: Option<&Survey>, lease_seconds: u32) -> bool {
+    pub fn has_survey(&self, host: HostId, survey: Option<&HostCapabilities>, lease_seconds: u32) -> bool {
         let known = self.host(host).filter(|known| known.is_answering);
         known.map(|known| (&known.survey, known.lease_seconds))
             == survey.map(|survey| (survey, lease_seconds))

@@ -1,16 +1,16 @@
 //! Hands each command about virtual servers to its rule, and holds what all rules share.
 
 use log_format::event::{
-    Actor, Addressees, Event, JobStarted, Leftover, LeftoversNoted, MessagesQueued, Place, Privilege,
-    Subject, Topic, Work,
+    Actor, Addressees, Event, JobKind, JobStarted, Leftover, LeftoversNoted, MessagesQueued, PoolRef,
+    Privilege, Subject, Topic,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
-use super::schedules::Definition;
+use super::schedules::ScheduleChange;
 use super::state::{Compute, Vps};
-use super::wish::Wish;
+use super::wish::ComputeCommand;
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rejection, Rights, Times};
 
@@ -32,7 +32,7 @@ pub(super) struct Rules<'a> {
 pub(in crate::decide) fn decide(
     model: &Model,
     command: &Command,
-    wish: Wish,
+    wish: ComputeCommand,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     let credential = command.by.credential.as_ref();
@@ -40,39 +40,40 @@ pub(in crate::decide) fn decide(
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let rules = Rules { model, compute: &model.compute, rights, command, now };
     let mut events = match wish {
-        Wish::Report(report) => {
+        ComputeCommand::Report(report) => {
             allow(credential.is_none(), "only a host reports that").map(|()| rules.report(report))
         }
-        Wish::MakePool { host, name, kind, site } => rules.make_pool(Place { host, pool: name }, kind, site),
-        Wish::AddNetwork(network) => rules.add_network(network),
-        Wish::SetDecoys(name, has_decoys) => rules.set_decoys(&name, has_decoys),
-        Wish::RemoveNetwork(name) => rules.remove_network(&name),
-        Wish::Create(new) => rules.create(new),
-        Wish::Clone { original, name, card, replicate, exclusion } => {
+        ComputeCommand::MakePool { host, name, kind, site } => {
+            rules.make_pool(PoolRef { host, pool: name }, kind, site)
+        }
+        ComputeCommand::AddNetwork(network) => rules.add_network(network),
+        ComputeCommand::SetDecoys(name, has_decoys) => rules.set_decoys(&name, has_decoys),
+        ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
+        ComputeCommand::Create(new) => rules.create(new),
+        ComputeCommand::Clone { original, name, card, replicate, exclusion } => {
             rules.clone_vps(original, (name, exclusion), card, replicate)
         }
-        Wish::Restore { point, name, card } => rules.restore(point, name, card),
-        Wish::Change(vps, change) => rules.change(vps, change),
-        Wish::Start(vps) => rules.power(vps, true, None),
-        Wish::Stop(vps, grace) => rules.power(vps, false, grace),
-        Wish::Delete(vps) => rules.delete(vps),
-        Wish::Move(vps, to) => rules.move_vps(vps, to),
-        Wish::Takeover { vps, to, point, is_forced, reason } => {
+        ComputeCommand::Restore { point, name, card } => rules.restore(point, name, card),
+        ComputeCommand::Change(vps, change) => rules.change(vps, change),
+        ComputeCommand::Start(vps) => rules.power(vps, true, None),
+        ComputeCommand::Stop(vps, grace) => rules.power(vps, false, grace),
+        ComputeCommand::Delete(vps) => rules.delete(vps),
+        ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
+        ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
             rules.take_over(vps, (to, point), is_forced, reason)
         }
-        Wish::Drill(vps, host) => rules.drill(vps, host),
-        Wish::Check(point) => rules.check(point),
-        Wish::RemovePoint(point) => rules.remove_point(point),
-        Wish::Cancel(job) => rules.cancel(job),
-        Wish::AddSchedule(schedule) => rules.define_schedule(schedule, Definition::New),
-        Wish::ChangeSchedule(schedule) => rules.define_schedule(schedule, Definition::Changed),
-        Wish::StartScheduleAt { schedule, is_new } => {
-            rules.start_schedule_at(schedule, if is_new { Definition::New } else { Definition::Changed })
-        }
-        Wish::RemoveSchedule(name) => rules.remove_schedule(&name),
-        Wish::Run(name) => rules.run_now(&name),
-        Wish::AddDataset(dataset) => rules.add_dataset(dataset),
-        Wish::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
+        ComputeCommand::Drill(vps, host) => rules.drill(vps, host),
+        ComputeCommand::Check(point) => rules.check(point),
+        ComputeCommand::RemovePoint(point) => rules.remove_point(point),
+        ComputeCommand::Cancel(job) => rules.cancel(job),
+        ComputeCommand::AddSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::New),
+        ComputeCommand::ChangeSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::Changed),
+        ComputeCommand::StartScheduleAt { schedule, is_new } => rules
+            .start_schedule_at(schedule, if is_new { ScheduleChange::New } else { ScheduleChange::Changed }),
+        ComputeCommand::RemoveSchedule(name) => rules.remove_schedule(&name),
+        ComputeCommand::Run(name) => rules.run_now(&name),
+        ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
+        ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
     }?;
     events.extend(rules.mail_findings(&events));
     Ok(events)
@@ -132,12 +133,12 @@ impl<'a> Rules<'a> {
     }
 
     /// The start of the one job of this entry.
-    pub(super) fn started(&self, subject: Option<Subject>, at: Place, work: Work) -> JobStarted {
+    pub(super) fn started(&self, subject: Option<Subject>, at: PoolRef, work: JobKind) -> JobStarted {
         JobStarted { job: JobId::new(self.fresh(b"job")), subject, at, work, by: self.by() }
     }
 
     /// The same for a person, with the job's plan if it has one.
-    pub(super) fn start(&self, subject: Option<Subject>, at: Place, work: Work) -> Decided {
+    pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: JobKind) -> Decided {
         if MAX_OPEN_JOBS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
         }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, Ending, Event, Keeper, Limiter, LinkJudged, Place, Problem, ProblemCode,
-    RunClaimed, Skip, Text, Topic, VpsChanged, VpsProfile, Work,
+    BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
+    ProblemCode, RunClaimed, Skip, SnapshotPurpose, Text, Topic, VpsChanged, VpsSpec,
 };
 use log_format::ids::RunId;
 use log_format::time::Timestamp;
@@ -13,7 +13,7 @@ use super::job::{Job, Run};
 use super::rate::{LOW_MBPS, MENDED_MBPS, link_mbps, mbps};
 use super::rules::{Decided, Rules};
 use super::slots::Slots;
-use super::state::{Compute, Plan, Vps};
+use super::state::{Compute, ScheduleState, Vps};
 use crate::decide::{CLOCK_TOLERANCE, Refused};
 
 /// Missed slots are counted this far back.
@@ -28,7 +28,7 @@ const MAX_ENDED_EXCLUSIONS: usize = 512;
 impl Compute {
     /// Whether the leader should ask for what is due.
     pub fn may_be_due(&self, now: Timestamp) -> bool {
-        let is_due = |plan: &Plan| {
+        let is_due = |plan: &ScheduleState| {
             plan.open_run().is_some()
                 || plan.next_slot().is_some_and(|slot| slot <= now)
                 || (self.has_level_5() && plan.is_ahead_of(now))
@@ -37,7 +37,7 @@ impl Compute {
     }
 }
 
-impl Plan {
+impl ScheduleState {
     /// The first slot that is not claimed; `None` while it is paused.
     pub fn next_slot(&self) -> Option<Timestamp> {
         self.schedule.is_enabled.then(|| self.slots_after(self.claimed_until).next()).flatten()
@@ -68,7 +68,7 @@ impl Rules<'_> {
 
     /// Does the first thing that is due.
     pub(super) fn advance_runs(&self) -> Option<Vec<Event>> {
-        let is_ahead = |plan: &&Plan| plan.is_ahead_of(self.now.clock);
+        let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of(self.now.clock);
         let reset =
             self.compute.plans().find(is_ahead).and_then(|plan| self.reset_slots(&plan.schedule.name, None));
         reset.map(|reset| vec![reset]).or_else(|| {
@@ -79,7 +79,7 @@ impl Rules<'_> {
     }
 
     /// Of several slots that have passed only the last one runs, and not if the next one is near.
-    fn claim_slot(&self, plan: &Plan) -> Option<Vec<Event>> {
+    fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
         plan.next_slot().filter(|slot| *slot <= now)?;
         let passed =
@@ -90,7 +90,13 @@ impl Rules<'_> {
         Some(self.claim(plan, Some(slot), missed, skip))
     }
 
-    fn claim(&self, plan: &Plan, slot: Option<Timestamp>, missed: u32, skip: Option<Skip>) -> Vec<Event> {
+    fn claim(
+        &self,
+        plan: &ScheduleState,
+        slot: Option<Timestamp>,
+        missed: u32,
+        skip: Option<Skip>,
+    ) -> Vec<Event> {
         let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
         let keeper = keeper_of(plan, &plan.schedule.destination);
         let newest = |vps: &&Vps| {
@@ -108,7 +114,7 @@ impl Rules<'_> {
         let once =
             selected().filter(|vps| !plan.is_replication() && vps.profile.exclusion == BackupExclusion::Next);
         let included = once.take(MAX_ENDED_EXCLUSIONS).map(|vps| {
-            let after = VpsProfile { exclusion: BackupExclusion::Never, ..vps.profile.clone() };
+            let after = VpsSpec { exclusion: BackupExclusion::Never, ..vps.profile.clone() };
             VpsChanged { vps: vps.id, after, before: vps.profile.clone(), is_live: false }.into()
         });
         [RunClaimed { run, schedule, slot, missed, skip, servers }.into()]
@@ -118,7 +124,7 @@ impl Rules<'_> {
     }
 
     /// Starts the copy of the first waiting server that no other job changes or copies.
-    fn next_copy(&self, plan: &Plan, run: &Run) -> Option<Vec<Event>> {
+    fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way = |job: &Job| job.run().is_some() || job.holds_power() || job.is_switching();
         let is_free =
             |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
@@ -129,21 +135,21 @@ impl Rules<'_> {
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.inactive(host)));
         let work =
-            Work::Copy { run: run.id, to, keeper: keeper_of(plan, destination), limit_mbps: *limit_mbps };
+            JobKind::Copy { run: run.id, to, keeper: keeper_of(plan, destination), limit_mbps: *limit_mbps };
         let started = self.started(Some(vps.subject()), vps.place.clone(), work);
         let job = self.compute.job_of(&started, self.command.id, self.now.log);
-        let end = problem.map(|problem| self.end(&job, Ending::Failed(problem)));
+        let end = problem.map(|problem| self.end(&job, JobOutcome::Failed(problem)));
         Some([started.into()].into_iter().chain(end.into_iter().flatten()).collect())
     }
 
     /// The pool for a copy, and why the copy cannot even begin.
-    fn target_of(&self, vps: &Vps, destination: &Destination) -> Option<(Place, Option<Problem>)> {
+    fn target_of(&self, vps: &Vps, destination: &Destination) -> Option<(PoolRef, Option<Problem>)> {
         let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
         Some(match (destination, kind) {
             (Destination::Host(host, _), Some(kind)) if *host != vps.place.host => {
                 match self.compute.pool_of(*host, kind) {
-                    Ok(pool) => (Place { host: *host, pool: pool.name.clone() }, None),
+                    Ok(pool) => (PoolRef { host: *host, pool: pool.name.clone() }, None),
                     Err(lack) => (vps.place.clone(), missing(self.not_ready(*host, &lack).to_string())),
                 }
             }
@@ -161,7 +167,7 @@ impl Rules<'_> {
     }
 
     /// Adds the mails about a copy: when it begins to fail, when it works again, and about its link.
-    pub(super) fn tell_of_copy(&self, job: &Job, ending: &Ending, events: &mut Vec<Event>) {
+    pub(super) fn tell_of_copy(&self, job: &Job, ending: &JobOutcome, events: &mut Vec<Event>) {
         let (Some((plan, run)), Some(subject)) =
             (job.run().and_then(|run| self.compute.run(run)), &job.subject)
         else {
@@ -174,10 +180,10 @@ impl Rules<'_> {
         let text = |text: &str| Text::new(text.as_bytes());
         let (server, to) = (text(&subject.name), text(&target));
         let mut topics: Vec<Topic> = match (ending, plan.failing.contains(&subject.id)) {
-            (Ending::Failed(problem), false) => {
+            (JobOutcome::Failed(problem), false) => {
                 vec![Topic::ReplicationFailed { server, target: to, reason: text(&problem.detail) }]
             }
-            (Ending::Completed, true) => vec![Topic::ReplicationRecovered { server, target: to }],
+            (JobOutcome::Completed, true) => vec![Topic::ReplicationRecovered { server, target: to }],
             _ => Vec::new(),
         };
         if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
@@ -197,9 +203,9 @@ impl Rules<'_> {
     }
 }
 
-fn keeper_of(plan: &Plan, destination: &Destination) -> Keeper {
+fn keeper_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
     match destination {
-        Destination::Host(..) => Keeper::Replica(plan.schedule.name.clone()),
-        Destination::Dataset(name) => Keeper::Backup(name.clone()),
+        Destination::Host(..) => SnapshotPurpose::Replica(plan.schedule.name.clone()),
+        Destination::Dataset(name) => SnapshotPurpose::Backup(name.clone()),
     }
 }

@@ -1,15 +1,15 @@
 //! The rules for replication jobs, backup jobs and datasets.
 
 use log_format::event::{
-    Dataset, DatasetDefined, DatasetRemoved, Destination, Ending, Event, Keeper, Point, Privilege, Retention,
-    Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset,
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, JobOutcome, Point, Privilege, Retention,
+    Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset, SnapshotPurpose,
 };
 use log_format::time::Timestamp;
 
 use super::endings::snapshot;
 use super::rules::{Decided, Rules};
 use super::slots::{CYCLES, SHORTEST_WITH_START, Slots};
-use super::state::Plan;
+use super::state::ScheduleState;
 use super::values::{check_name, within};
 use crate::decide::{Calendar, Refused};
 
@@ -20,7 +20,7 @@ const MAX_KEPT: u32 = 64;
 
 /// Whether a command adds its schedule or changes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Definition {
+pub(super) enum ScheduleChange {
     New,
     Changed,
 }
@@ -31,19 +31,19 @@ impl<'a> Rules<'a> {
         self.rights.need(Privilege::ReplicationEdit)
     }
 
-    pub(super) fn plan(&self, name: &str) -> Result<&'a Plan, Refused> {
+    pub(super) fn plan(&self, name: &str) -> Result<&'a ScheduleState, Refused> {
         self.need_replication()?;
         self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))
     }
 
-    pub(super) fn define_schedule(&self, schedule: Schedule, definition: Definition) -> Decided {
+    pub(super) fn define_schedule(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
         let schedule = self.checked_schedule(schedule, definition)?;
         let is_same = self.compute.plan(&schedule.name).is_some_and(|plan| plan.schedule == schedule);
         Ok(if is_same { Vec::new() } else { self.redefine(schedule, None) })
     }
 
     /// The same for a schedule whose next run is the one at its start time.
-    pub(super) fn start_schedule_at(&self, schedule: Schedule, definition: Definition) -> Decided {
+    pub(super) fn start_schedule_at(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
         let schedule = self.checked_schedule(schedule, definition)?;
         let first = Slots::of(&schedule).first_after(self.now.clock);
         Ok(self.redefine(schedule, first))
@@ -68,8 +68,12 @@ impl<'a> Rules<'a> {
         self.compute.has_level_5().then(|| SlotsReset { schedule: name.to_owned(), after, first }.into())
     }
 
-    fn checked_schedule(&self, mut schedule: Schedule, definition: Definition) -> Result<Schedule, Refused> {
-        let is_new = definition == Definition::New;
+    fn checked_schedule(
+        &self,
+        mut schedule: Schedule,
+        definition: ScheduleChange,
+    ) -> Result<Schedule, Refused> {
+        let is_new = definition == ScheduleChange::New;
         self.need_replication()?;
         check_name("name", &schedule.name)?;
         let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
@@ -136,12 +140,12 @@ impl<'a> Rules<'a> {
 
     pub(super) fn remove_schedule(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
-        let is_own = |point: &&Point| matches!(&point.keeper, Keeper::Replica(job) if job == name);
+        let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.drop_with_bases(name, self.compute.points().filter(is_own).collect())?);
         let run = plan.open_run().map(|run| run.id);
         let at_work = self.compute.open_jobs().filter(|job| run.is_some() && job.run() == run);
-        events.extend(at_work.flat_map(|job| self.end(job, Ending::Cancelled(self.by()))));
+        events.extend(at_work.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.by()))));
         Ok(events)
     }
 
@@ -151,7 +155,8 @@ impl<'a> Rules<'a> {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
         let with_bases = points.into_iter().flat_map(|point| {
-            let is_base = |base: &&Point| matches!(&base.keeper, Keeper::Base(of) if *of == point.place);
+            let is_base =
+                |base: &&Point| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
             self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
         });
         Ok(self.note(None, with_bases.map(snapshot).collect()))
@@ -187,14 +192,14 @@ impl<'a> Rules<'a> {
         self.need_replication()?;
         self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
         let destination = Destination::Dataset(name.to_owned());
-        let uses = |plan: &Plan| {
+        let uses = |plan: &ScheduleState| {
             plan.schedule.destination == destination
                 || plan.open_run().is_some_and(|run| run.settings.0 == destination)
         };
         if self.compute.plans().any(uses) {
             return Err(Refused::InUse(name.to_owned(), "backup jobs"));
         }
-        let keeper = Keeper::Backup(name.to_owned());
+        let keeper = SnapshotPurpose::Backup(name.to_owned());
         let backups: Vec<_> = self.compute.points().filter(|point| point.keeper == keeper).collect();
         if !backups.is_empty() && !with_backups {
             let detail = format!("the dataset {name} has backups; --with-backups removes them too");

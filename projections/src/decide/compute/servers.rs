@@ -1,8 +1,9 @@
 //! The rules for the life of a virtual server on one host.
 
 use log_format::event::{
-    Actor, BackupExclusion, Ending, EndpointNamed, EngineKind, Event, Keeper, Nic, OwnRules, Place, Point,
-    Privilege, Selection, Source, Subject, Text, VpsAdded, VpsChanged, VpsPowerSet, VpsProfile, Work,
+    Actor, BackupExclusion, EndpointNamed, EngineKind, Event, JobKind, JobOutcome, Nic, OwnRules, Point,
+    PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Text, VpsAdded, VpsChanged, VpsPowerSet,
+    VpsSpec,
 };
 use log_format::ids::{PointId, VpsId};
 
@@ -13,7 +14,7 @@ use super::state::{Vps, VpsState};
 use super::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_name, check_path, checked_grace, checked_memory, checked_rules,
 };
-use super::wish::{CardWish, NewVps, VpsChange};
+use super::wish::{NewVps, NicRequest, VpsChange};
 use crate::decide::{Refused, SYSTEM};
 
 /// Virtual servers of a cluster: the ids of all fit into the event of one run.
@@ -29,7 +30,7 @@ impl<'a> Rules<'a> {
         self.check_partition(&partition)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine)?;
-        let profile = VpsProfile {
+        let profile = VpsSpec {
             nic: self.card(new.card, &partition, None)?,
             name: new.name,
             partition,
@@ -52,7 +53,7 @@ impl<'a> Rules<'a> {
             profile,
             place,
             new.is_on,
-            Work::Create { source: new.source, password: new.password, may_move },
+            JobKind::Create { source: new.source, password: new.password, may_move },
         )
     }
 
@@ -76,7 +77,7 @@ impl<'a> Rules<'a> {
         &self,
         original: VpsId,
         (name, exclusion): (String, BackupExclusion),
-        card: CardWish,
+        card: NicRequest,
         replicate: Option<String>,
     ) -> Decided {
         let original = self.vps(original, Privilege::VpsEdit)?;
@@ -84,14 +85,14 @@ impl<'a> Rules<'a> {
         self.need_free(original, |job| job.holds_power() || job.is_switching())?;
         let usual = original.profile.nic.as_ref().map(|nic| nic.network.as_str());
         let nic = self.card(card, &original.profile.partition, usual)?;
-        let profile = VpsProfile { name, nic, exclusion, ..original.profile.clone() };
+        let profile = VpsSpec { name, nic, exclusion, ..original.profile.clone() };
         self.place_on(
             original.place.host,
             Needs { pool: Some(&original.place.pool), ..Needs::of(&profile) },
         )?;
         let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
         let mut events =
-            self.add(profile, original.place.clone(), true, Work::Clone { original: original.id })?;
+            self.add(profile, original.place.clone(), true, JobKind::Clone { original: original.id })?;
         if let Some(name) = replicate {
             events.extend(self.include(&name, &clone)?);
         }
@@ -119,19 +120,19 @@ impl<'a> Rules<'a> {
         Ok(self.redefine(schedule, None))
     }
 
-    pub(super) fn restore(&self, point: PointId, name: Option<String>, card: Option<CardWish>) -> Decided {
+    pub(super) fn restore(&self, point: PointId, name: Option<String>, card: Option<NicRequest>) -> Decided {
         let point = self.point(point)?;
         self.rights.need(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
         let nic = card.map(|card| self.restored_card(&point.profile, card)).transpose()?.flatten();
-        let profile = VpsProfile { name, nic, ..point.profile.clone() };
+        let profile = VpsSpec { name, nic, ..point.profile.clone() };
         self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..Needs::of(&profile) })?;
-        self.add(profile, point.place.clone(), true, Work::Restore { of: point.vps, point: point.id })
+        self.add(profile, point.place.clone(), true, JobKind::Restore { of: point.vps, point: point.id })
     }
 
     /// A restored server gets its old address and MAC address where they are free.
-    fn restored_card(&self, old: &VpsProfile, mut wish: CardWish) -> Result<Option<Nic>, Refused> {
+    fn restored_card(&self, old: &VpsSpec, mut wish: NicRequest) -> Result<Option<Nic>, Refused> {
         if let Some(nic) = &old.nic
             && let Some(network) = self.former_network(&nic.network, &old.partition)
             && wish.network.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(&nic.network))
@@ -148,7 +149,7 @@ impl<'a> Rules<'a> {
             .compute
             .points()
             .filter(|point| point.id == id && self.rights.reaches(&point.profile.partition));
-        let point = copies.min_by_key(|point| matches!(point.keeper, Keeper::Base(_)));
+        let point = copies.min_by_key(|point| matches!(point.keeper, SnapshotPurpose::Base(_)));
         point.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))
     }
 
@@ -166,7 +167,7 @@ impl<'a> Rules<'a> {
         VpsId::new(self.fresh(b"vps"))
     }
 
-    fn add(&self, profile: VpsProfile, place: Place, is_on: bool, work: Work) -> Decided {
+    fn add(&self, profile: VpsSpec, place: PoolRef, is_on: bool, work: JobKind) -> Decided {
         if MAX_SERVERS <= self.compute.servers.len() {
             return Err(Refused::Full("virtual servers", MAX_SERVERS));
         }
@@ -227,23 +228,23 @@ impl<'a> Rules<'a> {
     pub(super) fn delete(&self, id: VpsId) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
         let mut events = self.make_way(vps, |job| job.run().is_some())?;
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), Work::Delete)?);
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
         Ok(events)
     }
 
     /// The open jobs that use a server's volume.
     fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
         let uses_volume = move |job: &&Job| match job.work {
-            Work::Drill { .. } => false,
-            Work::Clone { original } if original == vps => true,
-            Work::MakePool { .. }
-            | Work::Create { .. }
-            | Work::Clone { .. }
-            | Work::Restore { .. }
-            | Work::Delete
-            | Work::Copy { .. }
-            | Work::Move { .. }
-            | Work::Takeover { .. } => job.vps() == Some(vps),
+            JobKind::Drill { .. } => false,
+            JobKind::Clone { original } if original == vps => true,
+            JobKind::MakePool { .. }
+            | JobKind::Create { .. }
+            | JobKind::Clone { .. }
+            | JobKind::Restore { .. }
+            | JobKind::Delete
+            | JobKind::Copy { .. }
+            | JobKind::Move { .. }
+            | JobKind::Takeover { .. } => job.vps() == Some(vps),
         };
         self.compute.open_jobs().filter(uses_volume)
     }
@@ -259,8 +260,9 @@ impl<'a> Rules<'a> {
         if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
             return Err(busy(vps, job));
         }
-        let ending =
-            |job: &Job| if job.has_switched() { Ending::Completed } else { Ending::Cancelled(self.by()) };
+        let ending = |job: &Job| {
+            if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.by()) }
+        };
         Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, ending(job))).collect())
     }
 }
@@ -275,7 +277,7 @@ fn busy(vps: &Vps, job: &Job) -> Refused {
 }
 
 /// Attacks on a server show its name, as those on any named telephone system.
-pub(super) fn name_endpoint(profile: &VpsProfile) -> Option<Event> {
+pub(super) fn name_endpoint(profile: &VpsSpec) -> Option<Event> {
     let customer = if profile.partition == SYSTEM { "" } else { &profile.partition };
     let [name, customer] = [&profile.name, customer].map(|text| Text::new(text.as_bytes()));
     Some(

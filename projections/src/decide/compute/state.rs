@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    BackupExclusion, Condition, Dataset, Destination, Keeper, Leftover, Mac, Place, Point, Pool, Remains,
-    Schedule, Selection, Stop, Subject, Survey, VpsNetwork, VpsProfile, Work,
+    BackupExclusion, Condition, Dataset, Destination, HostCapabilities, JobKind, Leftover, LeftoverKind, Mac,
+    Point, Pool, PoolRef, Schedule, Selection, SnapshotPurpose, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -26,7 +26,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EngineHost {
     /// What the service could do when it last answered.
-    pub survey: Survey,
+    pub survey: HostCapabilities,
     /// Whether it answers.
     pub is_answering: bool,
     /// How long its replicated servers run on without a majority; 0: without an end.
@@ -39,13 +39,13 @@ pub struct Vps {
     /// Its identity.
     pub id: VpsId,
     /// Its settings.
-    pub profile: VpsProfile,
+    pub profile: VpsSpec,
     /// Where it lives: its host is its only owner.
-    pub place: Place,
+    pub place: PoolRef,
     /// Its epoch.
     pub epoch: Epoch,
     /// Where it lived before.
-    pub former_place: Option<Place>,
+    pub former_place: Option<PoolRef>,
     /// When it was added.
     pub created_at: Timestamp,
     /// Whether it is to run.
@@ -57,9 +57,9 @@ pub struct Vps {
     /// Whether its MAC address is changed while it runs.
     pub is_mac_live: bool,
     /// Counts the orders to its host.
-    pub turn: u64,
+    pub generation: u64,
     /// Whether its host has answered the last of them.
-    pub is_settled: bool,
+    pub is_reconciled: bool,
     /// What its host reported last, and since when that holds.
     pub condition: (Condition, Timestamp),
     /// How it was stopped last.
@@ -125,7 +125,7 @@ impl VpsState {
 
 /// A schedule with its runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Plan {
+pub struct ScheduleState {
     /// Its settings.
     pub schedule: Schedule,
     /// No slot up to this time can be claimed any more.
@@ -142,7 +142,7 @@ pub struct Plan {
     pub slow_at: Timestamp,
 }
 
-impl Plan {
+impl ScheduleState {
     /// The run that has not ended.
     pub fn open_run(&self) -> Option<&Run> {
         self.runs.iter().rfind(|run| run.ended_at.is_none())
@@ -201,7 +201,7 @@ pub struct Compute {
     /// For each of these points; its copies in several pools share one entry.
     pub(super) facts: BTreeMap<PointId, PointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
-    pub(super) plans: BTreeMap<String, Plan>,
+    pub(super) plans: BTreeMap<String, ScheduleState>,
     /// Addresses of deleted servers. Their phones still call, so they are no decoys.
     pub(super) retired: VecDeque<IpAddr>,
     /// The cluster's level.
@@ -234,7 +234,7 @@ impl Compute {
     }
 
     /// A pool.
-    pub fn pool(&self, place: &Place) -> Option<&Pool> {
+    pub fn pool(&self, place: &PoolRef) -> Option<&Pool> {
         self.host(place.host)?.survey.pools.iter().find(|pool| pool.name == place.pool)
     }
 
@@ -290,9 +290,9 @@ impl Compute {
             (Some(job), _) if job.is_making() => VpsState::Creating,
             (Some(job), _) if job.is_switching() => VpsState::Moving,
             (Some(_), _) => VpsState::Deleting,
-            (None, Condition::Failed(_)) if vps.is_settled => VpsState::Failed,
+            (None, Condition::Failed(_)) if vps.is_reconciled => VpsState::Failed,
             (None, Condition::Running(_)) if vps.is_on => VpsState::Running,
-            (None, Condition::Stopped(_)) if !vps.is_on && vps.is_settled => VpsState::Stopped,
+            (None, Condition::Stopped(_)) if !vps.is_on && vps.is_reconciled => VpsState::Stopped,
             (None, _) if vps.is_on => VpsState::Starting,
             (None, _) => VpsState::Stopping,
         }
@@ -323,7 +323,7 @@ impl Compute {
         let (vps, to) = (job.vps()?, job.work.target()?.host);
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.vps, leftover.place.host) == (vps, to)
-                && !matches!(leftover.remains, Remains::Snapshot(_))
+                && !matches!(leftover.remains, LeftoverKind::Snapshot(_))
         };
         self.leftovers.keys().any(is_in_the_way).then_some(to)
     }
@@ -339,7 +339,7 @@ impl Compute {
     }
 
     /// A snapshot in one pool.
-    pub fn point(&self, vps: VpsId, id: PointId, place: &Place) -> Option<&Point> {
+    pub fn point(&self, vps: VpsId, id: PointId, place: &PoolRef) -> Option<&Point> {
         self.points_of(vps).iter().find(|point| point.id == id && point.place == *place)
     }
 
@@ -348,7 +348,7 @@ impl Compute {
         let is_elsewhere = |point: &&Point| point.place.host != vps.place.host;
         self.points_of(vps.id)
             .iter()
-            .filter(|point| matches!(point.keeper, Keeper::Replica(_)))
+            .filter(|point| matches!(point.keeper, SnapshotPurpose::Replica(_)))
             .filter(is_elsewhere)
     }
 
@@ -357,7 +357,10 @@ impl Compute {
     pub fn is_leased(&self, vps: &Vps) -> bool {
         let is_replicating = |job: &Job| {
             job.vps() == Some(vps.id)
-                && matches!(job.work, Work::Copy { keeper: Keeper::Replica(_), .. } | Work::Takeover { .. })
+                && matches!(
+                    job.work,
+                    JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. } | JobKind::Takeover { .. }
+                )
         };
         self.replicas(vps).next().is_some() || self.open_jobs().any(is_replicating)
     }
@@ -373,24 +376,28 @@ impl Compute {
     }
 
     /// Every schedule, in order of name.
-    pub fn plans(&self) -> impl Iterator<Item = &Plan> {
+    pub fn plans(&self) -> impl Iterator<Item = &ScheduleState> {
         self.plans.values()
     }
 
     /// A schedule.
-    pub fn plan(&self, name: &str) -> Option<&Plan> {
+    pub fn plan(&self, name: &str) -> Option<&ScheduleState> {
         self.plans.get(name)
     }
 
     /// A run, with its schedule.
-    pub fn run(&self, id: RunId) -> Option<(&Plan, &Run)> {
+    pub fn run(&self, id: RunId) -> Option<(&ScheduleState, &Run)> {
         self.plans().find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
     }
 
     /// The keys of the passwords that open jobs need.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
         let key = |job: &Job| {
-            if let Work::Create { password: Some(sealed), .. } = &job.work { Some(sealed.key) } else { None }
+            if let JobKind::Create { password: Some(sealed), .. } = &job.work {
+                Some(sealed.key)
+            } else {
+                None
+            }
         };
         self.open_jobs().filter_map(key).collect()
     }

@@ -1,6 +1,6 @@
 //! The rules that give a virtual server another host, or try whether one could run it.
 
-use log_format::event::{Keeper, Point, Privilege, Work};
+use log_format::event::{JobKind, Point, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
 
 use super::endings::snapshot;
@@ -27,7 +27,7 @@ impl<'a> Rules<'a> {
         let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let to = self.place_on(to, Needs { store, pool, ..Needs::of(&vps.profile) })?;
         let mut events = self.make_way(vps, |job| job.run().is_some())?;
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), Work::Move { to })?);
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
         Ok(events)
     }
 
@@ -62,17 +62,17 @@ impl<'a> Rules<'a> {
         }
         // A takeover that waits for a lease can be forced afterwards.
         let gives_way = |job: &Job| match job.work {
-            Work::Takeover { .. } => is_forced,
-            Work::Clone { original } => original == id,
-            Work::Copy { .. } | Work::Move { .. } => true,
-            Work::MakePool { .. }
-            | Work::Create { .. }
-            | Work::Restore { .. }
-            | Work::Delete
-            | Work::Drill { .. } => false,
+            JobKind::Takeover { .. } => is_forced,
+            JobKind::Clone { original } => original == id,
+            JobKind::Copy { .. } | JobKind::Move { .. } => true,
+            JobKind::MakePool { .. }
+            | JobKind::Create { .. }
+            | JobKind::Restore { .. }
+            | JobKind::Delete
+            | JobKind::Drill { .. } => false,
         };
         let mut events = self.make_way(vps, gives_way)?;
-        let work = Work::Takeover { to, point: point.id, is_forced, reason };
+        let work = JobKind::Takeover { to, point: point.id, is_forced, reason };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
         Ok(events)
     }
@@ -108,7 +108,7 @@ impl<'a> Rules<'a> {
     pub(super) fn try_point(&self, point: &Point) -> Decided {
         let needs = Needs { pool: Some(&point.place.pool), network: None, ..Needs::of(&point.profile) };
         let place = self.place_on(point.place.host, needs)?;
-        self.start(Some(self.compute.subject_of(point)), place, Work::Drill { point: point.id })
+        self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
     }
 
     pub(super) fn remove_point(&self, id: PointId) -> Decided {
@@ -124,6 +124,6 @@ impl<'a> Rules<'a> {
     /// Whether an open job makes a volume from this snapshot.
     pub(super) fn is_held(&self, held: &Point) -> bool {
         let uses = |job: &Job| job.source_point() == Some(held.id);
-        !matches!(held.keeper, Keeper::Base(_)) && self.compute.open_jobs().any(uses)
+        !matches!(held.keeper, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
     }
 }

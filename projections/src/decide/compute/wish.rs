@@ -4,15 +4,15 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    BackupExclusion, BridgeState, Condition, Dataset, EngineKind, Leftover, Mac, Output, OwnRules, PoolSite,
-    Problem, Schedule, Sealed, Source, Step, StoreKind, Survey, VpsNetwork,
+    BackupExclusion, BridgeState, Condition, Dataset, EngineKind, HostCapabilities, Leftover, Mac, Output,
+    OwnRules, PoolSite, Problem, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 /// The network card of a new virtual server. The cluster chooses what is not given.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct CardWish {
+pub struct NicRequest {
     /// Its network.
     pub network: Option<String>,
     /// Its address.
@@ -45,7 +45,7 @@ pub struct NewVps {
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
     /// Its network card.
-    pub card: CardWish,
+    pub card: NicRequest,
     /// Whether it starts once it is made.
     pub is_on: bool,
 }
@@ -64,7 +64,7 @@ impl NewVps {
             memory_bytes: None,
             grace_seconds: None,
             may_emulate: false,
-            card: CardWish::default(),
+            card: NicRequest::default(),
             is_on: true,
         }
     }
@@ -93,12 +93,12 @@ pub struct VpsChange {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
     /// What its engine service can do, and its lease in seconds.
-    Survey(Option<Survey>, u32),
+    Survey(Option<HostCapabilities>, u32),
     /// The condition of a virtual server.
     Condition {
         /// The server.
         vps: VpsId,
-        /// The [`Vps::turn`](super::Vps::turn) that the host followed.
+        /// The [`Vps::generation`](super::Vps::generation) that the host followed.
         turn: u64,
         /// Its condition.
         condition: Condition,
@@ -141,7 +141,7 @@ pub enum Report {
 
 /// A command about virtual servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Wish {
+pub enum ComputeCommand {
     /// A host's report.
     Report(Report),
     /// Make a pool.
@@ -170,7 +170,7 @@ pub enum Wish {
         /// The clone's name.
         name: String,
         /// Its network card.
-        card: CardWish,
+        card: NicRequest,
         /// The replication job that includes it.
         replicate: Option<String>,
         /// When backup jobs leave it out.
@@ -183,7 +183,7 @@ pub enum Wish {
         /// Its name; `None`: the one that it had.
         name: Option<String>,
         /// Its network card; `None`: it gets none.
-        card: Option<CardWish>,
+        card: Option<NicRequest>,
     },
     /// Change a virtual server.
     Change(VpsId, VpsChange),

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use log_format::event::{Addressees, Attempt, MessageFailed, MessagesQueued, Setback, Text, Topic};
+use log_format::event::{Addressees, Attempt, FailureScope, MessageFailed, MessagesQueued, Text, Topic};
 use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -172,7 +172,7 @@ impl Queue {
         (message.claim, message.error) = (None, Some(reason.clone()));
         let is_old = |message: &Message| patience <= at.since(message.tried_since);
         match setback {
-            Setback::Server => {
+            FailureScope::Server => {
                 self.setbacks = self.setbacks.saturating_add(1);
                 self.paused_until = at.after(pause(self.setbacks).min(LONGEST_PAUSE));
                 self.error = Some(reason.clone());
@@ -181,10 +181,10 @@ impl Queue {
                 let old: Vec<_> = self.waiting().filter(|old| is_old(old)).map(|old| old.number).collect();
                 old.into_iter().for_each(|number| self.give_up(number, reason, at));
             }
-            Setback::Message if !is_old(message) => {
+            FailureScope::Message if !is_old(message) => {
                 message.due = at.after(pause(message.attempts).min(LONGEST_DEFERRAL));
             }
-            Setback::Message | Setback::Final => self.give_up(attempt.message, reason, at),
+            FailureScope::Message | FailureScope::Final => self.give_up(attempt.message, reason, at),
         }
     }
 

@@ -140,7 +140,7 @@ fn one_host_holds_a_claim_until_it_is_gone_or_hangs() {
     assert!(world.claim(1, 1) && !world.claim(2, 1) && !world.claim(2, 2));
     world.run(2, CommandBody::MarkHostInactive { host: HostId::new(1), last_heard: world.now });
     assert!(world.claim(2, 2) && !world.claim(1, 3));
-    assert!(!world.fail(attempt(1, 1), Setback::Final), "a late failure ends no newer claim");
+    assert!(!world.fail(attempt(1, 1), FailureScope::Final), "a late failure ends no newer claim");
     world.now = world.now.after(301 * SECOND);
     assert!(world.claim(1, 3));
     assert!(world.run(2, CommandBody::mail(MessageSent { attempt: attempt(2, 2) })), "a late success counts");
@@ -153,7 +153,7 @@ fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
     world.attack(1, Sanction::Block);
     let (start, mut pauses) = (world.now, Vec::new());
     for number in 1.. {
-        assert!(world.claim(1, number) && world.fail(attempt(1, number), Setback::Server));
+        assert!(world.claim(1, number) && world.fail(attempt(1, number), FailureScope::Server));
         let outbox = &world.model.mail.outbox;
         assert_eq!(outbox.next(Channel::Mail, |_| true, world.now), None);
         let Some(due) = world.mails().next().map(|message| message.due) else { break };
@@ -170,7 +170,7 @@ fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
 fn a_failed_mail_is_forgotten_after_a_week() {
     let mut world = World::new();
     world.attack(1, Sanction::Block);
-    assert!(world.claim(1, 1) && world.fail(attempt(1, 1), Setback::Final));
+    assert!(world.claim(1, 1) && world.fail(attempt(1, 1), FailureScope::Final));
     let cut = Event::from(ChapterCut { chapter: ChapterNumber::new(1), last: LogIndex::new(1) });
     for (days, kept) in [(6, 1), (8, 0)] {
         world.model.mail.evolve(&cut, LogIndex::new(99), world.now.after(days * 24 * HOUR));
@@ -332,7 +332,7 @@ impl World {
         self.run(host, CommandBody::mail(MessageClaimed { attempt: attempt(host, number) }))
     }
 
-    fn fail(&mut self, attempt: Attempt, setback: Setback) -> bool {
+    fn fail(&mut self, attempt: Attempt, setback: FailureScope) -> bool {
         self.run(
             attempt.host.get(),
             CommandBody::mail(MessageFailed { attempt, setback, reason: Text::default() }),

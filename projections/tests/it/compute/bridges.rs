@@ -1,7 +1,7 @@
 //! Whose a network is, and what follows for a host without its bridge.
 
 use log_format::event::BridgeState::{Missing, NotABridge, Other, Own, RangeReached};
-use projections::plan::orders::Order;
+use projections::plan::orders::EngineRequest;
 
 use super::*;
 
@@ -17,7 +17,9 @@ impl Cluster {
     }
 
     fn awaits_bridge(&self) -> bool {
-        let [Action::Order(Order::Start(_, definition), _)] = &self.actions(ONE)[..] else { panic!() };
+        let [Action::Request(EngineRequest::Start(_, definition), _)] = &self.actions(ONE)[..] else {
+            panic!()
+        };
         definition.card.as_ref().unwrap().awaits_bridge
     }
 }
@@ -53,7 +55,7 @@ fn a_silent_host_may_have_a_bridge_that_was_named() {
     let mut cluster = Cluster::new();
     cluster.lose(THREE);
     let plain = VpsNetwork { bridge: "pal-new".to_owned(), ..network("new", "10.2.0.0/24", SYSTEM) };
-    cluster.grant(Wish::AddNetwork(plain.clone()));
+    cluster.grant(ComputeCommand::AddNetwork(plain.clone()));
     for host in [ONE, TWO] {
         cluster.report(host, Report::Bridges(vec![(cluster.lan(), Missing), (plain.clone(), Missing)]));
     }
@@ -66,18 +68,18 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     cluster.see(&[Other, Missing, Other]);
     cluster.replicate();
     let point = cluster.job().point();
-    let restore = |card| Wish::Restore { point, name: Some("copy".to_owned()), card };
+    let restore = |card| ComputeCommand::Restore { point, name: Some("copy".to_owned()), card };
     for wish in [
-        Wish::Move(cluster.pbx, Some(TWO)),
+        ComputeCommand::Move(cluster.pbx, Some(TWO)),
         cluster.takeover(false),
-        Wish::Create(NewVps { host: Some(TWO), ..new("other") }),
-        restore(Some(CardWish::default())),
+        ComputeCommand::Create(NewVps { host: Some(TWO), ..new("other") }),
+        restore(Some(NicRequest::default())),
     ] {
         cluster.refuse(wish, "bridge_missing", "host host2 has no bridge br0 for the network lan");
     }
     assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
-    cluster.complete(Wish::Drill(cluster.pbx, TWO));
+    cluster.complete(ComputeCommand::Drill(cluster.pbx, TWO));
     cluster.see(&[Other, Own, Other]);
     cluster.refuse(cluster.takeover(false), "bridge_missing", "that Palisade made");
     cluster.see(&[Other; 3]);
@@ -92,6 +94,6 @@ fn a_server_that_has_lost_its_bridge_gets_a_start_that_is_no_restart() {
     let running = |is_impaired| [Running { vps: cluster.pbx, mac: None, is_impaired }];
     assert_eq!(cluster.duties(ONE, &running(false)), []);
     let [duty] = &cluster.duties(ONE, &running(true))[..] else { panic!() };
-    assert!(matches!(duty.action, Action::Order(Order::Start(..), _)) && !duty.is_restart);
+    assert!(matches!(duty.action, Action::Request(EngineRequest::Start(..), _)) && !duty.is_restart);
     assert!(cluster.duties(ONE, &[])[0].is_restart);
 }

@@ -1,6 +1,6 @@
 //! Schedules, their runs, the points that stay, and the mails about them.
 
-use projections::letters::{Enclosures, Writer};
+use projections::letters::{RenderContext, Writer};
 
 use super::*;
 
@@ -29,13 +29,13 @@ impl Cluster {
         let changes = vec![SettingChange::Webhook(Text::new(b"https://hooks.example.net/a"))];
         let expected_version = cluster.world.model.settings().version;
         cluster.order(CommandBody::ChangeSettings { expected_version, changes });
-        cluster.grant(Wish::AddSchedule(geo(1)));
+        cluster.grant(ComputeCommand::AddSchedule(geo(1)));
         cluster
     }
 
     /// Runs `geo` with this result of its transfer. Returns the letters that the outbox got.
     fn letters_after(&mut self, result: Result<Output, Problem>) -> Vec<String> {
-        self.grant(Wish::Run("geo".to_owned()));
+        self.grant(ComputeCommand::Run("geo".to_owned()));
         self.due();
         self.work_until(Some(Step::Send));
         self.answer(result);
@@ -46,7 +46,7 @@ impl Cluster {
     pub(super) fn new_letters(&self) -> Vec<String> {
         let ((index, entry), views) = (self.world.log.last().unwrap(), &self.world.views);
         assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);
-        let enclosures = Enclosures { entry: Some(entry.clone()), ..Enclosures::default() };
+        let enclosures = RenderContext { entry: Some(entry.clone()), ..RenderContext::default() };
         let new = views.mail.outbox.queue(Channel::Mail).waiting().filter(|message| message.index == *index);
         new.map(|message| {
             assert_eq!(message.to.as_deref(), Some("noc@example.net"));
@@ -63,7 +63,7 @@ pub(super) fn expect(letters: &[String], words: &[&str]) {
 }
 
 #[test]
-fn backup_job_add_causes_a_traceback() {
+fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
     let mut cluster = Cluster::new();
     for (wanted, code, words) in [
         (Schedule { cycle_minutes: 180, ..geo(2) }, "invalid_value", "every: '3h' is no cycle"),
@@ -81,12 +81,12 @@ fn backup_job_add_causes_a_traceback() {
         (Schedule { destination: Destination::Host(HostId::new(9), 1), ..geo(2) }, "not_found", "host"),
         (Schedule { selection: Selection::Listed(vec![VpsId::default()]), ..geo(2) }, "not_found", "server"),
     ] {
-        cluster.refuse(Wish::AddSchedule(wanted), code, words);
+        cluster.refuse(ComputeCommand::AddSchedule(wanted), code, words);
     }
-    cluster.grant(Wish::AddSchedule(geo(2)));
-    cluster.refuse(Wish::AddSchedule(geo(2)), "already_exists", "'geo'");
+    cluster.grant(ComputeCommand::AddSchedule(geo(2)));
+    cluster.refuse(ComputeCommand::AddSchedule(geo(2)), "already_exists", "'geo'");
     let elsewhere = Schedule { destination: Destination::Host(THREE, 2), ..geo(2) };
-    cluster.refuse(Wish::ChangeSchedule(elsewhere), "target_fixed", "add another job");
+    cluster.refuse(ComputeCommand::ChangeSchedule(elsewhere), "target_fixed", "add another job");
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         (195 + 3 * 240 - 5, Some(("11:15", 2, Some(Skip::TooLate)))),
     ] {
         let mut cluster = Cluster::new();
-        cluster.grant(Wish::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
+        cluster.grant(ComputeCommand::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
         cluster.world.pass(minutes * 60);
         assert_eq!(cluster.state().may_be_due(cluster.world.now), expected.is_some());
         cluster.finish_runs();
@@ -121,16 +121,16 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
 #[test]
 fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
-    cluster.grant(Wish::Run("geo".to_owned()));
+    cluster.grant(ComputeCommand::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
-    cluster.refuse(Wish::Run("geo".to_owned()), "run_at_work", "wait for its end");
+    cluster.refuse(ComputeCommand::Run("geo".to_owned()), "run_at_work", "wait for its end");
     cluster.world.pass(4 * HOUR);
     cluster.due();
     assert_eq!(cluster.last_run("geo").skip, Some(Skip::StillRunning));
     cluster.work_until(None);
     assert_eq!(cluster.due(), [], "a skipped slot is not queued");
-    cluster.grant(Wish::ChangeSchedule(geo(2)));
+    cluster.grant(ComputeCommand::ChangeSchedule(geo(2)));
     cluster.world.pass(24 * HOUR);
     assert_eq!(cluster.due(), [], "it is paused");
     cluster.run("geo");
@@ -143,7 +143,7 @@ fn a_run_copies_one_server_at_a_time_and_the_oldest_point_first() {
     cluster.replicate();
     let other = cluster.create(new("other"));
     cluster.create(NewVps { host: Some(TWO), ..new("there") });
-    cluster.grant(Wish::Run("geo".to_owned()));
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
     assert_eq!(cluster.last_run("geo").waiting, [other, cluster.pbx]);
     cluster.due();
     assert_eq!(cluster.due(), []);
@@ -157,7 +157,7 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.grant(cluster.takeover(false));
-    cluster.grant(Wish::Run("geo".to_owned()));
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
     assert_eq!(cluster.due(), []);
     cluster.work_until(None);
     cluster.finish_runs();
@@ -167,21 +167,21 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
 #[test]
 fn a_point_goes_only_when_a_newer_one_is_whole_and_no_job_holds_it() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::AddSchedule(geo(3)));
+    cluster.grant(ComputeCommand::AddSchedule(geo(3)));
     let mut made = Vec::new();
     for _ in 0..4 {
         cluster.run("geo");
         made.push(cluster.job().point());
     }
     assert_eq!((cluster.points(TWO), cluster.points(ONE)), (made[1..].to_vec(), made[2..].to_vec()));
-    cluster.grant(Wish::ChangeSchedule(geo(1)));
-    cluster.grant(Wish::Run("geo".to_owned()));
+    cluster.grant(ComputeCommand::ChangeSchedule(geo(1)));
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
     cluster.work_until(Some(Step::Send));
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(cluster.points(TWO), made[1..]);
-    cluster.grant(Wish::Check(made[2]));
-    cluster.refuse(Wish::RemovePoint(made[2]), "still_in_use", "tasks at work");
+    cluster.grant(ComputeCommand::Check(made[2]));
+    cluster.refuse(ComputeCommand::RemovePoint(made[2]), "still_in_use", "tasks at work");
     cluster.run("geo");
     assert_eq!((cluster.points(TWO).len(), cluster.points(TWO)[0]), (2, made[2]));
 }
@@ -194,13 +194,13 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
         cluster.run("nightly");
         cluster.world.pass(8 * HOUR);
     }
-    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
     let times: Vec<_> =
         cluster.state().points().map(|point| point.taken_at.to_string()[8..13].to_owned()).collect();
     assert_eq!(times, ["04T16", "05T16", "06T08", "06T16"]);
-    let remove = |with_backups| Wish::RemoveDataset("vault".to_owned(), with_backups);
+    let remove = |with_backups| ComputeCommand::RemoveDataset("vault".to_owned(), with_backups);
     cluster.refuse(remove(true), "still_in_use", "backup jobs");
-    cluster.grant(Wish::RemoveSchedule("nightly".to_owned()));
+    cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     cluster.refuse(remove(false), "still_in_use", "--with-backups");
     cluster.grant(remove(true));
     assert_eq!(cluster.points(THREE), []);
@@ -213,7 +213,7 @@ fn a_checked_dataset_tries_each_new_backup() {
     cluster.run("nightly");
     assert_eq!(
         (cluster.job().work, cluster.job().host()),
-        (Work::Drill { point: cluster.points(THREE)[0] }, THREE)
+        (JobKind::Drill { point: cluster.points(THREE)[0] }, THREE)
     );
     cluster.work_until(None);
     assert!(cluster.vps("pbx").drilled_at.is_some());
@@ -225,7 +225,7 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
     for (exclusion, expected) in [(Never, [1, 2]), (Next, [0, 1]), (Always, [0, 0])] {
         let mut cluster = Cluster::new();
         backups(last(5), false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
-        cluster.grant(Wish::Change(
+        cluster.grant(ComputeCommand::Change(
             cluster.pbx,
             VpsChange { exclusion: Some(exclusion), ..VpsChange::default() },
         ));
@@ -242,10 +242,13 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
 fn a_clone_joins_the_replication_job_that_it_names() {
     let mut cluster = Cluster::new();
     let (original, exclusion) = (cluster.pbx, BackupExclusion::Always);
-    cluster.grant(Wish::AddSchedule(Schedule { selection: Selection::Listed(vec![original]), ..geo(2) }));
+    cluster.grant(ComputeCommand::AddSchedule(Schedule {
+        selection: Selection::Listed(vec![original]),
+        ..geo(2)
+    }));
     let clone = |job: &str| {
         let (name, replicate) = ("copy".to_owned(), Some(job.to_owned()));
-        Wish::Clone { original, name, card: CardWish::default(), replicate, exclusion }
+        ComputeCommand::Clone { original, name, card: NicRequest::default(), replicate, exclusion }
     };
     cluster.refuse(clone("no"), "invalid_value", "palisade replication list");
     cluster.complete(clone("geo"));

@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use projections::plan::duties::{lease, may_start};
-use projections::plan::orders::{Answer, Order};
+use projections::plan::orders::{EngineRequest, EngineResponse};
 
 use super::*;
 
 impl Cluster {
     /// Why the newest job failed.
     fn failure(&self) -> Option<ProblemCode> {
-        if let (_, Ending::Failed(problem)) = self.job().end? { Some(problem.code) } else { None }
+        if let (_, JobOutcome::Failed(problem)) = self.job().end? { Some(problem.code) } else { None }
     }
 
     fn leases(&self, host: HostId) -> (usize, usize) {
-        let Order::Lease { renewed, released, .. } = lease(self.state(), host, Duration::ZERO) else {
+        let EngineRequest::Lease { renewed, released, .. } = lease(self.state(), host, Duration::ZERO) else {
             panic!()
         };
         (renewed.len(), released.len())
@@ -22,9 +22,9 @@ impl Cluster {
 }
 
 #[test]
-fn saga_unpredictable_outcomes_a_late_repeated_or_foreign_report_changes_nothing() {
+fn a_late_repeated_or_foreign_report_changes_nothing() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     let (job, steps) = (cluster.job().id, cluster.job().steps().to_vec());
     for due in &steps {
         let host = cluster.job().host();
@@ -41,7 +41,7 @@ fn saga_unpredictable_outcomes_a_late_repeated_or_foreign_report_changes_nothing
         cluster.answer(Ok(Output::Done));
     }
     assert_eq!(cluster.vps("pbx").place.host, TWO);
-    cluster.refuse(Wish::Cancel(job), "cannot_cancel", "has completed already");
+    cluster.refuse(ComputeCommand::Cancel(job), "cannot_cancel", "has completed already");
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
 }
@@ -49,7 +49,7 @@ fn saga_unpredictable_outcomes_a_late_repeated_or_foreign_report_changes_nothing
 #[test]
 fn trouble_that_may_pass_gets_three_more_attempts() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::Create(new("other")));
+    cluster.grant(ComputeCommand::Create(new("other")));
     for seconds in [0, 2, 5, 10] {
         assert_eq!(cluster.duties(ONE, &[])[0].after, Duration::from_secs(seconds));
         cluster.answer(trouble(ProblemCode::EnginesUnreachable));
@@ -63,16 +63,18 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
 #[test]
 fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.work_until(Some(Step::Send));
-    let [Action::Ship(sent), Action::Order(Order::Start(start, _), _)] = &cluster.actions(ONE)[..] else {
+    let [Action::Transfer(sent), Action::Request(EngineRequest::Start(start, _), _)] =
+        &cluster.actions(ONE)[..]
+    else {
         panic!()
     };
     assert_eq!(sent.fence, *start, "the transfer does not keep the server from starting");
     cluster.work_until(Some(Step::Stop));
-    let [Action::Order(Order::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
+    let [Action::Request(EngineRequest::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
     assert!(start.epoch < stop.epoch);
-    cluster.grant(Wish::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
     assert!(stop.epoch < cluster.vps("pbx").epoch);
 }
 
@@ -84,7 +86,10 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     cluster.replicate();
     let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else { panic!() };
     assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
-    cluster.grant(Wish::Change(cluster.pbx, VpsChange { grace_seconds: Some(5), ..VpsChange::default() }));
+    cluster.grant(ComputeCommand::Change(
+        cluster.pbx,
+        VpsChange { grace_seconds: Some(5), ..VpsChange::default() },
+    ));
     cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
     let waits = |cluster: &Cluster| cluster.duties(TWO, &[])[0].after.as_secs();
@@ -94,7 +99,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     assert_eq!(cluster.due(), []);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.duties(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report(Ok(Answer::Done)).unwrap());
+    cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
     assert_eq!(waits(&cluster), 0);
 }
@@ -114,17 +119,17 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     cluster.lose(ONE);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.duties(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report(Ok(Answer::Done)).unwrap());
+    cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
-    assert!(matches!(cluster.actions(TWO)[..], [Action::Tell(_)]));
+    assert!(matches!(cluster.actions(TWO)[..], [Action::Report(_)]));
 }
 
 #[test]
 fn a_takeover_starts_a_stopped_server_without_waiting() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(Wish::Stop(cluster.pbx, None));
-    let (vps, turn) = (cluster.pbx, cluster.vps("pbx").turn);
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    let (vps, turn) = (cluster.pbx, cluster.vps("pbx").generation);
     cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Stopped(None) });
     cluster.take_over(false);
     assert!(cluster.duties(TWO, &[])[0].after.is_zero());
@@ -147,7 +152,7 @@ fn a_takeover_fails_if_its_source_has_trouble_with_the_stop_and_then_falls_silen
 #[test]
 fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::Create(new("other")));
+    cluster.grant(ComputeCommand::Create(new("other")));
     for (lost, next) in [(ONE, TWO), (TWO, THREE)] {
         cluster.lose(lost);
         cluster.due();
@@ -165,7 +170,7 @@ fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
 #[test]
 fn a_removed_host_gets_no_server() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.work_until(Some(Step::MakeVolume));
     assert!(cluster.world.submit(CommandBody::RemoveHost { host: ONE }).is_err());
     cluster.order(CommandBody::RemoveHost { host: TWO });
@@ -177,8 +182,8 @@ fn a_removed_host_gets_no_server() {
 #[test]
 fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service() {
     let mut cluster = Cluster::new();
-    cluster.complete(Wish::Move(cluster.pbx, Some(TWO)));
-    cluster.grant(Wish::Move(cluster.pbx, None));
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move(cluster.pbx, None));
     assert_eq!(cluster.state().awaited_by(&cluster.job()), Some(ONE));
     cluster.world.pass(31);
     assert_eq!(cluster.due(), []);
@@ -191,12 +196,14 @@ fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service()
 fn a_drill_goes_on_when_its_server_is_deleted() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(Wish::Drill(cluster.pbx, TWO));
+    cluster.grant(ComputeCommand::Drill(cluster.pbx, TWO));
     cluster.work_until(Some(Step::Try));
-    cluster.grant(Wish::Delete(cluster.pbx));
+    cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.answer(Ok(Output::Done));
     cluster.answer(Ok(Output::Done));
-    let Action::Order(Order::Try(_, definition), _) = &cluster.actions(TWO)[0] else { panic!() };
+    let Action::Request(EngineRequest::TestBoot(_, definition), _) = &cluster.actions(TWO)[0] else {
+        panic!()
+    };
     assert_eq!(definition.card.as_ref().unwrap().bridge, None);
 }
 
@@ -207,7 +214,7 @@ fn a_start_that_fails_again_is_written_down_once() {
     assert_eq!(cluster.observe("pbx", failed("process 7 ended")).len(), 1);
     assert_eq!(cluster.observe("pbx", failed("process 8 ended")), []);
     assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Failed);
-    cluster.grant(Wish::Start(cluster.pbx));
+    cluster.grant(ComputeCommand::Start(cluster.pbx));
     assert_eq!(cluster.observe("pbx", failed("process 9 ended")).len(), 1);
 }
 
@@ -218,8 +225,8 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
     cluster.complete(cluster.takeover(false));
     while let Some(duty) = cluster.duties(ONE, &[]).pop() {
         assert_eq!(cluster.leases(ONE), (0, 0));
-        cluster.report(ONE, duty.report(Ok(Answer::Done)).unwrap());
+        cluster.report(ONE, duty.report(Ok(EngineResponse::Done)).unwrap());
     }
     assert_eq!(cluster.leases(ONE), (0, 1));
-    assert!(cluster.state().points().any(|point| point.keeper == Keeper::Diverged));
+    assert!(cluster.state().points().any(|point| point.keeper == SnapshotPurpose::Diverged));
 }

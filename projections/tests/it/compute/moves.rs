@@ -1,20 +1,21 @@
 //! A move proves its target before it stops a server, and turns back from a start that fails.
 
 use projections::plan::duties::lease;
-use projections::plan::orders::Order;
+use projections::plan::orders::EngineRequest;
 
 use super::*;
 
 impl Cluster {
     fn move_until(&mut self, step: Step) {
-        self.grant(Wish::Move(self.pbx, Some(TWO)));
+        self.grant(ComputeCommand::Move(self.pbx, Some(TWO)));
         self.work_until(Some(step));
     }
 
     /// The volumes that hosts have to remove or to keep as a snapshot.
     fn volumes_left(&self) -> Vec<(HostId, bool)> {
-        let left = self.state().leftovers().filter(|(left, _)| !matches!(left.remains, Remains::Snapshot(_)));
-        left.map(|(left, _)| (left.place.host, matches!(left.remains, Remains::Diverged(..)))).collect()
+        let left =
+            self.state().leftovers().filter(|(left, _)| !matches!(left.remains, LeftoverKind::Snapshot(_)));
+        left.map(|(left, _)| (left.place.host, matches!(left.remains, LeftoverKind::Diverged(..)))).collect()
     }
 }
 
@@ -23,7 +24,9 @@ fn a_target_that_fails_its_check_stops_nothing() {
     for step in [Step::CheckTarget, Step::RecheckTarget] {
         let mut cluster = Cluster::new();
         cluster.move_until(step);
-        let [Action::Order(Order::Check(needs), _), ..] = &cluster.actions(TWO)[..] else { panic!() };
+        let [Action::Request(EngineRequest::Check(needs), _), ..] = &cluster.actions(TWO)[..] else {
+            panic!()
+        };
         assert!(needs.is_memory_checked && needs.point.is_some() == (step == Step::RecheckTarget));
         cluster.answer(trouble(ProblemCode::NoSpace));
         assert_eq!(cluster.why_failed(), "host host2 cannot run pbx, so nothing was stopped: it broke");
@@ -43,11 +46,11 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
     assert!(cluster.why_failed().contains("stop it first. The cause: the target refused the changes"));
 
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
     cluster.move_until(Step::SecondSend);
     cluster.answer(full());
     cluster.work_until(Some(Step::Start));
-    assert!(matches!(cluster.actions(TWO)[0], Action::Tell(_)), "a stopped server is not started");
+    assert!(matches!(cluster.actions(TWO)[0], Action::Report(_)), "a stopped server is not started");
 }
 
 #[test]
@@ -55,21 +58,21 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     let mut cluster = Cluster::new();
     cluster.move_until(Step::Start);
     assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
-    cluster.refuse(Wish::Cancel(cluster.job().id), "cannot_cancel", "to its new host");
-    let Action::StartLeased(Order::Start(start, _)) = cluster.actions(TWO)[0] else { panic!() };
+    cluster.refuse(ComputeCommand::Cancel(cluster.job().id), "cannot_cancel", "to its new host");
+    let Action::StartLeased(EngineRequest::Start(start, _)) = cluster.actions(TWO)[0] else { panic!() };
     cluster.answer(trouble(ProblemCode::EngineFailed));
-    let Action::Order(Order::Stop(stop, _), _) = cluster.actions(TWO)[0] else { panic!() };
+    let Action::Request(EngineRequest::Stop(stop, _), _) = cluster.actions(TWO)[0] else { panic!() };
     assert!(start.epoch < stop.epoch, "a start that is still on its way is fenced");
     cluster.answer(Ok(Output::Done));
     assert_eq!(cluster.why_failed(), "pbx does not start on host2, so it goes on at host1: it broke");
     assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, false)]));
-    assert!(matches!(cluster.actions(ONE)[0], Action::Order(Order::Start(..), _)));
+    assert!(matches!(cluster.actions(ONE)[0], Action::Request(EngineRequest::Start(..), _)));
 }
 
 #[test]
 fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
     let mut cluster = Cluster::new();
-    cluster.complete(Wish::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     assert_eq!(cluster.volumes_left(), [(ONE, false)]);
 
     let was_running = Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 });
@@ -98,7 +101,7 @@ fn a_server_keeps_its_lease_while_a_takeover_checks_its_target() {
     cluster.replicate();
     cluster.grant(cluster.takeover(false));
     let order = lease(cluster.state(), ONE, std::time::Duration::ZERO);
-    assert!(matches!(order, Order::Lease { renewed, .. } if renewed.len() == 1));
+    assert!(matches!(order, EngineRequest::Lease { renewed, .. } if renewed.len() == 1));
     assert_eq!(cluster.actions(ONE), []);
 }
 
@@ -109,7 +112,7 @@ fn beside_a_host_of_level_4_only_events_and_steps_of_that_level_are_written() {
     backups(last(1), true).into_iter().for_each(|wish| drop(cluster.grant(wish)));
     cluster.run("nightly");
     cluster.work_until(None);
-    cluster.complete(Wish::Move(cluster.pbx, Some(THREE)));
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
     assert_eq!((cluster.job().steps().len(), cluster.vps("pbx").place.host), (6, THREE));
     cluster.complete(cluster.takeover(false));
     assert_eq!(cluster.job().steps(), [Step::Stop, Step::MakeVolume]);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use projections::plan::orders::Order;
+use projections::plan::orders::EngineRequest;
 
 use super::*;
 
@@ -16,7 +16,7 @@ impl Cluster {
 
     /// Makes a backup while the server answers SIP or not, and checks it. Returns the mails.
     fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) -> Vec<String> {
-        self.grant(Wish::Run("nightly".to_owned()));
+        self.grant(ComputeCommand::Run("nightly".to_owned()));
         self.due();
         self.answer(Ok(Output::Tried(answers_sip)));
         self.work_until(None);
@@ -38,17 +38,20 @@ impl Cluster {
     /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
     fn list_pbx(&mut self) -> PointId {
         let selection = Selection::Listed(vec![self.pbx]);
-        let [dataset, Wish::AddSchedule(nightly)] = backups(last(3), false) else { panic!() };
+        let [dataset, ComputeCommand::AddSchedule(nightly)] = backups(last(3), false) else { panic!() };
         self.grant(dataset);
         for schedule in [geo(2), nightly] {
-            self.grant(Wish::AddSchedule(Schedule { selection: selection.clone(), ..schedule.clone() }));
+            self.grant(ComputeCommand::AddSchedule(Schedule {
+                selection: selection.clone(),
+                ..schedule.clone()
+            }));
             self.run(&schedule.name);
         }
         self.job().point()
     }
 
-    fn restore_as(&mut self, point: PointId, name: &str, card: Option<CardWish>) {
-        self.complete(Wish::Restore { point, name: Some(name.to_owned()), card });
+    fn restore_as(&mut self, point: PointId, name: &str, card: Option<NicRequest>) {
+        self.complete(ComputeCommand::Restore { point, name: Some(name.to_owned()), card });
     }
 
     fn jobs_of(&self, name: &str) -> usize {
@@ -71,10 +74,9 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
     expect(&cluster.back_up(true, Ok(Output::Tried(true))), &["has passed its check again"]);
     assert_eq!((cluster.marks(), cluster.exposure("pbx")), (vec![true, true, false, false, true], None));
-    cluster.grant(Wish::Check(cluster.points(THREE)[4]));
+    cluster.grant(ComputeCommand::Check(cluster.points(THREE)[4]));
     cluster.work_until(Some(Step::Try));
-    let expects =
-        |action: &Action| matches!(action, Action::Order(Order::Try(_, tried), _) if tried.expects_sip);
+    let expects = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, tried), _) if tried.expects_sip);
     assert!(cluster.actions(THREE).iter().any(expects));
 }
 
@@ -90,7 +92,7 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
     assert_eq!(cluster.marks(), [true, false]);
     cluster.back_up(false, Ok(Output::Tried(false)));
     assert_eq!(cluster.marks(), [true]);
-    cluster.grant(Wish::Check(cluster.points(THREE)[0]));
+    cluster.grant(ComputeCommand::Check(cluster.points(THREE)[0]));
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(cluster.marks(), [true], "a check without room says nothing about the backup");
 }
@@ -99,7 +101,7 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
 fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
     let mut cluster = Cluster::checking(1);
     cluster.run("nightly");
-    cluster.grant(Wish::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
     let unchecked = cluster.points(THREE)[0];
     (0..2).for_each(|_| drop(cluster.back_up(false, trouble(ProblemCode::EngineFailed))));
     assert_eq!((cluster.points(THREE)[0], cluster.marks()), (unchecked, vec![false]));
@@ -108,7 +110,7 @@ fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
 #[test]
 fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     let mut cluster = Cluster::mailing();
-    cluster.grant(Wish::ChangeSchedule(geo(2)));
+    cluster.grant(ComputeCommand::ChangeSchedule(geo(2)));
     (0..2).for_each(|_| cluster.run("geo"));
     let [older, newest] = cluster.points(TWO)[..] else { panic!() };
     assert_eq!(cluster.lose_points(THREE, &[newest]), []);
@@ -117,7 +119,7 @@ fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     expect(&cluster.new_letters(), &["A recovery point of pbx is gone from its pool on host2"]);
     assert!(cluster.why_failed().contains(&format!("the newest one left is {:.8}", older.to_string())));
     assert!(cluster.job().done.is_empty());
-    assert!(cluster.state().leftovers().all(|(left, _)| left.remains != Remains::Snapshot(newest)));
+    assert!(cluster.state().leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(newest)));
     cluster.run("geo");
     assert_eq!(cluster.points(TWO)[0], older, "the lost point displaces no whole one");
 }
@@ -137,12 +139,12 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     cluster.complete(cluster.takeover(false));
     assert_eq!(cluster.exposure("pbx"), Some("on_target"));
     assert!(cluster.state().is_without_servers(cluster.state().plan("geo").unwrap()));
-    cluster.grant(Wish::RemoveSchedule("geo".to_owned()));
+    cluster.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
     assert_eq!(cluster.exposure("pbx"), None);
-    cluster.grant(Wish::RemoveSchedule("nightly".to_owned()));
+    cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     assert_eq!(cluster.exposure("pbx"), Some("no_job"));
     let exclusion = Some(BackupExclusion::Always);
-    cluster.grant(Wish::Change(cluster.pbx, VpsChange { exclusion, ..VpsChange::default() }));
+    cluster.grant(ComputeCommand::Change(cluster.pbx, VpsChange { exclusion, ..VpsChange::default() }));
     assert_eq!(cluster.exposure("pbx"), None);
 }
 
@@ -150,10 +152,10 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
 fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
     let mut cluster = Cluster::new();
     let backup = cluster.list_pbx();
-    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.restore_as(backup, "look", None);
-    cluster.restore_as(backup, "pbx", Some(CardWish::default()));
-    cluster.restore_as(backup, "second", Some(CardWish::default()));
+    cluster.restore_as(backup, "pbx", Some(NicRequest::default()));
+    cluster.restore_as(backup, "second", Some(NicRequest::default()));
     assert_eq!(["look", "pbx", "second"].map(|name| cluster.jobs_of(name)), [0, 2, 0]);
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
     let backup = cluster.state().points().find(|point| point.id == backup).unwrap();
@@ -167,9 +169,9 @@ fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
 fn a_server_that_was_restored_beside_its_original_gets_the_jobs_when_that_is_deleted() {
     let mut cluster = Cluster::new();
     let backup = cluster.list_pbx();
-    cluster.restore_as(backup, "new", Some(CardWish::default()));
+    cluster.restore_as(backup, "new", Some(NicRequest::default()));
     assert_eq!(cluster.jobs_of("new"), 0);
-    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
     assert_eq!(cluster.jobs_of("new"), 2);
 }
 
@@ -191,9 +193,9 @@ fn the_first_run_is_at_the_start_time_also_after_other_changes() {
     let mut cluster = Cluster::new();
     cluster.world.pass(9 * 3_600 + 38 * 60);
     let schedule = Schedule { is_enabled: true, start_minute: 23 * 60 + 15, ..geo(2) };
-    cluster.grant(Wish::StartScheduleAt { schedule: schedule.clone(), is_new: true });
+    cluster.grant(ComputeCommand::StartScheduleAt { schedule: schedule.clone(), is_new: true });
     assert_eq!(next(&cluster), "23:15");
-    cluster.grant(Wish::ChangeSchedule(Schedule { limit_mbps: Some(9), ..schedule }));
+    cluster.grant(ComputeCommand::ChangeSchedule(Schedule { limit_mbps: Some(9), ..schedule }));
     cluster.world.pass(13 * 3_600);
     assert_eq!((cluster.due(), next(&cluster)), (vec![], "23:15".to_owned()));
     cluster.world.pass(3_600);
@@ -205,7 +207,7 @@ fn the_first_run_is_at_the_start_time_also_after_other_changes() {
 fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
     let mut cluster = Cluster::new();
     let often = Schedule { is_enabled: true, cycle_minutes: 1, ..geo(3) };
-    cluster.grant(Wish::AddSchedule(often.clone()));
+    cluster.grant(ComputeCommand::AddSchedule(often.clone()));
     let true_time = cluster.world.now;
     cluster.world.pass(20 * 86_400);
     cluster.finish_runs();
@@ -218,7 +220,7 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
         let newest = cluster.state().replicas(cluster.vps("pbx")).next_back().unwrap().taken_at;
         assert_eq!(cluster.points(TWO).len(), 1 + minute);
         assert!(newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1));
-        cluster.grant(Wish::ChangeSchedule(Schedule {
+        cluster.grant(ComputeCommand::ChangeSchedule(Schedule {
             destination: Destination::Host(TWO, keep),
             ..often.clone()
         }));
@@ -228,7 +230,7 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
 #[test]
 fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
     let mut cluster = Cluster::new();
-    cluster.grant(Wish::AddSchedule(Schedule {
+    cluster.grant(ComputeCommand::AddSchedule(Schedule {
         cycle_minutes: 1,
         time_zone: "Europe/Berlin".to_owned(),
         ..geo(1)

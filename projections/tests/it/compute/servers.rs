@@ -6,28 +6,30 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use super::*;
 
-fn with_card(card: CardWish) -> Wish {
-    Wish::Create(NewVps { card, ..new("other") })
+fn with_card(card: NicRequest) -> ComputeCommand {
+    ComputeCommand::Create(NewVps { card, ..new("other") })
 }
 
-fn at(address: &str) -> CardWish {
-    CardWish { address: Some(address.parse().unwrap()), ..CardWish::default() }
+fn at(address: &str) -> NicRequest {
+    NicRequest { address: Some(address.parse().unwrap()), ..NicRequest::default() }
 }
 
-fn rename(vps: VpsId, name: &str) -> Wish {
-    Wish::Change(vps, VpsChange { name: Some(name.to_owned()), ..VpsChange::default() })
+fn rename(vps: VpsId, name: &str) -> ComputeCommand {
+    ComputeCommand::Change(vps, VpsChange { name: Some(name.to_owned()), ..VpsChange::default() })
 }
 
 #[test]
 fn a_name_is_a_host_name_that_no_other_server_has() {
     let mut cluster = Cluster::new();
     for name in ["", "PBX", "-a", "a b", "a.b", "../a", "é", &"a".repeat(32)] {
-        for wish in [Wish::Create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)] {
+        for wish in
+            [ComputeCommand::Create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)]
+        {
             cluster.refuse(wish, "invalid_value", "as in pbx-1");
         }
     }
     let other = cluster.create(new(&"a".repeat(31)));
-    for wish in [Wish::Create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
+    for wish in [ComputeCommand::Create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
         cluster.refuse(wish, "already_exists", "'pbx'");
     }
     assert_eq!(cluster.grant(rename(cluster.pbx, "pbx")), []);
@@ -41,10 +43,10 @@ fn an_address_carries_the_name_of_its_server_while_that_exists() {
     };
     cluster.grant(rename(cluster.pbx, "renamed"));
     assert_eq!(name(&cluster, 2).as_deref(), Some("renamed"));
-    cluster.grant(Wish::Create(new("half")));
+    cluster.grant(ComputeCommand::Create(new("half")));
     cluster.grant(rename(cluster.vps("half").id, "undone"));
-    cluster.grant(Wish::Cancel(cluster.job().id));
-    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
     assert_eq!((name(&cluster, 2), name(&cluster, 3)), (None, None));
 }
 
@@ -61,12 +63,12 @@ fn an_address_is_a_free_one_of_a_network() {
     ] {
         cluster.refuse(with_card(at(address)), code, words);
     }
-    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.create(new("next"));
     assert_eq!(cluster.nic("next").address.to_string(), "10.1.0.3", "phones still call the deleted one");
-    cluster.grant(Wish::AddNetwork(network("tiny", "10.2.0.0/30", SYSTEM)));
-    cluster.refuse(Wish::Create(new("other")), "invalid_value", "such as lan or tiny");
-    let card = CardWish { network: Some("TINY".to_owned()), ..CardWish::default() };
+    cluster.grant(ComputeCommand::AddNetwork(network("tiny", "10.2.0.0/30", SYSTEM)));
+    cluster.refuse(ComputeCommand::Create(new("other")), "invalid_value", "such as lan or tiny");
+    let card = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
     cluster.create(NewVps { card: card.clone(), ..new("small") });
     cluster.refuse(with_card(card), "network_full", "tiny");
 }
@@ -86,12 +88,12 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
         (VpsNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
         (VpsNetwork { gateway: [10, 3, 0, 1].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
     ] {
-        cluster.refuse(Wish::AddNetwork(wanted), code, words);
+        cluster.refuse(ComputeCommand::AddNetwork(wanted), code, words);
     }
-    cluster.refuse(Wish::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
-    cluster.grant(Wish::AddNetwork(dmz("2001:db8::/64")));
+    cluster.refuse(ComputeCommand::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
+    cluster.grant(ComputeCommand::AddNetwork(dmz("2001:db8::/64")));
     cluster.create(NewVps {
-        card: CardWish { network: Some("dmz".to_owned()), ..CardWish::default() },
+        card: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
         ..new("six")
     });
     assert_eq!(cluster.nic("six").address.to_string(), "2001:db8::2");
@@ -101,10 +103,10 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
 fn decoys_are_the_addresses_that_nothing_has_or_had() {
     let mut cluster = Cluster::new();
     let gone = cluster.create(new("gone"));
-    cluster.complete(Wish::Delete(gone));
+    cluster.complete(ComputeCommand::Delete(gone));
     let hosts = [[10, 1, 0, 101].into()];
     assert_eq!(cluster.state().decoys(&hosts), []);
-    cluster.grant(Wish::SetDecoys("lan".to_owned(), true));
+    cluster.grant(ComputeCommand::SetDecoys("lan".to_owned(), true));
     let decoys = cluster.state().decoys(&hosts);
     let is_real =
         |last: &u8| !decoys.iter().any(|range| range.contains(&std::net::IpAddr::from([10, 1, 0, *last])));
@@ -125,7 +127,7 @@ fn a_mac_address_is_a_card_s_and_a_conflict_names_the_other_server() {
         (taken, "mac_in_use", "the virtual server pbx"),
     ] {
         cluster.refuse(set_mac(other, wanted), code, words);
-        cluster.refuse(with_card(CardWish { mac: Some(wanted), ..CardWish::default() }), code, words);
+        cluster.refuse(with_card(NicRequest { mac: Some(wanted), ..NicRequest::default() }), code, words);
     }
     cluster.observe("pbx", Condition::Running(Some(taken)));
     cluster.grant(set_mac(cluster.pbx, mac(1)));
@@ -153,11 +155,11 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         cluster.replicate();
         cluster.grant(set_mac(cluster.pbx, mac(1)));
         if is_in_use {
-            cluster.complete(with_card(CardWish { mac: Some(then), ..CardWish::default() }));
+            cluster.complete(with_card(NicRequest { mac: Some(then), ..NicRequest::default() }));
         }
         cluster.grant(cluster.takeover(false));
         cluster.work_until(Some(Step::MakeVolume));
-        let (subject, to) = (cluster.vps("pbx").subject(), Place { host: TWO, pool: "main".to_owned() });
+        let (subject, to) = (cluster.vps("pbx").subject(), PoolRef { host: TWO, pool: "main".to_owned() });
         let moved = VpsMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };
         assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
         assert_eq!(cluster.nic("pbx").mac == then, !is_in_use);
@@ -166,22 +168,30 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
 
 #[test]
 fn a_host_that_is_not_ready_names_the_command_that_helps() {
-    let lack =
-        || Some(Lack { what: "LXC is not installed".to_owned(), remedy: "apt install lxc".to_owned() });
+    let lack = || {
+        Some(MissingPrerequisite {
+            what: "LXC is not installed".to_owned(),
+            remedy: "apt install lxc".to_owned(),
+        })
+    };
     let on_two = NewVps { host: Some(TWO), ..new("other") };
     for (found, wanted, words) in [
         (None, on_two.clone(), "does not answer; run `sudo palisade storage init` there"),
         (
-            Some(Survey { pools: Vec::new(), ..survey() }),
+            Some(HostCapabilities { pools: Vec::new(), ..survey() }),
             on_two.clone(),
             "`sudo palisade storage init --loop 8G`",
         ),
         (
-            Some(Survey { engines: vec![(EngineKind::Lxc, lack())], ..survey() }),
+            Some(HostCapabilities { engines: vec![(EngineKind::Lxc, lack())], ..survey() }),
             on_two.clone(),
             "`apt install lxc`",
         ),
-        (Some(Survey { templates: Vec::new(), ..survey() }), on_two.clone(), "`palisade template list`"),
+        (
+            Some(HostCapabilities { templates: Vec::new(), ..survey() }),
+            on_two.clone(),
+            "`palisade template list`",
+        ),
         (
             Some(survey()),
             NewVps { pool: Some("ssd".to_owned()), ..on_two.clone() },
@@ -190,28 +200,36 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
     ] {
         let mut cluster = Cluster::new();
         cluster.report(TWO, Report::Survey(found, 20));
-        cluster.refuse(Wish::Create(wanted), "host_not_ready", words);
+        cluster.refuse(ComputeCommand::Create(wanted), "host_not_ready", words);
     }
     let mut cluster = Cluster::new();
     let machine =
         NewVps { engine: Some(EngineKind::Qemu), source: Source::Image("/a".to_owned()), ..on_two.clone() };
-    cluster.refuse(Wish::Create(machine.clone()), "no_virtualization", "host2: software_kvm(kvm_pvm)");
-    cluster.refuse(Wish::Create(NewVps { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
+    cluster.refuse(
+        ComputeCommand::Create(machine.clone()),
+        "no_virtualization",
+        "host2: software_kvm(kvm_pvm)",
+    );
+    cluster.refuse(
+        ComputeCommand::Create(NewVps { may_emulate: true, ..machine }),
+        "host_not_ready",
+        "--kind qcow2",
+    );
     cluster.lose(TWO);
-    cluster.refuse(Wish::Create(on_two), "host_inactive", "palisade cluster status");
+    cluster.refuse(ComputeCommand::Create(on_two), "host_inactive", "palisade cluster status");
     cluster.report(ONE, Report::Survey(None, 20));
     cluster.create(new("anywhere"));
     assert_eq!(cluster.vps("anywhere").place.host, THREE);
 }
 
 #[test]
-fn oci_creation_fails_to_reset_the_default_password() {
+fn a_server_from_an_image_needs_a_root_password_of_its_own() {
     let mut cluster = Cluster::new();
     let image = NewVps::named("oci", Source::Image("/srv/image".to_owned()));
-    cluster.refuse(Wish::Create(image.clone()), "invalid_value", "--root-password-stdin");
+    cluster.refuse(ComputeCommand::Create(image.clone()), "invalid_value", "--root-password-stdin");
     let key = SecretId::new([1; 16]);
-    cluster.grant(Wish::Create(NewVps { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
-    assert!(matches!(&cluster.actions(ONE)[0], Action::Order(_, Some(sealed)) if sealed.key == key));
+    cluster.grant(ComputeCommand::Create(NewVps { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
+    assert!(matches!(&cluster.actions(ONE)[0], Action::Request(_, Some(sealed)) if sealed.key == key));
     assert_eq!(cluster.state().secret_keys(), [key].into());
     cluster.work_until(None);
     assert!(cluster.state().secret_keys().is_empty());
@@ -258,28 +276,51 @@ fn each_wish_needs_its_privilege() {
     cluster.replicate();
     let (pbx, point) = (cluster.pbx, cluster.job().point());
     cluster.act_as("viewer", &[]);
-    let pool =
-        Wish::MakePool { host: ONE, name: "b".to_owned(), kind: StoreKind::Btrfs, site: PoolSite::Default };
-    let edits =
-        [Wish::Create(new("a")), clone_of(pbx, "a"), rename(pbx, "a"), Wish::Delete(pbx), Wish::Check(point)];
-    let copies =
-        [Wish::Run("geo".to_owned()), Wish::RemoveSchedule("geo".to_owned()), Wish::RemovePoint(point)];
+    let pool = ComputeCommand::MakePool {
+        host: ONE,
+        name: "b".to_owned(),
+        kind: StoreKind::Btrfs,
+        site: PoolSite::Default,
+    };
+    let edits = [
+        ComputeCommand::Create(new("a")),
+        clone_of(pbx, "a"),
+        rename(pbx, "a"),
+        ComputeCommand::Delete(pbx),
+        ComputeCommand::Check(point),
+    ];
+    let copies = [
+        ComputeCommand::Run("geo".to_owned()),
+        ComputeCommand::RemoveSchedule("geo".to_owned()),
+        ComputeCommand::RemovePoint(point),
+    ];
     for (privilege, wishes) in [
-        ("vps.operate", vec![Wish::Start(pbx), Wish::Stop(pbx, None)]),
+        ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop(pbx, None)]),
         ("vps.edit", edits.into()),
-        ("vps.edit", vec![Wish::Restore { point, name: None, card: None }]),
-        ("vps.takeover", vec![Wish::Move(pbx, Some(TWO)), cluster.takeover(false), Wish::Drill(pbx, TWO)]),
+        ("vps.edit", vec![ComputeCommand::Restore { point, name: None, card: None }]),
+        (
+            "vps.takeover",
+            vec![
+                ComputeCommand::Move(pbx, Some(TWO)),
+                cluster.takeover(false),
+                ComputeCommand::Drill(pbx, TWO),
+            ],
+        ),
         (
             "storage.edit",
-            vec![pool, Wish::RemoveNetwork("lan".to_owned()), Wish::SetDecoys("lan".to_owned(), true)],
+            vec![
+                pool,
+                ComputeCommand::RemoveNetwork("lan".to_owned()),
+                ComputeCommand::SetDecoys("lan".to_owned(), true),
+            ],
         ),
         ("replication.edit", copies.into_iter().chain(backups(last(1), false)).collect()),
-        ("only a host", vec![Wish::Report(Report::Due)]),
+        ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
         wishes.into_iter().for_each(|wish| cluster.refuse(wish, "forbidden", privilege));
     }
     cluster.act_as("operator", &[]);
-    cluster.grant(Wish::Stop(pbx, None));
+    cluster.grant(ComputeCommand::Stop(pbx, None));
 }
 
 #[test]
@@ -288,27 +329,35 @@ fn a_partition_sees_and_names_only_its_own() {
     cluster.replicate();
     let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
     cluster.add_partition("acme");
-    cluster.grant(Wish::AddNetwork(network("acme", "10.2.0.0/24", "acme")));
+    cluster.grant(ComputeCommand::AddNetwork(network("acme", "10.2.0.0/24", "acme")));
     cluster.act_as("partition-admin", &["acme"]);
     let own = cluster.create(new("own"));
     assert_eq!(
         (cluster.vps("own").profile.partition.as_str(), cluster.nic("own").network.as_str()),
         ("acme", "acme")
     );
-    let restore = Wish::Restore { point: foreign.point(), name: Some("a".to_owned()), card: None };
-    for wish in
-        [Wish::Stop(pbx, None), clone_of(pbx, "a"), Wish::Delete(pbx), restore, Wish::Cancel(foreign.id)]
-    {
+    let restore = ComputeCommand::Restore { point: foreign.point(), name: Some("a".to_owned()), card: None };
+    for wish in [
+        ComputeCommand::Stop(pbx, None),
+        clone_of(pbx, "a"),
+        ComputeCommand::Delete(pbx),
+        restore,
+        ComputeCommand::Cancel(foreign.id),
+    ] {
         cluster.refuse(wish, "not_found", "in your partitions");
     }
     let image = NewVps::named("a", Source::Image("/etc".to_owned()));
-    for wish in [Wish::Move(own, Some(TWO)), Wish::Create(image), Wish::Run("geo".to_owned())] {
+    for wish in [
+        ComputeCommand::Move(own, Some(TWO)),
+        ComputeCommand::Create(image),
+        ComputeCommand::Run("geo".to_owned()),
+    ] {
         cluster.refuse(wish, "not_found", "partition system");
     }
     cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another partition");
     cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
     let elsewhere = NewVps { partition: Some(SYSTEM.to_owned()), ..new("a") };
-    cluster.refuse(Wish::Create(elsewhere), "invalid_value", "not one of your partitions");
+    cluster.refuse(ComputeCommand::Create(elsewhere), "invalid_value", "not one of your partitions");
 }
 
 #[test]
@@ -317,15 +366,19 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() 
     let nic = cluster.nic("pbx");
     backups(last(1), false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
     cluster.run("nightly");
-    let restore = Wish::Restore { point: cluster.job().point(), name: None, card: Some(CardWish::default()) };
+    let restore = ComputeCommand::Restore {
+        point: cluster.job().point(),
+        name: None,
+        card: Some(NicRequest::default()),
+    };
     cluster.refuse(restore.clone(), "already_exists", "'pbx'");
-    cluster.complete(Wish::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.complete(restore.clone());
     assert_eq!((cluster.nic("pbx"), cluster.vps("pbx").place.host), (nic, THREE));
-    cluster.complete(Wish::Delete(cluster.vps("pbx").id));
+    cluster.complete(ComputeCommand::Delete(cluster.vps("pbx").id));
     cluster.add_partition("acme");
-    cluster.grant(Wish::RemoveNetwork("lan".to_owned()));
-    cluster.grant(Wish::AddNetwork(network("lan", "10.1.0.0/24", "acme")));
+    cluster.grant(ComputeCommand::RemoveNetwork("lan".to_owned()));
+    cluster.grant(ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", "acme")));
     cluster.complete(restore);
     assert_eq!(cluster.vps("pbx").profile.nic, None);
 }
@@ -347,10 +400,10 @@ fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
     let applied = LicenseApplied { terms, file, forced: false, by: Actor::System };
     cluster.order(CommandBody::License(Box::new(applied.into())));
     cluster.world.pass(14 * 86_400);
-    cluster.grant(Wish::AddSchedule(geo(2)));
+    cluster.grant(ComputeCommand::AddSchedule(geo(2)));
     cluster.world.pass(86_400);
-    let schedule = Wish::AddSchedule(Schedule { name: "more".to_owned(), ..geo(1) });
-    for wish in [Wish::Create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
+    let schedule = ComputeCommand::AddSchedule(Schedule { name: "more".to_owned(), ..geo(1) });
+    for wish in [ComputeCommand::Create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
         cluster.refuse(wish, "license_expired", "palisade update-license");
     }
     cluster.run("geo");
@@ -365,14 +418,14 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     let pbx = cluster.pbx;
     cluster.act_as("administrator", &[]);
     for (wish, asked, ended) in [
-        (Wish::Stop(pbx, None), "vps.stop", None),
-        (Wish::Start(pbx), "vps.start", None),
+        (ComputeCommand::Stop(pbx, None), "vps.stop", None),
+        (ComputeCommand::Start(pbx), "vps.start", None),
         (set_mac(pbx, mac(1)), "vps.change", None),
-        (Wish::Drill(pbx, TWO), "vps.drill", Some("task.end")),
+        (ComputeCommand::Drill(pbx, TWO), "vps.drill", Some("task.end")),
         (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
-        (Wish::Move(pbx, Some(THREE)), "vps.move", Some("task.end")),
-        (Wish::Delete(pbx), "vps.delete", Some("vps.remove")),
-        (Wish::Create(new("pbx")), "vps.add", Some("task.end")),
+        (ComputeCommand::Move(pbx, Some(THREE)), "vps.move", Some("task.end")),
+        (ComputeCommand::Delete(pbx), "vps.delete", Some("vps.remove")),
+        (ComputeCommand::Create(new("pbx")), "vps.add", Some("task.end")),
     ] {
         cluster.grant(wish);
         let record = cluster.record().unwrap();
@@ -392,7 +445,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     assert_eq!(cluster.record(), None);
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert!(cluster.record().unwrap().sentence.contains("it broke"));
-    cluster.grant(Wish::Delete(cluster.vps("pbx").id));
+    cluster.grant(ComputeCommand::Delete(cluster.vps("pbx").id));
     cluster.answer(trouble(ProblemCode::EngineFailed));
     assert_eq!(cluster.record().unwrap().result, Outcome::Error);
 }

@@ -15,7 +15,7 @@ use rustix::fs::{AtFlags, IFlags, Mode, OFlags, ResolveFlags};
 
 use super::subvolume;
 use crate::problem::{self, quoted};
-use crate::stores::Work;
+use crate::stores::CallContext;
 use crate::stores::files::{self, failed};
 use crate::stores::program::{command, run};
 
@@ -43,7 +43,7 @@ pub(super) fn capture(
     volume: &Path,
     paths: Vec<PathBuf>,
     folder: &Path,
-    work: &Work,
+    work: &CallContext,
 ) -> Result<Vec<Part>, Problem> {
     let parts: Vec<_> = paths.into_iter().enumerate().map(|(number, path)| Part { number, path }).collect();
     if let Some(part) = parts.get(MAX_NESTED) {
@@ -69,7 +69,7 @@ pub(super) fn capture(
 }
 
 /// Makes the parts plain folders of the snapshot [`WHOLE`] in `folder`. The guest runs meanwhile.
-pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &Work) -> Result<(), Problem> {
+pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &CallContext) -> Result<(), Problem> {
     let whole = File::open(folder.join(WHOLE)).map_err(failed("open the snapshot"))?;
     let mut count = command("du");
     count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(PARTS));
@@ -83,7 +83,7 @@ pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &Work) -
 /// transaction. The snapshot goes on with the same numbers as the volume, so a copy could pass for
 /// a file that the guest makes at that moment. Therefore the volume first uses up the next `count`
 /// numbers, and its transaction is ended.
-fn pass_inodes(volume: &Path, whole: &File, count: u64, work: &Work) -> io::Result<()> {
+fn pass_inodes(volume: &Path, whole: &File, count: u64, work: &CallContext) -> io::Result<()> {
     let next = |folder: &File| {
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?).metadata().map(|file| file.ino())
@@ -100,12 +100,12 @@ impl Part {
         folder.join(PARTS).join(self.number.to_string())
     }
 
-    fn capture(&self, volume: &File, folder: &Path, work: &Work) -> Result<(), Problem> {
+    fn capture(&self, volume: &File, folder: &Path, work: &CallContext) -> Result<(), Problem> {
         let open = beneath(volume, &self.path).map_err(failed("open it"))?;
         run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), work).map(drop)
     }
 
-    fn graft(&self, whole: &File, folder: &Path, work: &Work) -> Result<(), Problem> {
+    fn graft(&self, whole: &File, folder: &Path, work: &CallContext) -> Result<(), Problem> {
         let source = self.snapshot(folder);
         let place = self.replace_stub(whole, &source).map_err(failed("make its folder"))?;
         let mut copy = command("cp");

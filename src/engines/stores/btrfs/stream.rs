@@ -6,7 +6,7 @@
 use std::io::{self, BufRead, BufWriter, Read, Write};
 
 use super::refuse;
-use crate::stores::{Cargo, Guid, Work};
+use crate::stores::{CallContext, Guid, StreamHeader};
 
 /// The name of the subvolume that a stream makes, whatever its sender called it.
 pub(super) const NAME: &str = "snapshot";
@@ -62,7 +62,7 @@ pub(super) struct Watched<'a, F> {
 }
 
 /// The size of a stream, from one that was made with `--no-data`.
-pub(super) fn weigh(input: &mut dyn BufRead, work: &Work) -> io::Result<u64> {
+pub(super) fn weigh(input: &mut dyn BufRead, work: &CallContext) -> io::Result<u64> {
     // A program that failed has written nothing, and its own error says more.
     if input.fill_buf()?.is_empty() {
         return Ok(0);
@@ -86,7 +86,7 @@ pub(super) fn weigh(input: &mut dyn BufRead, work: &Work) -> io::Result<u64> {
 pub(super) fn pass(
     input: &mut dyn BufRead,
     out: &mut dyn Write,
-    cargo: &Cargo,
+    cargo: &StreamHeader,
     base_copy: Option<Guid>,
     mut seen: impl FnMut(Chunk<'_>),
 ) -> io::Result<()> {
@@ -186,7 +186,12 @@ impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
     }
 }
 
-fn adapt(place: (u16, u16), value: &mut Vec<u8>, cargo: &Cargo, base_copy: Option<Guid>) -> io::Result<()> {
+fn adapt(
+    place: (u16, u16),
+    value: &mut Vec<u8>,
+    cargo: &StreamHeader,
+    base_copy: Option<Guid>,
+) -> io::Result<()> {
     let is_own = *value == cargo.snapshot.guid;
     match place {
         (SUBVOLUME | SNAPSHOT, PATH) => *value = NAME.into(),
@@ -307,9 +312,9 @@ mod tests {
         [START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
     }
 
-    fn cargo() -> Cargo {
+    fn cargo() -> StreamHeader {
         let snapshot = |guid| Snapshot { point: PointId::new(guid), guid };
-        Cargo { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
+        StreamHeader { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
     }
 
     fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {

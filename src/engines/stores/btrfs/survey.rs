@@ -15,7 +15,7 @@ use log_format::event::Problem;
 use super::{find_subvolumes, subvolume};
 use crate::problem::{invalid, quoted};
 use crate::stores::program::{command, run, run_raw};
-use crate::stores::{Work, files};
+use crate::stores::{CallContext, files};
 
 /// The subvolumes in a volume at one time.
 #[derive(Default)]
@@ -35,7 +35,7 @@ struct Line {
 }
 
 impl Survey {
-    pub(super) fn of(volume: &Path, work: &Work) -> Result<Self, Problem> {
+    pub(super) fn of(volume: &Path, work: &CallContext) -> Result<Self, Problem> {
         if run(subvolume("list").arg("-o").arg(volume), work).is_ok_and(|children| children.is_empty()) {
             return Ok(Self::default());
         }
@@ -51,7 +51,7 @@ impl Survey {
     }
 
     /// The paths that the subvolumes have now, when the guest is frozen.
-    pub(super) fn confirm(self, volume: &Path, work: &Work) -> Result<Vec<PathBuf>, Problem> {
+    pub(super) fn confirm(self, volume: &Path, work: &CallContext) -> Result<Vec<PathBuf>, Problem> {
         let is_whole = self.lines.as_ref().is_some_and(|lines| lines.len() == self.paths.len());
         if is_whole && self.lines == lines(volume, work) {
             return Ok(self.paths);
@@ -61,7 +61,7 @@ impl Survey {
 }
 
 /// The lines of all subvolumes below this one.
-fn lines(volume: &Path, work: &Work) -> Option<Vec<Line>> {
+fn lines(volume: &Path, work: &CallContext) -> Option<Vec<Line>> {
     let own = run(command("btrfs").args(["inspect-internal", "rootid"]).arg(volume), work).ok()?;
     let list = run(subvolume("list").arg(volume), work).ok()?;
     let (mut others, mut found): (Vec<_>, _) = (list.lines().filter_map(Line::parse).collect(), Vec::new());

@@ -13,7 +13,7 @@ use crate::stores::files::{self, failed};
 use crate::stores::program::{command, run};
 use crate::stores::qcow2::Qcow2;
 use crate::stores::zfs::{self, Zfs};
-use crate::stores::{VolumeStore, Work};
+use crate::stores::{CallContext, VolumeStore};
 
 /// The smallest loop file in which every store works.
 const MIN_LOOP_BYTES: u64 = 128 << 20;
@@ -107,7 +107,7 @@ impl Site<'_> {
     }
 
     /// Prepares the place. It holds nothing yet but what an earlier attempt left.
-    pub(super) fn prepare(&self, work: &Work) -> Result<(), Problem> {
+    pub(super) fn prepare(&self, work: &CallContext) -> Result<(), Problem> {
         if let PoolSite::Loop(_) = self.record.site {
             self.clear()?;
         }
@@ -139,7 +139,7 @@ impl Site<'_> {
         if !self.is_unfinished() {
             return self.check_vacant();
         }
-        let (work, mount) = (Work::default(), self.records.join("mount"));
+        let (work, mount) = (CallContext::default(), self.records.join("mount"));
         if files::is_mounted(&mount) {
             run(command("umount").arg(mount), &work)?;
         }
@@ -176,7 +176,7 @@ impl Site<'_> {
     /// has one, as it does while containers of an earlier service run. A device that it makes is
     /// released with its last mount.
     fn attach(&self) -> Result<(), Problem> {
-        let (work, mount) = (Work::default(), self.records.join("mount"));
+        let (work, mount) = (CallContext::default(), self.records.join("mount"));
         if self.record.kind == StoreKind::Zfs {
             if !zfs::exists(&self.zpool())? {
                 let folder = self.records.display().to_string();
@@ -202,7 +202,7 @@ impl Site<'_> {
     }
 
     /// Has the loop device bypass the page cache: the file system in it has a cache of its own.
-    fn cache_once(&self, work: &Work) -> Result<(), Problem> {
+    fn cache_once(&self, work: &CallContext) -> Result<(), Problem> {
         let mut list = command("losetup");
         list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(IMAGE));
         let switch = |device| run(command("losetup").args(["--direct-io=on", device]), work).map(drop);

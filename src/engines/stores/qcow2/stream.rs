@@ -13,7 +13,7 @@ use std::path::Path;
 use rustix::fs::{FallocateFlags, SeekFrom};
 
 use crate::stores::tree::bad_stream;
-use crate::stores::{Work, files};
+use crate::stores::{CallContext, files};
 
 /// The unit of comparison: a cluster of qcow2.
 const BLOCK: u64 = 64 << 10;
@@ -69,7 +69,12 @@ fn read_block(file: Option<&File>, offset: u64, block: &mut [u8]) -> io::Result<
 }
 
 /// Writes the stream of a folder.
-pub(super) fn write(folder: &Path, base: Option<&Path>, out: &mut dyn Write, work: &Work) -> io::Result<()> {
+pub(super) fn write(
+    folder: &Path,
+    base: Option<&Path>,
+    out: &mut dyn Write,
+    work: &CallContext,
+) -> io::Result<()> {
     let (mut new, mut old) = (Vec::new(), Vec::new());
     let base = open_all(base)?;
     for (name, file) in open_all(Some(folder))? {
@@ -106,7 +111,7 @@ pub(super) fn read(
     input: &mut dyn BufRead,
     folder: &Path,
     base: Option<&Path>,
-    work: &Work,
+    work: &CallContext,
 ) -> io::Result<()> {
     let (mut made, mut block) = (Vec::new(), Vec::new());
     let base = open_all(base)?;
@@ -151,7 +156,7 @@ fn is_plain(name: &str) -> bool {
 }
 
 /// Copies a file and keeps its holes. A file system that can share blocks does so.
-pub(super) fn copy(mut from: &File, mut to: &File, work: &Work) -> io::Result<()> {
+pub(super) fn copy(mut from: &File, mut to: &File, work: &CallContext) -> io::Result<()> {
     let (length, mut offset) = (from.metadata()?.len(), 0);
     while let Some(start) = next_data(from, offset)? {
         offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + PIECE);

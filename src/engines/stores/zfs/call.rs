@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use log_format::event::{Problem, ProblemCode};
 
 use crate::records::held;
-use crate::stores::Work;
+use crate::stores::CallContext;
 use crate::stores::files::failed;
 use crate::stores::program::{command, run};
 
@@ -28,18 +28,22 @@ static OVERDUE: Mutex<Vec<(String, JoinHandle<()>)>> = Mutex::new(Vec::new());
 
 /// Runs `zfs`. The last argument is a dataset or a snapshot.
 pub(super) fn zfs(arguments: &[&str]) -> Result<String, Problem> {
-    call("zfs", arguments, &Work::default())
+    call("zfs", arguments, &CallContext::default())
 }
 
 /// Runs `zfs` or `zpool`. The last argument names the zpool, or something in it.
-pub(in crate::stores) fn call(program: &str, arguments: &[&str], work: &Work) -> Result<String, Problem> {
+pub(in crate::stores) fn call(
+    program: &str,
+    arguments: &[&str],
+    work: &CallContext,
+) -> Result<String, Problem> {
     let zpool = zpool_of(arguments.last().unwrap_or(&""));
     call_within(TIME_LIMIT, zpool, program, arguments, work)
 }
 
 /// Runs any program that uses this dataset.
 pub(super) fn call_on(dataset: &str, program: &str, arguments: &[&str]) -> Result<String, Problem> {
-    call_within(TIME_LIMIT, zpool_of(dataset), program, arguments, &Work::default())
+    call_within(TIME_LIMIT, zpool_of(dataset), program, arguments, &CallContext::default())
 }
 
 pub(super) fn zpool_of(dataset: &str) -> &str {
@@ -57,11 +61,12 @@ fn call_within(
     zpool: &str,
     program: &str,
     arguments: &[&str],
-    work: &Work,
+    work: &CallContext,
 ) -> Result<String, Problem> {
     refuse_suspended(zpool)?;
     refuse_overdue(zpool)?;
-    let (mut command, own, (sender, answer)) = (command(program), Work::default(), mpsc::sync_channel(1));
+    let (mut command, own, (sender, answer)) =
+        (command(program), CallContext::default(), mpsc::sync_channel(1));
     command.args(arguments);
     let theirs = own.clone();
     let thread = Builder::new().spawn(move || drop(sender.send(run(&mut command, &theirs))));
@@ -112,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_call_that_never_ends_is_given_up_and_other_zpools_are_still_served() {
-        let work = Work::default();
+        let work = CallContext::default();
         let problem = call_within(Duration::ZERO, "stuck", "sleep", &["infinity"], &work).unwrap_err();
         assert!(problem.detail.contains("`zpool status stuck`"), "{problem}");
         assert_eq!(call_on("sound/vps", "echo", &["here"]).unwrap(), "here\n");

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use log_format::event::{Lack, Problem, ProblemCode};
+use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
 use super::exists;
-use crate::stores::Work;
+use crate::stores::CallContext;
 use crate::stores::program::is_installed;
 
 /// Snapshot tools skip the pool, and `setfacl` works in a guest as it does on btrfs.
@@ -25,7 +25,7 @@ pub(in crate::stores) fn make(root: &str, records: &Path) -> Result<(), Problem>
     }
     if let Some(remedy) = root.rsplit_once('/').and_then(|(above, _)| load_key(above)) {
         let what = format!("{root} would be encrypted with a key that is not loaded");
-        return Err(Problem::new(ProblemCode::Missing, Lack { what, remedy }));
+        return Err(Problem::new(ProblemCode::Missing, MissingPrerequisite { what, remedy }));
     }
     let mountpoint = format!("mountpoint={}", records.join("mount").display());
     zfs(&["create", "-o", "canmount=noauto", "-o", &mountpoint, root]).map(drop)
@@ -43,7 +43,7 @@ pub(in crate::stores) fn tune_zpool(zpool: &str) {
 /// Sets the properties that have no value of their own there, so an administrator's choice stays.
 /// The pool works without them: zfs-fuse lacks two, and a full pool takes none.
 fn tune(program: &str, name: &str, properties: &[(&str, &str)]) {
-    let work = Work::default();
+    let work = CallContext::default();
     for (property, value) in properties {
         let Ok(table) = call(program, &["get", property, name], &work) else { continue };
         if table.split_whitespace().next_back() != Some("local")
@@ -73,7 +73,7 @@ fn load_key(dataset: &str) -> Option<String> {
 }
 
 /// What this host lacks for ZFS.
-pub(in crate::stores) fn lack() -> Option<Lack> {
+pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
     let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
     let (what, remedy) = if !is_installed("zfs") {
         ("ZFS is not installed", install())
@@ -86,7 +86,7 @@ pub(in crate::stores) fn lack() -> Option<Lack> {
     } else {
         ("the running kernel has no module for ZFS", install())
     };
-    Some(Lack { what: what.to_owned(), remedy })
+    Some(MissingPrerequisite { what: what.to_owned(), remedy })
 }
 
 fn install() -> String {

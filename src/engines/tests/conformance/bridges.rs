@@ -4,7 +4,7 @@ use std::fs;
 
 use engines::{BridgeView, Interface};
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Card, Definition, Order, Running};
+use projections::plan::orders::{EngineRequest, EngineResponse, NicConfig, RunConfig, Running};
 
 use crate::host::{Host, fence, image, make, make_template, need_root, running, vps, wait_until};
 use crate::machines::empty_disk;
@@ -16,23 +16,23 @@ fn ip(host: &Host, lines: &str) {
     lines.split("; ").for_each(|line| drop(host.run(&format!("ip {line}"))));
 }
 
-fn with_card(host: &Host, number: u8, edit: impl FnOnce(&mut Card)) -> Definition {
+fn with_card(host: &Host, number: u8, edit: impl FnOnce(&mut NicConfig)) -> RunConfig {
     let mut definition = host.definition(number);
     edit(definition.card.as_mut().unwrap());
     definition
 }
 
 /// A start in the network 10.NETWORK.0.0/24.
-fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> Order {
+fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> EngineRequest {
     let definition = with_card(host, number, |card| {
         card.address = format!("10.{network}.0.{number}/24").parse().unwrap();
         (card.gateway, card.bridge) = ([10, network, 0, 254].into(), Some(bridge.to_owned()));
     });
-    Order::Start(fence(number), definition)
+    EngineRequest::Start(fence(number), definition)
 }
 
-fn awaiting(host: &Host, number: u8) -> Order {
-    Order::Start(fence(number), with_card(host, number, |card| card.awaits_bridge = true))
+fn awaiting(host: &Host, number: u8) -> EngineRequest {
+    EngineRequest::Start(fence(number), with_card(host, number, |card| card.awaits_bridge = true))
 }
 
 fn addresses(host: &Host, bridge: &str) -> Vec<String> {
@@ -61,7 +61,7 @@ fn host_with(kind: StoreKind, servers: u8) -> Host {
 fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
     need_root!();
     let host = host_with(StoreKind::Btrfs, 1);
-    let start = || Order::Start(fence(1), host.definition(1));
+    let start = || EngineRequest::Start(fence(1), host.definition(1));
     host.refuses(awaiting(&host, 1), ProblemCode::Missing, "waits for the bridge 'br9'");
     ip(&host, "link add lan up type veth peer name wire; link set wire up; address add 192.0.2.5/24 dev lan");
     for (way, words) in [
@@ -80,7 +80,7 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
     host.refuses(start(), ProblemCode::Missing, "which is down");
     ip(&host, "link set br9 up");
     for order in [awaiting(&host, 1), start()] {
-        assert_eq!(host.ok(order), Answer::Started(running(1)));
+        assert_eq!(host.ok(order), EngineResponse::Started(running(1)));
         assert!(addresses(&host, "br9").is_empty() && !host.run("ip link show br9").contains("alias"));
         host.stop(1, 0);
     }
@@ -177,7 +177,7 @@ fn lose_the_bridge(kind: StoreKind) {
     host.refuses(awaiting(&host, 1), ProblemCode::Missing, "waits for the bridge");
     ip(&host, "link add br9 up type bridge");
     assert_eq!(host.running(), impaired);
-    assert_eq!(host.ok(awaiting(&host, 1)), Answer::Started(running(1)));
+    assert_eq!(host.ok(awaiting(&host, 1)), EngineResponse::Started(running(1)));
 
     ip(&host, &format!("link delete {port}"));
     assert!(host.running()[0].is_impaired);

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Contents, Definition, Order, Running};
+use projections::plan::orders::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 
 use crate::host::{Host, fence, mac, make, make_template, need_root, point, running, vps, wait_until};
 
@@ -57,7 +57,7 @@ fn stop_15_s_to_60_s_a_process_gets_4_s_to_flush_and_the_file_is_whole() {
 }
 
 #[test]
-fn lxc_stop_not_graceful_each_image_gets_its_own_stop_signal() {
+fn each_image_gets_its_own_stop_signal() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let traps = [(1, "PWR", "SIGPWR"), (2, "TERM", "SIGTERM"), (3, "37", "SIGRTMIN+3"), (4, "TERM", "")];
@@ -86,13 +86,13 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         card.address = format!("{address}/24").parse().unwrap();
         (card.gateway, card.bridge) = (gateway.parse().unwrap(), Some(format!("br{number}")));
         host.ok(make_template(fence(number), "busybox"));
-        host.ok(Order::Start(fence(number), definition.clone()));
+        host.ok(EngineRequest::Start(fence(number), definition.clone()));
         wait_until("it answers", || host.reaches(address));
         // Nothing is sent to it from here on, so only an announcement changes the entry.
         let is_known_as =
             |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
         let changed = Running { vps: vps(number), mac: Some(mac(77)), is_impaired: false };
-        assert_eq!(host.ok(Order::SetMac(fence(number), mac(77))), Answer::Started(changed));
+        assert_eq!(host.ok(EngineRequest::SetMac(fence(number), mac(77))), EngineResponse::Started(changed));
         wait_until("a live change is announced", || is_known_as(77));
         host.stop(number, 0);
         // The bridge forgets its neighbours when its last port goes.
@@ -100,7 +100,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         host.run(&format!("ip link add keep{number} master br{number} up type veth peer name end{number}"));
         host.run(&format!("ip link set end{number} up"));
         host.run(&format!("ip neighbour replace {address} dev br{number} lladdr {old} nud stale"));
-        host.ok(Order::Start(fence(number), definition));
+        host.ok(EngineRequest::Start(fence(number), definition));
         wait_until("a start is announced", || is_known_as(number));
     }
     host.shell(1, &format!("ip link set eth0 address {}", mac(88)));
@@ -130,7 +130,7 @@ fn clone_timed_out_under_heavy_io_it_finishes_while_the_disk_is_saturated() {
     host.make_script(1, &format!("[ $(hostname) = pbx1 ] || exec sleep 1000; {write}"), "");
     host.start(1);
     host.read(1, "busy");
-    host.ok(Order::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
     host.start(2);
     assert_eq!(host.running(), [running(1), running(2)]);
@@ -140,23 +140,23 @@ fn clone_timed_out_under_heavy_io_it_finishes_while_the_disk_is_saturated() {
 fn a_trial_has_no_network_and_says_whether_sip_is_answered() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let trial = |number| Order::Try(fence(number), host.definition(number));
+    let trial = |number| EngineRequest::TestBoot(fence(number), host.definition(number));
     host.ok(make_template(fence(1), "registrar"));
     host.ok(make_template(fence(2), "busybox"));
     host.make_script(3, "sleep 0.5; echo no licence", "");
     host.ok(make_template(fence(4), "registrar"));
     let late = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
     fs::write(host.volume(4).join("rootfs/etc/services.d/registrar"), late).unwrap();
-    let patient = Order::Try(fence(4), Definition { expects_sip: true, ..host.definition(4) });
+    let patient = EngineRequest::TestBoot(fence(4), RunConfig { expects_sip: true, ..host.definition(4) });
     std::thread::scope(|scope| {
         let expected = scope.spawn(|| host.ok(patient));
         let silent = scope.spawn(|| host.ok(trial(2)));
-        assert_eq!(host.ok(trial(1)), Answer::Tried { answers_sip: true });
+        assert_eq!(host.ok(trial(1)), EngineResponse::Tried { answers_sip: true });
         host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
         assert_eq!(host.running(), []);
         assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
-        assert_eq!(silent.join().unwrap(), Answer::Tried { answers_sip: false });
-        assert_eq!(expected.join().unwrap(), Answer::Tried { answers_sip: true });
+        assert_eq!(silent.join().unwrap(), EngineResponse::Tried { answers_sip: false });
+        assert_eq!(expected.join().unwrap(), EngineResponse::Tried { answers_sip: true });
     });
     assert_eq!(host.stop(2, 0), None);
     host.start(1);
@@ -172,7 +172,7 @@ fn two_services_of_one_machine_keep_the_same_server_apart() {
         host.ok(make_template(fence(1), "busybox"));
         host.start(1);
     }
-    hosts[0].ok(Order::Wipe(fence(1)));
+    hosts[0].ok(EngineRequest::Wipe(fence(1)));
     assert_eq!((hosts[0].running(), hosts[1].running()), (vec![], vec![running(1)]));
     wait_until("the other one answers", || hosts[1].reaches("10.9.0.1"));
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Definition, Order, Running};
+use projections::plan::orders::{EngineRequest, EngineResponse, RunConfig, Running};
 
 use crate::fitness::check;
 use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};
@@ -35,18 +35,18 @@ fn disk(host: &Host, pieces: &[(usize, &[u8])]) -> PathBuf {
 }
 
 /// A host whose server 1 has some data in a small pool, and the definition of that server.
-fn host_with_small_pool() -> (Host, Definition) {
+fn host_with_small_pool() -> (Host, RunConfig) {
     let host = Host::new(StoreKind::Qcow2);
     let (pool, site) = (SMALL.to_owned(), PoolSite::Loop(256 << 20));
-    host.ok(Order::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
+    host.ok(EngineRequest::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
     let contents = image(&disk(&host, &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])]));
-    host.ok(Order::MakeVolume { fence: fence(1), pool: pool.clone(), contents, password: None });
-    let definition = Definition { pool, ..host.definition(1) };
+    host.ok(EngineRequest::MakeVolume { fence: fence(1), pool: pool.clone(), contents, password: None });
+    let definition = RunConfig { pool, ..host.definition(1) };
     (host, definition)
 }
 
 fn free_bytes(host: &Host) -> u64 {
-    let Answer::Space(pools) = host.ok(Order::Space) else { panic!("another answer") };
+    let EngineResponse::Space(pools) = host.ok(EngineRequest::Space) else { panic!("another answer") };
     pools.iter().find(|space| space.pool == SMALL).unwrap().free_bytes
 }
 
@@ -60,11 +60,11 @@ fn leave(host: &Host, bytes: u64) {
 fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
     need_root!();
     let (host, definition) = host_with_small_pool();
-    host.ok(Order::Start(fence(1), definition));
+    host.ok(EngineRequest::Start(fence(1), definition));
     let before = free_bytes(&host);
     for number in 1..=7 {
-        host.ok(Order::Snapshot(fence(1), point(number)));
-        host.ok(Order::DropSnapshot { vps: vps(1), pool: SMALL.to_owned(), point: point(number) });
+        host.ok(EngineRequest::Snapshot(fence(1), point(number)));
+        host.ok(EngineRequest::DropSnapshot { vps: vps(1), pool: SMALL.to_owned(), point: point(number) });
         let lost = before.saturating_sub(free_bytes(&host));
         assert!(lost < DATA_BYTES / 2, "{lost} bytes are lost after {number} backups");
     }
@@ -74,11 +74,11 @@ fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
 fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
     need_root!();
     let (host, definition) = host_with_small_pool();
-    host.ok(Order::Start(fence(1), definition.clone()));
-    host.ok(Order::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     let restore = check(&host, |needs| needs.definition = definition);
     leave(&host, 3 * DATA_BYTES);
-    host.refuses(Order::Snapshot(fence(1), point(2)), ProblemCode::NoSpace, "while it is taken");
+    host.refuses(EngineRequest::Snapshot(fence(1), point(2)), ProblemCode::NoSpace, "while it is taken");
     host.ok(restore.clone());
     leave(&host, 2 * DATA_BYTES);
     host.refuses(restore, ProblemCode::NoSpace, "make room");
@@ -89,7 +89,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     need_root!();
     let (host, definition) = host_with_small_pool();
     let (start, size) =
-        (Order::Start(fence(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
+        (EngineRequest::Start(fence(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
     let before = size();
     leave(&host, 1 << 20);
     host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
@@ -97,7 +97,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     wait_until("it is paused", || host.running() == [Running { is_impaired: true, ..running(1) }]);
     host.refuses(start.clone(), ProblemCode::NoSpace, "paused: the pool is full");
     host.beside_service("rm pools/small/mount/others");
-    assert_eq!(host.ok(start), Answer::Started(running(1)));
+    assert_eq!(host.ok(start), EngineResponse::Started(running(1)));
     wait_until("it writes", || size() > before);
 }
 

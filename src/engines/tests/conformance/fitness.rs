@@ -3,19 +3,19 @@
 use std::fs;
 
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Needs, Order};
+use projections::plan::orders::{EngineRequest, EngineResponse, Needs};
 
 use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, point, vps, wait_until};
 
-fn points(number: u8) -> Order {
-    Order::Points { vps: vps(number), pool: POOL.to_owned() }
+fn points(number: u8) -> EngineRequest {
+    EngineRequest::Points { vps: vps(number), pool: POOL.to_owned() }
 }
 
-pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut Needs)) -> Order {
+pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut Needs)) -> EngineRequest {
     let mut needs =
         Needs { vps: vps(1), definition: host.definition(1), point: Some(point(1)), is_memory_checked: true };
     edit(&mut needs);
-    Order::Check(needs)
+    EngineRequest::Check(needs)
 }
 
 #[test]
@@ -23,12 +23,13 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
     need_root!();
     for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
         let host = Host::new(kind);
-        let measure = |number| Order::Measure { vps: vps(1), pool: POOL.to_owned(), point: point(number) };
+        let measure =
+            |number| EngineRequest::Measure { vps: vps(1), pool: POOL.to_owned(), point: point(number) };
         host.ok(make_template(fence(1), "busybox"));
-        host.ok(Order::Snapshot(fence(1), point(1)));
-        assert_eq!(host.ok(points(1)), Answer::Points(vec![point(1)]));
-        assert_eq!(host.ok(points(2)), Answer::Points(Vec::new()));
-        assert!(matches!(host.ok(measure(1)), Answer::Bytes(500_000..20_000_000)));
+        host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+        assert_eq!(host.ok(points(1)), EngineResponse::Points(vec![point(1)]));
+        assert_eq!(host.ok(points(2)), EngineResponse::Points(Vec::new()));
+        assert!(matches!(host.ok(measure(1)), EngineResponse::Bytes(500_000..20_000_000)));
         host.refuses(measure(2), ProblemCode::Missing, "no recovery point");
 
         let export = "zpool export -f $(zpool list -H -o name)";
@@ -45,8 +46,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         } else {
             host.beside_service("umount pools/main/mount");
         }
-        host.refuses(Order::Snapshot(fence(1), point(9)), ProblemCode::EngineFailed, "'main'");
-        for order in [points(1), check(&host, |needs| needs.point = None), Order::Wipe(fence(1))] {
+        host.refuses(EngineRequest::Snapshot(fence(1), point(9)), ProblemCode::EngineFailed, "'main'");
+        for order in [points(1), check(&host, |needs| needs.point = None), EngineRequest::Wipe(fence(1))] {
             host.refuses(order, ProblemCode::Missing, "'main'");
         }
     }
@@ -57,7 +58,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
-    host.ok(Order::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     let lacks =
         |words, edit: &dyn Fn(&mut Needs)| host.refuses(check(&host, edit), ProblemCode::Missing, words);
     lacks("has no pool", &|needs| needs.definition.pool = "other".to_owned());
@@ -80,8 +81,8 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let answers = |number| {
-        host.ok(Order::Probe(vps(number), host.definition(number).card))
-            == Answer::Tried { answers_sip: true }
+        host.ok(EngineRequest::Probe(vps(number), host.definition(number).card))
+            == EngineResponse::Tried { answers_sip: true }
     };
     host.ok(make_template(fence(1), "registrar"));
     host.ok(make_template(fence(2), "busybox"));
@@ -98,14 +99,14 @@ fn a_wipe_leaves_a_volume_that_this_service_has_neither_made_nor_started() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let site = PoolSite::Loop(256 << 20);
-    host.ok(Order::MakePool { name: "moved".to_owned(), kind: StoreKind::Btrfs, site });
+    host.ok(EngineRequest::MakePool { name: "moved".to_owned(), kind: StoreKind::Btrfs, site });
     host.ok(make_template(fence(1), "busybox"));
     // Root deletes a fence that a wrong epoch has raised.
     fs::remove_file(host.client.directory().join(format!("fences/{}.json", vps(1)))).unwrap();
     host.start(1);
     host.beside_service(&format!("btrfs subvolume create pools/moved/mount/palisade/volumes/{}", vps(1)));
     for epoch in [1, 2] {
-        host.ok(Order::Wipe(fence_in(1, epoch)));
+        host.ok(EngineRequest::Wipe(fence_in(1, epoch)));
         let left = host.beside_service("echo pools/*/mount/palisade/volumes/*");
         assert_eq!(left, format!("pools/moved/mount/palisade/volumes/{}\n", vps(1)));
     }

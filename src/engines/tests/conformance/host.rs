@@ -11,7 +11,9 @@ use std::time::{Duration, Instant};
 use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
 use log_format::ids::{Epoch, PointId, VpsId};
-use projections::plan::orders::{Answer, Card, Contents, Definition, Fence, Order, Password, Running, Usage};
+use projections::plan::orders::{
+    Contents, EngineRequest, EngineResponse, Fence, NicConfig, Password, RunConfig, Running, Usage,
+};
 use rustix::fs::Uid;
 
 use crate::layout::Layout;
@@ -91,7 +93,7 @@ impl Host {
         wait_until("the namespaces exist", || fs::read_to_string(&name).unwrap() == "cat\n");
         host.start_service(&[]);
         let site = if kind == StoreKind::Qcow2 { PoolSite::Default } else { PoolSite::Loop(1 << 30) };
-        host.ok(Order::MakePool { name: POOL.to_owned(), kind, site });
+        host.ok(EngineRequest::MakePool { name: POOL.to_owned(), kind, site });
         host
     }
 
@@ -110,7 +112,7 @@ impl Host {
         if let Some(mut earlier) = self.service.replace(service) {
             wait_until("the earlier service ends", || earlier.try_wait().unwrap().is_some());
         }
-        wait_until("the service answers", || self.order(Order::Observe).is_ok());
+        wait_until("the service answers", || self.order(EngineRequest::Observe).is_ok());
     }
 
     pub(crate) fn kill_service(&mut self) {
@@ -159,18 +161,18 @@ impl Host {
         ping.args(["ping", "-c", "1", "-W", "1", address]).output().unwrap().status.success()
     }
 
-    pub(crate) fn order(&self, order: Order) -> Result<Answer, Problem> {
+    pub(crate) fn order(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         block_on(self.client.order(order))
     }
 
     #[track_caller]
-    pub(crate) fn ok(&self, order: Order) -> Answer {
+    pub(crate) fn ok(&self, order: EngineRequest) -> EngineResponse {
         self.order(order).unwrap()
     }
 
     /// The order must fail with this code and these words.
     #[track_caller]
-    pub(crate) fn refuses(&self, order: Order, code: ProblemCode, words: &str) {
+    pub(crate) fn refuses(&self, order: EngineRequest, code: ProblemCode, words: &str) {
         let problem = self.order(order.clone()).unwrap_err();
         assert!(problem.code == code && problem.detail.contains(words), "{order:?}: {problem:?}");
     }
@@ -184,7 +186,9 @@ impl Host {
 
     #[track_caller]
     pub(crate) fn start(&self, number: u8) -> Running {
-        let Answer::Started(running) = self.ok(Order::Start(fence(number), self.definition(number))) else {
+        let EngineResponse::Started(running) =
+            self.ok(EngineRequest::Start(fence(number), self.definition(number)))
+        else {
             panic!("another answer");
         };
         running
@@ -192,33 +196,37 @@ impl Host {
 
     #[track_caller]
     pub(crate) fn stop(&self, number: u8, grace_seconds: u32) -> Option<Stop> {
-        let Answer::Stopped(stop) = self.ok(Order::Stop(fence(number), grace_seconds)) else {
+        let EngineResponse::Stopped(stop) = self.ok(EngineRequest::Stop(fence(number), grace_seconds)) else {
             panic!("another answer");
         };
         stop
     }
 
     pub(crate) fn running(&self) -> Vec<Running> {
-        let Answer::Running(running) = self.ok(Order::Observe) else { panic!("another answer") };
+        let EngineResponse::Running(running) = self.ok(EngineRequest::Observe) else {
+            panic!("another answer")
+        };
         running
     }
 
     pub(crate) fn usage(&self, number: u8) -> Usage {
-        let Answer::Usage(usage) = self.ok(Order::Inspect(vps(number))) else { panic!("another answer") };
+        let EngineResponse::Usage(usage) = self.ok(EngineRequest::Inspect(vps(number))) else {
+            panic!("another answer")
+        };
         usage
     }
 
     /// Server 2 has the address 10.9.0.2.
-    pub(crate) fn definition(&self, number: u8) -> Definition {
+    pub(crate) fn definition(&self, number: u8) -> RunConfig {
         let engine = self.kind.engine();
-        Definition {
+        RunConfig {
             name: format!("pbx{number}"),
             engine,
             pool: POOL.to_owned(),
             memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
             may_emulate: true,
             expects_sip: false,
-            card: Some(Card {
+            card: Some(NicConfig {
                 awaits_bridge: false,
                 bridge: Some("br9".to_owned()),
                 address: format!("10.9.0.{number}/24").parse().unwrap(),
@@ -298,7 +306,7 @@ impl Drop for Host {
         }
         for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
             let vps = VpsId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
-            let _ = self.order(Order::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
+            let _ = self.order(EngineRequest::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
         }
         self.kill_service();
         let _ = self.keeper.kill();
@@ -330,16 +338,16 @@ pub(crate) fn running(number: u8) -> Running {
     Running { vps: vps(number), mac: Some(mac(number)), is_impaired: false }
 }
 
-pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> Order {
+pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> EngineRequest {
     let password = password.map(|text| Password(text.to_owned()));
-    Order::MakeVolume { fence, pool: POOL.to_owned(), contents, password }
+    EngineRequest::MakeVolume { fence, pool: POOL.to_owned(), contents, password }
 }
 
-pub(crate) fn make_template(fence: Fence, name: &str) -> Order {
+pub(crate) fn make_template(fence: Fence, name: &str) -> EngineRequest {
     make(fence, Contents::Template(name.to_owned()), None)
 }
 
-pub(crate) fn make_image(number: u8, path: &Path) -> Order {
+pub(crate) fn make_image(number: u8, path: &Path) -> EngineRequest {
     make(fence(number), image(path), Some("a new pass phrase"))
 }
 

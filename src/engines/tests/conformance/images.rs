@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::Command;
 
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Contents, Order};
+use projections::plan::orders::{Contents, EngineRequest};
 use serde_json::json;
 use tar::EntryType;
 
@@ -72,7 +72,7 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
     block_on(host.client.order_with_progress(make_image(1, &path), |progress| reports.push(progress)))
         .unwrap();
     assert_eq!(reports.last().map(|last| Some(last.done_bytes) == last.total_bytes), Some(true));
-    host.ok(Order::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
     host.start(2);
     assert_eq!(host.read(2, "srv/seen"), "a \"b\" # c 70:71 /srv\n");
@@ -152,10 +152,10 @@ fn a_bad_image_is_refused_with_the_reason() {
     host.refuses(make_image(1, &host.scratch.0), ProblemCode::Invalid, "index.json");
     host.refuses(make_image(1, "images/pbx".as_ref()), ProblemCode::Invalid, "needs a full path");
     host.refuses(make_template(fence(1), "../x"), ProblemCode::Invalid, "busybox, registrar, debian");
-    host.refuses(Order::Inspect(vps(1)), ProblemCode::Missing, "has no volume");
+    host.refuses(EngineRequest::Inspect(vps(1)), ProblemCode::Missing, "has no volume");
 
     host.ok(make_image(1, &with("Cmd", json!(["/absent"])).write(&host.scratch.0)));
-    host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::EngineFailed, "/absent");
+    host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::EngineFailed, "/absent");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn a_volume_from_another_host_is_checked_before_it_runs() {
     host.ok(make_template(fence(1), "busybox"));
     let volume = host.volume(1);
     let refuses =
-        |words| host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Invalid, words);
+        |words| host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Invalid, words);
     let (launch, rootfs) = (volume.join("launch.json"), volume.join("rootfs"));
     let good = fs::read_to_string(&launch).unwrap();
     fs::write(&launch, good.replace("[]", r#"["A=1\nlxc.idmap ="]"#)).unwrap();

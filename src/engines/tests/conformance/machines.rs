@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use log_format::event::{ProblemCode, StoreKind, Virtualization};
-use projections::plan::orders::{Answer, Contents, Definition, Order, Running};
+use projections::plan::orders::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 
 use crate::fitness::check;
 use crate::host::{
@@ -50,7 +50,7 @@ pub(crate) fn start_of_disk(host: &Host, number: u8) -> String {
 }
 
 #[test]
-fn kvm_vps_had_the_wrong_mac_a_machine_boots_is_read_back_and_stops_gracefully() {
+fn a_machine_boots_is_read_back_and_stops_gracefully() {
     need_root!();
     let kernel = Path::new(WORKSPACE).join("target/tools/guest-kernel");
     if !kernel.join("vmlinuz").exists() {
@@ -71,13 +71,16 @@ fn kvm_vps_had_the_wrong_mac_a_machine_boots_is_read_back_and_stops_gracefully()
         in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string()
     });
 
-    assert_eq!(host.ok(Order::Probe(vps(1), host.definition(1).card)), Answer::Tried { answers_sip: false });
+    assert_eq!(
+        host.ok(EngineRequest::Probe(vps(1), host.definition(1).card)),
+        EngineResponse::Tried { answers_sip: false }
+    );
     host.run("ip link delete br9");
     host.start(1);
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
 
-    host.ok(Order::Snapshot(fence(1), point(1)));
-    host.refuses(Order::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.refuses(EngineRequest::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
     wait_until("the guest's change shows", || {
         host.running() == [Running { vps: vps(1), mac: Some(mac(88)), is_impaired: false }]
@@ -104,8 +107,8 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     host.refuses(make_template(fence(1), "busybox"), ProblemCode::Invalid, "no virtual machine");
 
     host.ok(make(fence(1), image(&plain), None));
-    let Answer::Survey(survey) = host.ok(Order::Survey) else { panic!("another answer") };
-    let start = Order::Start(fence(1), Definition { may_emulate: false, ..host.definition(1) });
+    let EngineResponse::Survey(survey) = host.ok(EngineRequest::Survey) else { panic!("another answer") };
+    let start = EngineRequest::Start(fence(1), RunConfig { may_emulate: false, ..host.definition(1) });
     let check = check(&host, |needs| (needs.definition.may_emulate, needs.point) = (false, None));
     if survey.virtualization == Virtualization::Active {
         host.ok(check);
@@ -117,5 +120,9 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     }
     // As a snapshot from another host could have it.
     fs::copy(backed, disk_of(&host, 1)).unwrap();
-    host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Invalid, "has a backing file");
+    host.refuses(
+        EngineRequest::Start(fence(1), host.definition(1)),
+        ProblemCode::Invalid,
+        "has a backing file",
+    );
 }

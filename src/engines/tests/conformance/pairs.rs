@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Contents, Order};
+use projections::plan::orders::{Contents, EngineRequest, EngineResponse};
 
 use crate::host::{
     Host, POOL, fence, fence_in, image, make, need_root, output_of, point, running, vps, wait_until,
@@ -56,7 +56,7 @@ fn containers(kind: StoreKind) -> Pair {
 }
 
 fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
-    host.refuses(Order::Start(fence(1), host.definition(1)), ProblemCode::Missing, "has no volume");
+    host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Missing, "has no volume");
     // Every order can be repeated.
     for _ in 0..2 {
         host.ok(make(fence(1), contents.clone(), None));
@@ -64,12 +64,12 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     }
     mark(&host, 1, "a");
     for _ in 0..2 {
-        host.ok(Order::Snapshot(fence(1), point(1)));
+        host.ok(EngineRequest::Snapshot(fence(1), point(1)));
         mark(&host, 1, "b");
     }
     wait_until("the volume is counted", || host.usage(1).referenced_bytes.is_some_and(|bytes| bytes > 0));
     wait_until("the memory is counted", || host.usage(1).memory_bytes.is_some_and(|bytes| bytes > 0));
-    assert!(matches!(host.ok(Order::Space), Answer::Space(pools) if pools[0].free_bytes > 0));
+    assert!(matches!(host.ok(EngineRequest::Space), EngineResponse::Space(pools) if pools[0].free_bytes > 0));
 
     // The server outlives the service, and the next one goes on with it.
     host.kill_service();
@@ -82,25 +82,25 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     assert_eq!((read_mark(&host, 1), read_mark(&host, 2)), ("b".into(), "a".into()));
     assert!(host.stop(2, 0).is_some_and(|stop| !stop.is_graceful));
     assert_eq!(host.stop(2, 60), None);
-    host.ok(Order::Snapshot(fence(2), point(2)));
+    host.ok(EngineRequest::Snapshot(fence(2), point(2)));
 
     // A takeover: the old volume must go first, and the snapshot outlives it.
     host.refuses(make(fence_in(1, 2), first.clone(), None), ProblemCode::Invalid, "earlier epoch");
     for _ in 0..2 {
-        host.ok(Order::Wipe(fence_in(1, 2)));
+        host.ok(EngineRequest::Wipe(fence_in(1, 2)));
     }
     assert_eq!(host.running(), []);
     // A slow pool first gets an answer without fresh figures.
     wait_until("the volume is missed", || {
-        host.order(Order::Inspect(vps(1))).is_err_and(|problem| {
+        host.order(EngineRequest::Inspect(vps(1))).is_err_and(|problem| {
             problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")
         })
     });
     host.ok(make(fence_in(1, 3), first.clone(), None));
-    host.ok(Order::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) });
+    host.ok(EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) });
     host.refuses(make(fence(3), first, None), ProblemCode::Missing, "");
-    host.ok(Order::Start(fence_in(1, 3), host.definition(1)));
+    host.ok(EngineRequest::Start(fence_in(1, 3), host.definition(1)));
     assert_eq!(read_mark(&host, 1), "a");
-    host.ok(Order::Wipe(fence_in(1, 3)));
+    host.ok(EngineRequest::Wipe(fence_in(1, 3)));
     wait_until("no card is left", || host.run("ip -oneline link show master br9").is_empty());
 }

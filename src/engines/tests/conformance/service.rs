@@ -11,7 +11,7 @@ use std::thread;
 
 use engines::Client;
 use log_format::event::{EngineKind, Mac, ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Card, Definition, Order};
+use projections::plan::orders::{EngineRequest, EngineResponse, NicConfig, RunConfig};
 use rustix::fs::Uid;
 use serde_json::json;
 
@@ -24,12 +24,12 @@ const HOUR: u64 = 3_600_000;
 /// Counts for as long as it is not frozen.
 const COUNTER: &str = "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
 
-fn lease(millis: u64, number: u8, grace_seconds: u32) -> Order {
-    Order::Lease { millis, renewed: vec![(vps(number), grace_seconds)], released: Vec::new() }
+fn lease(millis: u64, number: u8, grace_seconds: u32) -> EngineRequest {
+    EngineRequest::Lease { millis, renewed: vec![(vps(number), grace_seconds)], released: Vec::new() }
 }
 
 /// Sends an order, which is cancelled when the stream is dropped.
-fn begin(host: &Host, order: &Order) -> UnixStream {
+fn begin(host: &Host, order: &EngineRequest) -> UnixStream {
     let mut stream = connect(host);
     writeln!(stream, "{}", json!({"Order": order})).unwrap();
     stream
@@ -78,14 +78,14 @@ fn only_root_and_the_hosts_user_give_orders() {
     let order_as = |uid| {
         let order = || {
             rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(uid), Uid::ROOT).unwrap();
-            block_on(client.order(Order::Observe)).map_err(|problem| problem.code)
+            block_on(client.order(EngineRequest::Observe)).map_err(|problem| problem.code)
         };
         thread::scope(|scope| scope.spawn(order).join().unwrap())
     };
     for _ in 0..2 {
         engines::spawn(Path::new(PROGRAM), &client, USER).unwrap();
     }
-    let (served, refused) = (Ok(Answer::Running(Vec::new())), Err(ProblemCode::EnginesUnreachable));
+    let (served, refused) = (Ok(EngineResponse::Running(Vec::new())), Err(ProblemCode::EnginesUnreachable));
     let mut answers = vec![order_as(0), order_as(USER), order_as(USER - 1)];
     fs::set_permissions(client.directory().join("orders.sock"), Permissions::from_mode(0o666)).unwrap();
     answers.push(order_as(USER - 1));
@@ -103,13 +103,13 @@ fn bad_values_are_refused_before_anything_runs() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
-    let refuses = |words, edit: &dyn Fn(&mut Definition)| {
+    let refuses = |words, edit: &dyn Fn(&mut RunConfig)| {
         let mut definition = host.definition(1);
         edit(&mut definition);
-        host.refuses(Order::Start(fence(1), definition), ProblemCode::Invalid, words);
+        host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Invalid, words);
     };
     let refuses_card =
-        |words, edit: &dyn Fn(&mut Card)| refuses(words, &|given| edit(given.card.as_mut().unwrap()));
+        |words, edit: &dyn Fn(&mut NicConfig)| refuses(words, &|given| edit(given.card.as_mut().unwrap()));
     for text in ["", "-a", "a b", "a\nlxc.idmap =", "../a", "a,b", "a\0", "ä", "a=b", &"a".repeat(64)] {
         refuses("is not a host name", &|definition| definition.name = text.to_owned());
         refuses_card("is not a bridge's name", &|card| card.bridge = Some(text.to_owned()));
@@ -120,17 +120,19 @@ fn bad_values_are_refused_before_anything_runs() {
     refuses_card("is not another address", &|card| card.gateway = "fd00::1".parse().unwrap());
     refuses_card("not a server's address", &|card| card.address = "127.0.0.2/8".parse().unwrap());
     refuses_card("multicast", &|card| card.mac = Mac([1; 6]));
-    host.refuses(Order::SetMac(fence(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
-    host.refuses(Order::Stop(fence(1), 601), ProblemCode::Invalid, "0 to 600");
+    host.refuses(EngineRequest::SetMac(fence(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
+    host.refuses(EngineRequest::Stop(fence(1), 601), ProblemCode::Invalid, "0 to 600");
     host.refuses(lease(u64::MAX, 1, 60), ProblemCode::Invalid, "longer than a day");
     let (mut stream, mut answer) = (connect(&host), String::new());
     stream.write_all(b"start everything\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
     assert!(answer.contains("cannot read the order"), "{answer}");
 
     let crowd: Vec<_> = (0..260).map(|_| connect(&host)).collect();
-    host.refuses(Order::Observe, ProblemCode::EnginesUnreachable, "");
+    host.refuses(EngineRequest::Observe, ProblemCode::EnginesUnreachable, "");
     drop(crowd);
-    wait_until("there is room again", || host.order(Order::Observe) == Ok(Answer::Running(Vec::new())));
+    wait_until("there is room again", || {
+        host.order(EngineRequest::Observe) == Ok(EngineResponse::Running(Vec::new()))
+    });
 }
 
 #[test]
@@ -138,21 +140,21 @@ fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
     need_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence_in(1, 5), "busybox"));
-    host.ok(Order::Wipe(fence_in(2, 5)));
+    host.ok(EngineRequest::Wipe(fence_in(2, 5)));
     host.start_service(&[]);
     for (fence, words) in [(fence_in(1, 4), "(epoch 4 < 5)"), (fence_in(2, 5), "was removed")] {
         let late = [
             make_template(fence, "busybox"),
-            Order::Start(fence, host.definition(1)),
-            Order::Try(fence, host.definition(1)),
-            Order::Stop(fence, 0),
-            Order::SetMac(fence, crate::host::mac(7)),
-            Order::Snapshot(fence, point(1)),
+            EngineRequest::Start(fence, host.definition(1)),
+            EngineRequest::TestBoot(fence, host.definition(1)),
+            EngineRequest::Stop(fence, 0),
+            EngineRequest::SetMac(fence, crate::host::mac(7)),
+            EngineRequest::Snapshot(fence, point(1)),
         ];
         late.into_iter().for_each(|order| host.refuses(order, ProblemCode::Fenced, words));
     }
-    host.refuses(Order::Wipe(fence_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
-    host.ok(Order::Wipe(fence_in(2, 5)));
+    host.refuses(EngineRequest::Wipe(fence_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
+    host.ok(EngineRequest::Wipe(fence_in(2, 5)));
     host.ok(make_template(fence_in(2, 6), "busybox"));
 }
 
@@ -174,9 +176,13 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.start_service(&[]);
     wait_until("both are stopped", || host.running() == [running(3)]);
     for number in [1, 2] {
-        host.refuses(Order::Start(fence(number), host.definition(number)), ProblemCode::Fenced, "lease");
+        host.refuses(
+            EngineRequest::Start(fence(number), host.definition(number)),
+            ProblemCode::Fenced,
+            "lease",
+        );
     }
-    host.ok(Order::Lease { millis: HOUR, renewed: vec![(vps(1), 60)], released: vec![vps(2)] });
+    host.ok(EngineRequest::Lease { millis: HOUR, renewed: vec![(vps(1), 60)], released: vec![vps(2)] });
     host.start(1);
     host.start(2);
     assert_eq!(host.read(1, "last"), "stopped\n");
@@ -185,7 +191,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     let leased = || fs::read_to_string(host.client.directory().join("leased.json")).unwrap();
     let before = leased();
     host.ok(lease(HOUR, 4, 60));
-    host.ok(Order::Wipe(fence(4)));
+    host.ok(EngineRequest::Wipe(fence(4)));
     host.ok(lease(0, 4, 60));
     assert_ne!(leased(), before);
     host.ok(lease(HOUR, 1, 60));
@@ -207,7 +213,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     close_gate(&host, "snapshot");
-    let copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
+    let copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let program = wait_at_gate(&host);
     host.ok(lease(HOUR, 1, 60));
     host.start(1);
@@ -220,7 +226,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
     host.start(2);
     host.read(2, "ready");
-    let stop = begin(&host, &Order::Stop(fence(2), 2));
+    let stop = begin(&host, &EngineRequest::Stop(fence(2), 2));
     drop(stop);
     wait_until("a stop goes on without its client", || host.running().is_empty());
 }
@@ -232,7 +238,7 @@ fn a_frozen_container_thaws_when_the_service_is_killed() {
     host.make_script(1, COUNTER, "");
     host.start(1);
     close_gate(&host, "snapshot");
-    let _copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
+    let _copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let program = wait_at_gate(&host);
     host.kill_service();
     wait_until("the service's program ends with it", || has_ended(&program));
@@ -246,7 +252,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
     host.make_script(1, COUNTER, "");
     host.start(1);
     close_gate(&host, "snapshot");
-    let _copy = begin(&host, &Order::Snapshot(fence(1), point(1)));
+    let _copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
     let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
     wait_until("it is frozen", is_frozen);

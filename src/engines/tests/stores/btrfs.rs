@@ -2,10 +2,10 @@
 
 use std::io::{BufRead, Read};
 
-use engines::stores::{Cargo, Incoming, Pools, Snapshot, Work};
+use engines::stores::{CallContext, Incoming, Pools, Snapshot, StreamHeader};
 use engines::streams;
 use log_format::event::{PoolSite, Problem, StoreKind};
-use projections::plan::orders::Shipment;
+use projections::plan::orders::TransferRequest;
 
 use crate::host::{Host, MIB, POOL, VPS, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};
@@ -87,7 +87,12 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
         let mut host = Host::new("a", StoreKind::Btrfs, &PoolSite::Existing("/mnt/fs/main".into()));
         let pools = Pools::open(host.client.directory()).unwrap();
         pools
-            .make("backup", StoreKind::Btrfs, &PoolSite::Existing("/mnt/fs/backup".into()), &Work::default())
+            .make(
+                "backup",
+                StoreKind::Btrfs,
+                &PoolSite::Existing("/mnt/fs/backup".into()),
+                &CallContext::default(),
+            )
             .unwrap();
         host.start(&[]).await;
         host.create(MIB);
@@ -100,7 +105,7 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
         inside("cp --reflink data later; mv d e; ln -s e/same near");
         host.change(0, &noise(2, 4_096), 2);
         for (number, base) in [(1, None), (2, Some(1))] {
-            let backup = Shipment { to_pool: "backup".into(), ..shipment(number, base) };
+            let backup = TransferRequest { to_pool: "backup".into(), ..shipment(number, base) };
             assert_eq!(streams::copy(&host.client, &backup, |_| {}).await.unwrap().base, base.map(point));
         }
         let list = |pool: &str| {
@@ -177,9 +182,12 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
             let opening = command(1, &[(path, b"x"), (1, &[7; 16]), (2, zero)]);
             let stream =
                 [b"btrfs-stream\0\x01\0\0\0".to_vec(), opening, commands.concat(), command(21, &[])].concat();
-            let cargo =
-                Cargo { vps: VPS, snapshot: Snapshot { point: point(number), guid: [7; 16] }, base: None };
-            let result = host.store.receive(&cargo, &mut Whole(&stream), &Work::default());
+            let cargo = StreamHeader {
+                vps: VPS,
+                snapshot: Snapshot { point: point(number), guid: [7; 16] },
+                base: None,
+            };
+            let result = host.store.receive(&cargo, &mut Whole(&stream), &CallContext::default());
             assert_eq!(result.is_err(), refusal.is_some(), "{result:?}");
             assert!(
                 result.as_ref().err().is_none_or(|problem| problem.detail.contains(refusal.unwrap())),

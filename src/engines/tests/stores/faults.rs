@@ -3,10 +3,10 @@
 use std::future::pending;
 use std::time::Duration;
 
-use engines::stores::Work;
+use engines::stores::CallContext;
 use log_format::event::{Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::Epoch;
-use projections::plan::orders::{Fence, Order, Shipment};
+use projections::plan::orders::{EngineRequest, Fence, TransferRequest};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -20,7 +20,7 @@ const CHANGE_BYTES: usize = 3 * MIB / 2;
 
 for_every_store!(
     no_fault_corrupts_or_loses_a_snapshot,
-    resume_failed_due_to_snapshot_mismatch,
+    a_transfer_goes_on_although_the_snapshots_of_both_sides_differ,
     snapshots_are_dropped_while_they_travel
 );
 
@@ -72,7 +72,7 @@ async fn proxy(
 
 async fn through_proxy(
     clients: [engines::Client; 2],
-    shipment: &Shipment,
+    shipment: &TransferRequest,
     place: Option<usize>,
     strike: impl AsyncFnOnce(&mut [u8]) -> bool,
 ) -> Result<Transfer, Problem> {
@@ -85,7 +85,7 @@ async fn through_proxy(
 }
 
 /// One attempt with a fault. Both services run afterwards.
-async fn attempt(a: &mut Host, b: &mut Host, shipment: &Shipment, (fault, place): (Fault, usize)) {
+async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, (fault, place): (Fault, usize)) {
     let patience = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
     let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(patience));
     let is_at_end = matches!(fault, Fault::CutAtEnd | Fault::KillTargetAtEnd);
@@ -166,7 +166,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
 }
 
 /// Cuts a transfer once the target has kept a part of it.
-async fn cut(a: &Host, b: &Host, shipment: &Shipment) -> std::path::PathBuf {
+async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathBuf {
     let folder = b.client.directory().join("pools/main/mount");
     let home = if b.store.kind() == StoreKind::Zfs { folder } else { folder.join("palisade") };
     let spool = home.join(format!("spools/{VPS}-{}", shipment.point));
@@ -183,7 +183,7 @@ async fn cut(a: &Host, b: &Host, shipment: &Shipment) -> std::path::PathBuf {
     spool
 }
 
-async fn resume_failed_due_to_snapshot_mismatch(kind: StoreKind) {
+async fn a_transfer_goes_on_although_the_snapshots_of_both_sides_differ(kind: StoreKind) {
     let (mut a, mut b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
     a.create(3 * MIB);
     let data = a.change(0, &noise(1, 2 * MIB), 1);
@@ -215,7 +215,7 @@ async fn resume_failed_due_to_snapshot_mismatch(kind: StoreKind) {
     assert!(!spool.exists());
 
     // A late order does not bring it back.
-    let late = a.store.snapshot(VPS, point(3), None, &Work::default()).unwrap_err();
+    let late = a.store.snapshot(VPS, point(3), None, &CallContext::default()).unwrap_err();
     assert!(late.detail.contains("is not taken again") && a.points() == [2, 4], "{late}");
 }
 
@@ -238,7 +238,7 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
         // The service wipes only a volume that it has noted as its own.
         let fence = a.client.directory().join(format!("fences/{VPS}.json"));
         sh(&format!(r#"sed -i 's/null/["{POOL}",1]/' {}"#, fence.display()));
-        a.client.order(Order::Wipe(shipment(2, None).fence)).await.unwrap();
+        a.client.order(EngineRequest::Wipe(shipment(2, None).fence)).await.unwrap();
         true
     };
     through_proxy(clients(), &shipment(2, Some(1)), Some(MIB), dropping).await.unwrap();
@@ -255,7 +255,7 @@ fn a_later_epoch_ends_a_running_transfer() {
         a.create(2 * MIB);
         a.snapshot(1);
         let taking_over = async |_: &mut [u8]| {
-            b.client.order(Order::Stop(Fence { vps: VPS, epoch: Epoch::new(2) }, 0)).await.is_ok()
+            b.client.order(EngineRequest::Stop(Fence { vps: VPS, epoch: Epoch::new(2) }, 0)).await.is_ok()
         };
         let clients = [a.client.clone(), b.client.clone()];
         let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over).await.unwrap_err();

@@ -7,11 +7,11 @@ use std::process::{Child, Command};
 use std::sync::Arc;
 use std::time::Duration;
 
-use engines::stores::{DISK, Pools, VolumeStore, Work};
+use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
-use projections::plan::orders::{Fence, Order, Shipment};
+use projections::plan::orders::{EngineRequest, Fence, TransferRequest};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};
@@ -26,8 +26,8 @@ pub(crate) fn point(number: u16) -> PointId {
     PointId::new((u128::from(number) * 0x1_0001).to_be_bytes())
 }
 
-pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> Shipment {
-    Shipment {
+pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferRequest {
+    TransferRequest {
         job: JobId::default(),
         fence: Fence { vps: VPS, epoch: Epoch::new(1) },
         point: point(number),
@@ -50,7 +50,7 @@ impl Host {
     pub(crate) fn new(name: &str, kind: StoreKind, site: &PoolSite) -> Self {
         let client = Client::beside(&Path::new(SCRATCH).join(name));
         let pools = Pools::open(client.directory()).unwrap();
-        pools.make(POOL, kind, site, &Work::default()).unwrap();
+        pools.make(POOL, kind, site, &CallContext::default()).unwrap();
         Self { client, store: pools.get(POOL).unwrap(), service: None }
     }
 
@@ -72,7 +72,7 @@ impl Host {
         ]);
         let service = self.service.insert(service.arg(self.client.directory()).spawn().unwrap());
         let mut tries = tokio::time::interval(Duration::from_millis(10));
-        while self.client.order(Order::Observe).await.is_err() {
+        while self.client.order(EngineRequest::Observe).await.is_err() {
             assert_eq!(service.try_wait().unwrap(), None);
             tries.tick().await;
         }
@@ -86,7 +86,7 @@ impl Host {
 
     /// Makes the volume, with so many bytes of data, and returns them.
     pub(crate) fn create(&self, length: usize) -> Vec<u8> {
-        let (draft, data) = (self.store.draft(VPS, None, &Work::default()).unwrap(), noise(0, length));
+        let (draft, data) = (self.store.draft(VPS, None, &CallContext::default()).unwrap(), noise(0, length));
         fs::write(draft.join("launch.json"), "small").unwrap();
         self.write(&draft, 0, &data);
         self.store.finish(VPS).unwrap();
@@ -105,11 +105,11 @@ impl Host {
     }
 
     pub(crate) fn snapshot(&self, number: u16) {
-        self.store.snapshot(VPS, point(number), None, &Work::default()).unwrap();
+        self.store.snapshot(VPS, point(number), None, &CallContext::default()).unwrap();
     }
 
     pub(crate) fn restore(&self, vps: VpsId, number: u16) -> PathBuf {
-        self.store.draft(vps, Some((VPS, point(number))), &Work::default()).unwrap();
+        self.store.draft(vps, Some((VPS, point(number))), &CallContext::default()).unwrap();
         self.store.finish(vps).unwrap()
     }
 
@@ -129,7 +129,7 @@ impl Host {
     }
 
     pub(crate) async fn drop_point(&self, number: u16) {
-        let order = Order::DropSnapshot { vps: VPS, pool: POOL.to_owned(), point: point(number) };
+        let order = EngineRequest::DropSnapshot { vps: VPS, pool: POOL.to_owned(), point: point(number) };
         self.client.order(order).await.unwrap();
     }
 
@@ -182,7 +182,7 @@ impl Host {
         raw
     }
 
-    pub(crate) async fn ship(&self, target: &Self, shipment: &Shipment) -> Result<Transfer, Problem> {
+    pub(crate) async fn ship(&self, target: &Self, shipment: &TransferRequest) -> Result<Transfer, Problem> {
         ship(&self.client, &target.client, connection().await, shipment).await
     }
 }
@@ -203,7 +203,7 @@ pub(crate) async fn ship(
     source: &Client,
     target: &Client,
     (near, far): (TcpStream, TcpStream),
-    shipment: &Shipment,
+    shipment: &TransferRequest,
 ) -> Result<Transfer, Problem> {
     /// The host process runs both sides as tasks.
     fn sendable<F: Send>(future: F) -> F {

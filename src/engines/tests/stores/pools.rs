@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use engines::stores::{Pools, Work};
+use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::{Answer, Order};
+use projections::plan::orders::{EngineRequest, EngineResponse};
 
 use crate::host::{Host, MIB, POOL, VPS};
 use crate::machine::{isolated, isolated_with_zfs, sh};
@@ -21,7 +21,7 @@ fn a_pool_is_refused_where_it_could_do_harm() {
         sh("cd /mnt; mkdir -p good full/a open theirs/a /run/empty; chmod 777 open; chown 1000 theirs; ln -s good link
             truncate -s 128M tank; zpool create -m none tank /mnt/tank");
         let pools = Pools::open(Path::new("/mnt/service")).unwrap();
-        let make = |name: &str, kind, site: &PoolSite| pools.make(name, kind, site, &Work::default());
+        let make = |name: &str, kind, site: &PoolSite| pools.make(name, kind, site, &CallContext::default());
         let refuse = |name: &str, kind, site: PoolSite, reason: &str| {
             let problem = make(name, kind, &site).unwrap_err();
             assert!(
@@ -78,7 +78,7 @@ async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
     let host = Host::new("a", kind, &own);
     let (data, folder) = (host.create(MIB), host.client.directory().display().to_string());
     let make = |kind, site: &PoolSite| {
-        Pools::open(host.client.directory()).unwrap().make(POOL, kind, site, &Work::default())
+        Pools::open(host.client.directory()).unwrap().make(POOL, kind, site, &CallContext::default())
     };
     sh(&format!("cp {folder}/pools.json /mnt/listed; mkdir /mnt/empty"));
     // The list is lost, or is one from before the pool was finished.
@@ -110,7 +110,12 @@ fn only_the_remains_of_an_attempt_are_cleared() {
         let host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
         let folder = host.client.directory().display().to_string();
         let make = |site: &PoolSite| {
-            Pools::open(host.client.directory()).unwrap().make(POOL, StoreKind::Qcow2, site, &Work::default())
+            Pools::open(host.client.directory()).unwrap().make(
+                POOL,
+                StoreKind::Qcow2,
+                site,
+                &CallContext::default(),
+            )
         };
         sh(&format!("cd {folder}; sed s/true/false/ pools.json > /mnt/begun; rm pools.json"));
         let problem = make(&PoolSite::Default).unwrap_err();
@@ -130,7 +135,7 @@ fn a_wipe_does_not_reach_into_what_is_mounted_in_a_volume() {
         sh("cd /mnt/fs; btrfs subvolume create theirs; echo kept > theirs/file");
         for (name, kind) in [("a", StoreKind::Btrfs), ("b c", StoreKind::Qcow2)] {
             let host = Host::new(name, kind, &PoolSite::Loop(256 << 20));
-            let draft = host.store.draft(VPS, None, &Work::default()).unwrap().display().to_string();
+            let draft = host.store.draft(VPS, None, &CallContext::default()).unwrap().display().to_string();
             let own = if kind == StoreKind::Btrfs { "btrfs subvolume create" } else { "mkdir" };
             sh(&format!("cd '{draft}'; {own} own; mkdir other; mount --bind /mnt/fs other"));
             assert!(host.store.wipe(VPS).unwrap_err().detail.contains("/other; unmount it"));
@@ -173,7 +178,9 @@ fn a_service_in_a_new_namespace_uses_the_loop_device_that_is_there() {
             "sh",
         ])
         .await;
-        let Ok(Answer::Space(space)) = host.client.order(Order::Space).await else { panic!("no space") };
+        let Ok(EngineResponse::Space(space)) = host.client.order(EngineRequest::Space).await else {
+            panic!("no space")
+        };
         assert_eq!((space.len(), devices()), (1, before));
     });
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engines::{Client, streams};
 use log_format::event::{Limiter, Rate, StoreKind};
-use projections::plan::orders::Shipment;
+use projections::plan::orders::TransferRequest;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::time::MissedTickBehavior;
@@ -115,7 +115,7 @@ fn a_limit_is_kept_and_named() {
     isolated(async {
         let (a, b) = hosts().await;
         check(
-            a.ship(&b, &Shipment { limit_mbps: Some(20), ..shipment(1, None) }).await.unwrap().rate,
+            a.ship(&b, &TransferRequest { limit_mbps: Some(20), ..shipment(1, None) }).await.unwrap().rate,
             Limiter::Limit,
         );
     });

@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use engines::stores::{Pools, Work};
+use engines::stores::{CallContext, Pools};
 use engines::streams;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::Shipment;
+use projections::plan::orders::TransferRequest;
 
 use crate::host::{Host, MIB, VPS, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
@@ -83,10 +83,10 @@ fn a_copy_within_a_host_turns_to_a_full_stream_too() {
     isolated(async {
         let mut host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
         let pools = Pools::open(host.client.directory()).unwrap();
-        pools.make("backup", StoreKind::Qcow2, &PoolSite::Default, &Work::default()).unwrap();
+        pools.make("backup", StoreKind::Qcow2, &PoolSite::Default, &CallContext::default()).unwrap();
         host.start(&[]).await;
         host.create(MIB);
-        let backup = |number, base| Shipment { to_pool: "backup".into(), ..shipment(number, base) };
+        let backup = |number, base| TransferRequest { to_pool: "backup".into(), ..shipment(number, base) };
         (1..=2).for_each(|number| host.snapshot(number));
         streams::copy(&host.client, &backup(1, None), |_| {}).await.unwrap();
         sh(&format!("cd {}/pools/backup/palisade/points/*; rm -r files", host.client.directory().display()));

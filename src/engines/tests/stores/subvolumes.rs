@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::path::Path;
 
-use engines::stores::Work;
+use engines::stores::CallContext;
 use log_format::event::StoreKind;
 use log_format::ids::VpsId;
 
@@ -54,7 +54,7 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
                 ));
                 result
             };
-            a.store.snapshot_paused(VPS, point(number), &pause, &Work::default()).unwrap();
+            a.store.snapshot_paused(VPS, point(number), &pause, &CallContext::default()).unwrap();
             let sent = a.ship(&b, &shipment(number, base)).await.unwrap();
             assert!(sent.fallback.is_none() && (base.is_none() || sent.rate.bytes < MIB as u64), "{sent:?}");
             assert_eq!(describe(&b.restore(VPS, number)), expected.take());
@@ -78,13 +78,13 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
         host.create(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
         inside("btrfs subvolume create own; echo kept > own/file; mount -t tmpfs other own");
-        let problem = host.store.snapshot(VPS, point(1), None, &Work::default()).unwrap_err();
+        let problem = host.store.snapshot(VPS, point(1), None, &CallContext::default()).unwrap_err();
         assert!(problem.detail.contains("/own' may hide a subvolume"), "{problem}");
         inside("umount own");
 
         // A path of over 4,096 bytes in a neighbour's volume.
         let neighbour = VpsId::new([0xc1; 16]);
-        let draft = host.store.draft(neighbour, None, &Work::default()).unwrap().display().to_string();
+        let draft = host.store.draft(neighbour, None, &CallContext::default()).unwrap().display().to_string();
         sh(&format!(
             "cd {draft}; half=$(printf '%0250d/' $(seq 9)); mkdir -p deep/$half more/$half
             btrfs subvolume create more/$half/far; mv more deep/$half"
@@ -95,7 +95,7 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
         }
         assert_eq!(sh(&format!("cat {}/own/file", b.restore(VPS, 3).display())), "kept");
         host.store.finish(neighbour).unwrap();
-        let problem = host.store.snapshot(neighbour, point(2), None, &Work::default()).unwrap_err();
+        let problem = host.store.snapshot(neighbour, point(2), None, &CallContext::default()).unwrap_err();
         assert!(problem.detail.contains("the subvolume '/deep/000"), "{problem}");
         assert!(!host.contents().contains(&point(2).to_string()));
     });

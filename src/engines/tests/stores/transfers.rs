@@ -3,7 +3,7 @@
 use engines::streams;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::Epoch;
-use projections::plan::orders::{Fence, Order, Shipment};
+use projections::plan::orders::{EngineRequest, Fence, TransferRequest};
 
 use crate::host::{Host, MIB, VPS, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
@@ -81,13 +81,14 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         let c = Host::serving("c", StoreKind::Qcow2).await;
         a.create(16 * MIB);
         a.snapshot(1);
-        let refused = async |target: &Host, shipment: Shipment, code, text: &str| {
+        let refused = async |target: &Host, shipment: TransferRequest, code, text: &str| {
             let problem = a.ship(target, &shipment).await.unwrap_err();
             assert!(problem.code == code && problem.detail.contains(text), "{problem:?}");
         };
         let good = || shipment(1, None);
         refused(&b, shipment(9, None), ProblemCode::Missing, "no recovery point").await;
-        refused(&b, Shipment { to_pool: "../x".into(), ..good() }, ProblemCode::Missing, "no pool").await;
+        refused(&b, TransferRequest { to_pool: "../x".into(), ..good() }, ProblemCode::Missing, "no pool")
+            .await;
         refused(&c, good(), ProblemCode::Invalid, "which is of qcow2").await;
 
         let (near, far) = connection().await;
@@ -105,7 +106,10 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         refused(&b, good(), ProblemCode::NoSpace, "MiB free, about 19.2 MiB needed").await;
 
         for (host, epoch) in [(&b, 2), (&a, 3)] {
-            host.client.order(Order::Stop(Fence { vps: VPS, epoch: Epoch::new(epoch) }, 0)).await.unwrap();
+            host.client
+                .order(EngineRequest::Stop(Fence { vps: VPS, epoch: Epoch::new(epoch) }, 0))
+                .await
+                .unwrap();
             refused(&b, good(), ProblemCode::Fenced, &format!("(epoch 1 < {epoch})")).await;
         }
         assert_eq!(b.contents() + &c.contents(), "");

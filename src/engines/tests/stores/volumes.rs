@@ -1,6 +1,6 @@
 //! What every store promises about volumes and snapshots.
 
-use engines::stores::{DISK, Pools, Work};
+use engines::stores::{CallContext, DISK, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 
@@ -12,7 +12,7 @@ const CLONE: VpsId = VpsId::new([0xc1; 16]);
 for_every_store!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
 
 async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
-    let (host, work) = (Host::new("a", kind, &PoolSite::Loop(256 << 20)), Work::default());
+    let (host, work) = (Host::new("a", kind, &PoolSite::Loop(256 << 20)), CallContext::default());
     let draft = host.store.draft(VPS, None, &work).unwrap();
     std::fs::write(draft.join("half"), "made").unwrap();
     assert_eq!(host.store.volume(VPS), Ok(None));
@@ -79,7 +79,7 @@ fn the_disk_of_a_running_machine_comes_from_its_engine() {
         let data = host.create(MIB);
         sh(&format!("cp {} /mnt/instant", host.volume().join(DISK).display()));
         host.write(&host.volume(), 0, b"later");
-        let work = Work::default();
+        let work = CallContext::default();
         let mut copy = |path: &std::path::Path| {
             sh(&format!("cp /mnt/instant {}", path.display()));
             Ok(())

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use engines::stores::{Pools, Work};
+use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, StoreKind};
 
 use crate::host::{Host, MIB, POOL, VPS, point, shipment};
@@ -168,7 +168,7 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
             zfs create tank/safe/vps; zfs unload-key tank/safe");
         let site = PoolSite::Existing("tank/safe/vps".to_owned());
         let pools = Pools::open(Path::new("/mnt/early")).unwrap();
-        let problem = pools.make(POOL, StoreKind::Zfs, &site, &Work::default()).unwrap_err();
+        let problem = pools.make(POOL, StoreKind::Zfs, &site, &CallContext::default()).unwrap_err();
         assert!(problem.detail.ends_with("run `zfs load-key tank/safe`"), "{problem}");
         sh("zfs load-key tank/safe");
 
@@ -201,7 +201,7 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
         let (zpool, volume) = (sh("zpool list -Ho name"), host.volume());
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
         std::fs::write(volume.join("more"), noise(1, 4 * MIB)).unwrap();
-        let problem = host.store.snapshot(VPS, point(1), None, &Work::default()).unwrap_err();
+        let problem = host.store.snapshot(VPS, point(1), None, &CallContext::default()).unwrap_err();
         let room = host.store.room().unwrap_err();
         sh(&format!("mount -o remount,size=1G /mnt; zpool clear {zpool}"));
         let advice = format!("run `zpool clear {zpool}`");

@@ -3,14 +3,14 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use log_format::event::{
-    ComputeEvent, Condition, Destination, Ending, Event, HostEvent, HostSurveyed, JobEnded, JobPlanned,
-    JobStarted, LeftoversNoted, MembershipEvent, Place, Remains, RunClaimed, Schedule, Selection, VpsAdded,
-    VpsChanged, VpsMoved, VpsObserved, Work,
+    ComputeEvent, Condition, Destination, Event, HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome,
+    JobPlanned, JobStarted, LeftoverKind, LeftoversNoted, MembershipEvent, PoolRef, RunClaimed, Schedule,
+    Selection, VpsAdded, VpsChanged, VpsMoved, VpsObserved,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
-use super::{Compute, EngineHost, Plan, Vps};
+use super::{Compute, EngineHost, ScheduleState, Vps};
 use crate::decide::compute::job::{Job, Run, Tally};
 use crate::decide::compute::protection::History;
 
@@ -152,8 +152,8 @@ impl Compute {
             stop_grace: profile.grace_seconds,
             longest_grace: profile.grace_seconds,
             is_mac_live: false,
-            turn: 0,
-            is_settled: !is_on,
+            generation: 0,
+            is_reconciled: !is_on,
             condition: (Condition::Stopped(None), at),
             last_stop: None,
             drilled_at: None,
@@ -189,7 +189,7 @@ impl Compute {
     fn order(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
         if let Some(vps) = self.servers.get_mut(&id) {
             change(vps);
-            (vps.turn, vps.is_settled) = (vps.turn + 1, false);
+            (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
         }
     }
 
@@ -197,19 +197,19 @@ impl Compute {
         let Some(vps) = self.servers.get_mut(&subject.id) else { return };
         let is_same = std::mem::discriminant(&vps.condition.0) == std::mem::discriminant(condition);
         vps.condition = (condition.clone(), if is_same { vps.condition.1 } else { at });
-        (vps.is_settled, vps.is_mac_live) = (true, false);
+        (vps.is_reconciled, vps.is_mac_live) = (true, false);
         if let Condition::Stopped(stop) = condition {
             (vps.last_stop, vps.longest_grace) = (stop.or(vps.last_stop), vps.profile.grace_seconds);
         }
     }
 
-    fn rehome(&mut self, id: VpsId, to: &Place, at: Timestamp) {
+    fn rehome(&mut self, id: VpsId, to: &PoolRef, at: Timestamp) {
         self.order(id, |vps| {
             vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
             vps.condition = (Condition::Stopped(None), at);
         });
         // No server is replicated to its own host.
-        let is_there = |plan: &&mut Plan| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
+        let is_there = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
         self.plans.values_mut().filter(is_there).for_each(|plan| plan.leave_out(id, at));
     }
 
@@ -304,10 +304,10 @@ impl Compute {
             // The job's own epoch ends with its leftovers, on the host without the server.
             self.order(vps, |vps| vps.epoch = job.epoch.next());
         }
-        if let (Work::Restore { of, .. }, Ending::Completed) = (&job.work, ending) {
+        if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending) {
             self.inherit(vps, *of);
         }
-        if let (Work::Drill { .. }, Ending::Completed, Some(vps)) =
+        if let (JobKind::Drill { .. }, JobOutcome::Completed, Some(vps)) =
             (&job.work, ending, self.servers.get_mut(&vps))
         {
             vps.drilled_at = Some(at);
@@ -316,9 +316,9 @@ impl Compute {
             run.tally.add(&job, ending);
             run.end_if_done(at);
             match ending {
-                Ending::Completed => drop(failing.remove(&vps)),
-                Ending::Failed(_) => drop(failing.insert(vps)),
-                Ending::Cancelled(_) => {}
+                JobOutcome::Completed => drop(failing.remove(&vps)),
+                JobOutcome::Failed(_) => drop(failing.insert(vps)),
+                JobOutcome::Cancelled(_) => {}
             }
         }
     }
@@ -334,7 +334,7 @@ impl Compute {
 
     fn note(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted) {
         for leftover in leftovers {
-            if let Remains::Snapshot(id) = leftover.remains {
+            if let LeftoverKind::Snapshot(id) = leftover.remains {
                 self.forget_points(leftover.vps, |point| point.id == id && point.place == leftover.place);
             }
             self.leftovers.insert(leftover.clone(), *job);
@@ -342,7 +342,7 @@ impl Compute {
     }
 
     fn define(&mut self, schedule: &Schedule, at: Timestamp) {
-        let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| Plan {
+        let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| ScheduleState {
             schedule: schedule.clone(),
             claimed_until: at,
             first_slot: None,
@@ -382,7 +382,7 @@ impl Compute {
     }
 }
 
-impl Plan {
+impl ScheduleState {
     fn leave_out(&mut self, id: VpsId, at: Timestamp) {
         self.failing.remove(&id);
         for run in &mut self.runs {
