@@ -13,7 +13,7 @@ use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
-use crate::rations::{Ration, Rations};
+use crate::rate_limit::{Ration, Rations};
 use crate::request::RequestIds;
 use crate::searches::Searches;
 use crate::sign_ins::SignIns;

@@ -29,7 +29,7 @@ mod notes;
 pub mod offline;
 pub mod ports;
 mod proofs;
-mod rations;
+mod rate_limit;
 mod request;
 mod routes;
 mod searches;

@@ -8,7 +8,7 @@ use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
 use projections::decide::CommandBody;
 use tokio::time::Instant;
 
-use crate::rations::{Ration, Rations};
+use crate::rate_limit::{Ration, Rations};
 
 /// Notes that wait.
 const MOST_WAITING: usize = 4_096;

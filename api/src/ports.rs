@@ -8,12 +8,12 @@
 mod audit;
 mod cluster;
 mod commands;
+mod delivery;
 mod engines;
 mod license;
 mod machine;
 mod metrics;
 mod past;
-mod post;
 mod processes;
 mod secrets;
 mod tasks;
@@ -39,12 +39,12 @@ pub use self::cluster::{
     Role, StateHash,
 };
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
+pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{Engines, ROOT_PASSWORD};
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
-pub use self::post::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::processes::{Guard, ProcessView};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};

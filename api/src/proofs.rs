@@ -11,7 +11,7 @@ use crate::app::App;
 use crate::auth::{self, password, totp};
 use crate::authorize::cut_off;
 use crate::error::{ApiError, Code};
-use crate::rations::Ration;
+use crate::rate_limit::Ration;
 use crate::write::IdempotentWrite;
 
 /// Refuses at a host that cannot check users: it has no keys, or may lack their latest changes.

@@ -16,7 +16,7 @@ pub(super) mod tasks;
 pub(super) mod vps;
 
 use clap::Args;
-use projections::decide::bytes_in_words;
+use engine_protocol::bytes_in_words;
 use serde_json::Value;
 
 use super::client::{escaped, named};

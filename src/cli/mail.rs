@@ -8,7 +8,7 @@
 use anyhow::anyhow;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use projections::letters::EXAMPLES;
+use projections::mail_text::EXAMPLES;
 use serde_json::{Value, json};
 
 use super::client::{escaped, named};

@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use engine_protocol::{EngineRequest, EngineResponse, Progress};
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::{EngineRequest, EngineResponse, Progress};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use engine_protocol::{Contents, NicConfig, Password, RunConfig};
 use log_format::event::{Mac, MissingPrerequisite, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
-use projections::plan::orders::{self, Contents, NicConfig, Password, RunConfig};
 
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
@@ -46,7 +46,7 @@ pub(crate) struct VolumeSource<'a> {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Load {
     pub(crate) memory_bytes: Option<u64>,
-    pub(crate) processes: Vec<orders::Process>,
+    pub(crate) processes: Vec<engine_protocol::Process>,
 }
 
 /// What the engine shows of a running server.

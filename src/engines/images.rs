@@ -11,8 +11,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use engine_protocol::Contents;
 use log_format::event::Problem;
-use projections::plan::orders::Contents;
 
 use self::root::Root;
 use crate::engine::VolumeSource;

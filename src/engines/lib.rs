@@ -1,5 +1,5 @@
 //! The engine service: the only part of Palisade that needs root. It takes the typed orders of
-//! [`projections::plan::orders`] over a local socket, and drives engines and stores.
+//! [`engine_protocol`] over a local socket, and drives engines and stores.
 //!
 //! It knows nothing of the log, and trusts neither its host nor an image nor a snapshot. It can be
 //! killed at any moment: virtual servers run on, and the next service finds them. [`serve`] runs

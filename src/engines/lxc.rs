@@ -17,9 +17,9 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use engine_protocol::{NicConfig, RunConfig};
 use log_format::event::{Mac, MissingPrerequisite, Problem};
 use log_format::ids::PointId;
-use projections::plan::orders::{NicConfig, RunConfig};
 
 use self::cgroup::Cgroups;
 use self::launch::Launch;

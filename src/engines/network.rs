@@ -10,8 +10,8 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
+use engine_protocol::NicConfig;
 use log_format::event::{Mac, Problem};
-use projections::plan::orders::NicConfig;
 
 use crate::problem::{Doing, failed};
 use crate::stores::{CallContext, program};

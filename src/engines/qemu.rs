@@ -15,10 +15,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{Mac, MissingPrerequisite, Problem, Virtualization};
 use log_format::ids::PointId;
-use projections::plan::orders::{NicConfig, RunConfig};
 use serde_json::{Value, json};
 
 use self::image::{INITRD, KERNEL};

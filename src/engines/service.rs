@@ -12,9 +12,9 @@ mod fitness;
 pub(crate) mod folder;
 mod health;
 mod leases;
-mod orders;
-mod trials;
-mod turns;
+mod locks;
+mod requests;
+mod test_boot;
 mod usage;
 mod watchdog;
 
@@ -33,7 +33,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use self::fences::Fences;
 use self::leases::Leases;
-use self::turns::ServerLocks;
+use self::locks::ServerLocks;
 use self::usage::Meters;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
@@ -206,7 +206,7 @@ impl Places {
             let Some(guest) = guest(&place) else { continue };
             guest.recover();
             health::recover(&place);
-            if trials::is_test_boot(&place)
+            if test_boot::is_test_boot(&place)
                 && let Err(problem) = guest.kill()
             {
                 tracing::warn!(vps = %place.vps, "cannot end a trial: {problem}");

@@ -9,8 +9,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
+use engine_protocol::EngineRequest;
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::EngineRequest;
 
 use crate::problem::Doing;
 use crate::process::wait_for;

@@ -9,14 +9,14 @@
 //! `tests/stores`.
 
 mod btrfs;
+mod context;
 mod files;
 mod inbox;
+mod locks;
 mod pools;
 pub(crate) mod program;
 mod qcow2;
 mod tree;
-mod turns;
-mod work;
 mod zfs;
 
 use std::io::{BufRead, Write};
@@ -25,12 +25,12 @@ use std::path::{Path, PathBuf};
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
+pub(crate) use context::CANCELLED;
+pub use context::CallContext;
 pub(crate) use files::failed;
 pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
-pub(crate) use work::CANCELLED;
-pub use work::CallContext;
 
 /// The disk in a volume of the store `qcow2`. Other files beside it are plain and small, and there
 /// are no folders.

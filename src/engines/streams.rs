@@ -20,8 +20,8 @@ mod tcp;
 
 use std::time::Duration;
 
+use engine_protocol::{Progress, TransferRequest};
 use log_format::event::{Problem, ProblemCode, Transfer};
-use projections::plan::orders::{Progress, TransferRequest};
 use serde::{Deserialize, Serialize};
 
 pub use self::noise::measure;

@@ -5,8 +5,8 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
+use engine_protocol::{EngineRequest, EngineResponse, Progress, TransferRequest};
 use log_format::event::Problem;
-use projections::plan::orders::{EngineRequest, EngineResponse, Progress, TransferRequest};
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 

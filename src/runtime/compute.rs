@@ -2,8 +2,8 @@
 //! the transfers to and from other hosts.
 
 pub(crate) mod bridges;
-pub(crate) mod duties;
 pub(crate) mod host;
 pub(crate) mod points;
+pub(crate) mod reconciler;
 mod released;
 pub(crate) mod tasks;

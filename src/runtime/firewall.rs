@@ -11,7 +11,7 @@ pub(crate) mod layout;
 pub(crate) mod local_switch;
 pub(crate) mod process;
 pub(crate) mod provisional;
-pub(crate) mod rations;
+pub(crate) mod rate_limit;
 mod repairs;
 pub(crate) mod status;
 pub(crate) mod warnings;

@@ -1,7 +1,7 @@
 //! Runs background work. Each task is one job that follows the log or a timer.
 //!
-//! To add a task, implement [`BackgroundTask`] in a file of its own, mostly below `tasks/`, and start it in
-//! `start.rs`. `GET /api/v1/tasks` shows how each of them is doing.
+//! To add a task, implement [`BackgroundTask`] in a file of its own, mostly below `tasks/`, and
+//! start it in `start.rs`. `GET /api/v1/tasks` shows how each of them is doing.
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;

@@ -9,7 +9,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use palisade::runtime::post::webhook::signature;
+use palisade::runtime::notify::webhook::signature;
 use serde_json::Value;
 
 use crate::cluster::Cluster;

@@ -7,11 +7,11 @@ mod vps;
 
 pub(crate) use self::task::rate;
 
+use engine_protocol::Progress;
 use log_format::event::{MissingPrerequisite, Problem, Text};
 use log_format::ids::{HostId, JobId};
 use log_format::time::Timestamp;
 use projections::decide::{Compute, HostState};
-use projections::plan::orders::Progress;
 use projections::read::ReadModels;
 use serde_json::{Value, json};
 

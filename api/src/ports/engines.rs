@@ -1,10 +1,10 @@
 //! The figures about virtual servers that are not in the log. Each comes from the host that has
 //! them; the implementation limits the time.
 
+use engine_protocol::{Progress, Space, Usage};
 use futures_util::future::BoxFuture;
 use log_format::event::Rate;
 use log_format::ids::{HostId, JobId, VpsId};
-use projections::plan::orders::{Progress, Space, Usage};
 
 /// The purpose for which root's password of a new virtual server is sealed.
 pub const ROOT_PASSWORD: &str = "root password of a virtual server";

@@ -12,11 +12,11 @@ pub(super) mod vps;
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
+use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
-use projections::plan::orders::Progress;
 use projections::read::{Page, ReadModels};
 use serde::Deserialize;
 use serde_json::{Value, json};

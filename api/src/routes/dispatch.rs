@@ -17,7 +17,7 @@ use crate::app::App;
 use crate::auth::{self, api_token};
 use crate::authorize::{Permission, Principal, authenticate, permit, refused_token};
 use crate::error::{ApiError, Code};
-use crate::rations::Ration;
+use crate::rate_limit::Ration;
 use crate::request::Request;
 
 /// Bytes that are kept of the name of a token's client.

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use log_format::event::{Encryption, LoginMailOrdered, MailServer, MailServerSet, Privilege};
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
-use projections::letters::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
+use projections::mail_text::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
 use serde::Deserialize;
 use serde_json::json;
 use warp::reply::Response;

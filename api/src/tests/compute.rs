@@ -1,13 +1,13 @@
 //! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has
 //! real engines; here the test reports for the host.
 
+use engine_protocol::{Process, Progress, Space, Usage};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::*;
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
-use projections::plan::orders::{Process, Progress, Space, Usage};
 use serde_json::json;
 
 use super::host::Host;

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use http::{Method, StatusCode};
 use log_format::event::{Evidence, MailServer};
 use projections::decide::Message;
-use projections::letters::{EXAMPLES, RenderedMail};
+use projections::mail_text::{EXAMPLES, RenderedMail};
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};

@@ -1,5 +1,6 @@
 //! Describes an event about virtual servers in one plain sentence.
 
+use engine_protocol::bytes_in_words;
 use log_format::event::{
     BridgeState, ComputeEvent, Condition, JobEnded, JobKind, JobOutcome, JobStarted, RunClaimed, Stop,
     Subject, VpsChanged,
@@ -8,7 +9,7 @@ use log_format::ids::{HostId, JobId};
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::{bytes_in_words, link_mbps};
+use crate::decide::link_mbps;
 
 /// `host` names a host.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]

@@ -8,11 +8,11 @@ mod points;
 mod servers;
 
 use copies::expect;
+use engine_protocol::Running;
 use log_format::event::*;
 use log_format::ids::*;
 use projections::decide::*;
-use projections::plan::duties::{Action, PlannedAction, planned_actions};
-use projections::plan::orders::Running;
+use projections::plan::servers::{Action, PlannedAction, planned_actions};
 
 use crate::world::World;
 

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, Running};
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
 use log_format::ids::{Epoch, PointId, VpsId};
-use projections::plan::orders::{Contents, EngineRequest, EngineResponse, Fence, Running};
 
 use super::Flaw;
 use super::flight::Flight;

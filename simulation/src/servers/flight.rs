@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use engine_protocol::{EngineResponse, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
 use log_format::ids::HostId;
 use projections::decide::Report;
-use projections::plan::duties::{Action, ActionKey, PlannedAction, transfer_request};
-use projections::plan::orders::{EngineResponse, TransferRequest};
+use projections::plan::servers::{Action, ActionKey, PlannedAction, transfer_request};
 
 use super::engine::problem;
 use super::{Around, STEP, Site};

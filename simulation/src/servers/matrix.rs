@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::event::{BackupExclusion, Destination, JobOutcome, SnapshotPurpose, Step};
 use log_format::ids::{HostId, JobId};
 use projections::decide::{ComputeCommand, Job, NicRequest};
-use projections::plan::duties::ActionKey;
+use projections::plan::servers::ActionKey;
 
 use super::plain::{BLOWS, Blow, Plain};
 use super::shell::Moment;

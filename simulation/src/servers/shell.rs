@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::ProblemCode;
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, Report};
-use projections::plan::duties::{Action, ActionKey, PlannedAction, lease, may_start, planned_actions};
+use projections::plan::servers::{Action, ActionKey, PlannedAction, lease, may_start, planned_actions};
 
 use super::engine::problem;
 use super::flight::{Flight, Flown};

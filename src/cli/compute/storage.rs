@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
+use engine_protocol::{EngineRequest, EngineResponse};
 use engines::Client;
 use log_format::event::HostCapabilities;
-use projections::plan::orders::{EngineRequest, EngineResponse};
 use serde_json::{Value, json};
 
 use super::tasks::Wait;

@@ -7,8 +7,8 @@ use std::fs::File;
 use std::io::{Seek, Write};
 
 use data_encoding::HEXLOWER;
+use engine_protocol::Password;
 use log_format::event::Problem;
-use projections::plan::orders::Password;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::root::{Access, Root};

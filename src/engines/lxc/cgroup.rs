@@ -10,7 +10,6 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use log_format::event::Problem;
-use projections::plan::orders;
 
 use crate::engine::Load;
 use crate::problem::Doing;
@@ -127,7 +126,7 @@ impl<'a> Cgroups<'a> {
         Load { memory_bytes, processes: self.busiest(members(&folder)) }
     }
 
-    fn busiest(&self, members: Vec<u32>) -> Vec<orders::Process> {
+    fn busiest(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {
         let stat =
             |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
         let before: Vec<_> =
@@ -137,7 +136,7 @@ impl<'a> Cgroups<'a> {
             let process = Process::open(id)?;
             let stat = process.stat()?;
             let busy_millis = stat.cpu_ticks.saturating_sub(ticks) * TICK_MILLIS;
-            Some(orders::Process {
+            Some(engine_protocol::Process {
                 cpu_permille: (busy_millis * 1_000 / millis(since.elapsed()).max(1)).try_into().ok()?,
                 id: *process.ids().get(self.depth)?,
                 name: stat.name,

@@ -6,8 +6,8 @@
 use std::fs;
 use std::path::Path;
 
+use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use projections::plan::orders::{NicConfig, RunConfig};
 
 use super::launch::Launch;
 use crate::engine::{FIRST_ID, IDS};

@@ -5,9 +5,9 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Mutex;
 
+use engine_protocol::NicConfig;
 use ipnet::IpNet;
 use log_format::event::{Mac, Problem};
-use projections::plan::orders::NicConfig;
 
 use super::netlink::{self, Link, Prefix};
 use super::{be_gateway, ip, ports};

@@ -4,8 +4,8 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
+use engine_protocol::NicConfig;
 use log_format::event::Problem;
-use projections::plan::orders::NicConfig;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::problem::Doing;

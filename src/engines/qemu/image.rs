@@ -5,8 +5,8 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use engine_protocol::Contents;
 use log_format::event::Problem;
-use projections::plan::orders::Contents;
 
 use super::boot;
 use crate::engine::VolumeSource;

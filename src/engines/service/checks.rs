@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use engine_protocol::{Contents, EngineRequest, NicConfig, RunConfig};
 use log_format::event::{Mac, Problem};
-use projections::plan::orders::{Contents, EngineRequest, NicConfig, RunConfig};
 
 use crate::problem::{invalid, quoted};
 

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
+use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::{EngineRequest, EngineResponse};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;

@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
+use engine_protocol::Fence;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, VpsId};
-use projections::plan::orders::Fence;
 use serde::{Deserialize, Serialize};
 
-use super::turns::{LockKind, ServerLocks};
+use super::locks::{LockKind, ServerLocks};
 use crate::records;
 use crate::stores::CallContext;
 

@@ -3,10 +3,10 @@
 use std::fs;
 use std::sync::Arc;
 
+use engine_protocol::bytes_in_words;
+use engine_protocol::{Needs, NicConfig, RunConfig};
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
-use projections::decide::bytes_in_words;
-use projections::plan::orders::{Needs, NicConfig, RunConfig};
 
 use super::{Service, engine, guest};
 use crate::network::bridges;

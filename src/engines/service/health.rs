@@ -2,11 +2,11 @@
 
 use std::{fs, thread};
 
+use engine_protocol::bytes_in_words;
+use engine_protocol::{NicConfig, RunConfig, Running};
 use log_format::event::{Problem, ProblemCode};
-use projections::decide::bytes_in_words;
-use projections::plan::orders::{NicConfig, RunConfig, Running};
 
-use super::trials::is_test_boot;
+use super::test_boot::is_test_boot;
 use super::{Service, guest};
 use crate::engine::{Guest, InstanceDir, Pause};
 use crate::network::netlink::{self, Link};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use engine_protocol::Usage;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
-use projections::plan::orders::Usage;
 
 use super::{Service, background, guest};
 use crate::engine::Load;

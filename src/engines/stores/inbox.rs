@@ -10,7 +10,7 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
-use super::turns::{Locks, Turn};
+use super::locks::{Locks, Turn};
 use super::{CallContext, files};
 use crate::records::held;
 

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use engine_protocol::Space;
 use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
-use projections::plan::orders::Space;
 use serde::{Deserialize, Serialize};
 
 use self::site::Site;

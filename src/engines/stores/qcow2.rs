@@ -10,9 +10,9 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
+use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
-use projections::decide::bytes_in_words;
 
 use super::files::{self, failed};
 use super::inbox::Key;

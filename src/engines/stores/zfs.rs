@@ -24,9 +24,9 @@ pub(super) use self::call::call;
 use self::call::zfs;
 use self::family::{Family, Mark, PROPERTIES, ROLE, Role, gone};
 pub(super) use self::pool::{lack, make, remedy, tune_zpool};
+use super::locks::Locks;
 use super::program::{self, command};
 use super::tree::{bad_stream, has_volume, no_snapshot, no_volume};
-use super::turns::Locks;
 use super::{
     CallContext, Capacity, CopyDisk, Inbox, Incoming, Pause, Snapshot, StreamHeader, VolumeSize, VolumeStore,
     files,

@@ -6,9 +6,9 @@
 
 use std::io;
 
+use engine_protocol::TransferRequest;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::PointId;
-use projections::plan::orders::TransferRequest;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 

@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
+use engine_protocol::TransferRequest;
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::TransferRequest;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::sync::Notify;

@@ -4,8 +4,8 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
+use engine_protocol::TransferRequest;
 use log_format::event::Problem;
-use projections::plan::orders::TransferRequest;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 

@@ -6,8 +6,8 @@ use std::os::fd::AsFd;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use engine_protocol::{Progress, TransferRequest};
 use log_format::event::{Problem, Transfer};
-use projections::plan::orders::{Progress, TransferRequest};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::sync::Notify;

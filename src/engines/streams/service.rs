@@ -7,8 +7,8 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use engine_protocol::{EngineResponse, Fence, TransferRequest};
 use log_format::event::Problem;
-use projections::plan::orders::{EngineResponse, Fence, TransferRequest};
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};

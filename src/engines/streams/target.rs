@@ -6,8 +6,8 @@ use std::io::{self, BufRead, Read, Seek, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode};
-use projections::decide::bytes_in_words;
 
 use super::frame::{self, Message, Plan};
 use super::retreat::{self, GIVEN_UP};

@@ -7,14 +7,14 @@ use std::time::Duration;
 use api::ports::{Engines, Secrets, SubmitError};
 use bytes::Bytes;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
+use engine_protocol::{EngineRequest, EngineResponse, Progress, Space, TransferRequest, Usage};
 use engines::{Client, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{HostCapabilities, HostRole, Problem, ProblemCode, Rate, Transfer};
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
-use projections::plan::duties;
-use projections::plan::orders::{EngineRequest, EngineResponse, Progress, Space, TransferRequest, Usage};
+use projections::plan::servers;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -161,9 +161,9 @@ impl EngineHost {
         let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
         // Leases begin before the log knows of them, and end after it knows of their end.
         match (compute.host(this).map_or(0, |host| host.lease_seconds), wanted) {
-            (0, 0) => duties::release(compute, this),
+            (0, 0) => servers::release(compute, this),
             (0, seconds) | (seconds, _) => {
-                duties::lease(compute, this, Duration::from_secs(seconds.into()).saturating_sub(passed))
+                servers::lease(compute, this, Duration::from_secs(seconds.into()).saturating_sub(passed))
             }
         }
     }
@@ -202,7 +202,7 @@ impl EngineHost {
                 engines.compare_points(offered.fence.vps).await;
                 let views = host.views();
                 let job = views.compute.job(offered.job).filter(|job| job.host() == from);
-                let wanted = job.and_then(|job| duties::transfer_request(&views.compute, job));
+                let wanted = job.and_then(|job| servers::transfer_request(&views.compute, job));
                 // Points that were removed meanwhile change what is expected, and nothing else.
                 let wanted =
                     wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });

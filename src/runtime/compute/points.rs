@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::ids::{PointId, VpsId};
 use projections::decide::Report;
-use projections::plan::orders::{EngineRequest, EngineResponse};
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;

@@ -1,7 +1,7 @@
 //! Tells when a host whose servers need no lease may stop sending lease orders.
 
+use engine_protocol::EngineRequest;
 use log_format::ids::VpsId;
-use projections::plan::orders::EngineRequest;
 
 /// How often the service must have confirmed the same release: an older order that it got late may
 /// have overtaken the first one.

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::ports::RunsOn;
+use engine_protocol::EngineRequest;
 use engines::Client;
 use projections::decide::Report;
-use projections::plan::orders::EngineRequest;
 use tokio::time::{sleep, timeout};
 
 use super::host::{EngineHost, LOOK_WITHIN};

@@ -29,7 +29,7 @@ use super::layout::suited_to_bridges;
 use super::local_switch::LocalSwitch;
 use super::process::FirewallProcess;
 use super::provisional::ProvisionalBlocks;
-use super::rations::Rations;
+use super::rate_limit::Rations;
 use super::repairs::Repairs;
 use super::status::{FirewallStatus, Report, state_of, why_watching};
 use crate::config::{Config, OnStop};

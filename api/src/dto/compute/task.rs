@@ -2,7 +2,7 @@
 
 use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
 use projections::decide::{Job, LOW_MBPS, blame, link_mbps, mbps};
-use projections::plan::duties::lapse;
+use projections::plan::servers::lapse;
 use serde_json::{Value, json};
 
 use super::{ComputeView, problem, time, visible, vps};

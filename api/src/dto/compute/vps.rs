@@ -1,8 +1,8 @@
 //! A virtual server.
 
+use engine_protocol::Usage;
 use log_format::event::{Condition, Stop};
 use projections::decide::{Vps, VpsState};
-use projections::plan::orders::Usage;
 use serde_json::{Map, Value, json};
 
 use super::{ComputeView, problem, time, visible};

@@ -1,10 +1,10 @@
 //! What each host can run, its pools, and the catalogue of templates.
 
+use engine_protocol::Space;
 use futures_util::future::join_all;
 use log_format::event::{HostCapabilities, HostRole, PoolSite, Privilege, StoreKind, Virtualization};
 use log_format::ids::HostId;
 use projections::decide::{ComputeCommand, HostState};
-use projections::plan::orders::Space;
 use projections::read::ReadModels;
 use serde::Deserialize;
 use serde_json::{Value, json};

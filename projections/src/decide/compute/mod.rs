@@ -2,12 +2,13 @@
 //! See docs/internals/jobs.md.
 
 mod bridges;
-mod cards;
 mod checks;
+mod command;
 mod endings;
 mod job;
 mod moves;
 mod networks;
+mod nics;
 mod placement;
 mod points;
 mod protection;
@@ -22,14 +23,13 @@ mod slots;
 mod state;
 mod switch;
 mod values;
-mod wish;
 
+pub use command::{ComputeCommand, NewVps, NicRequest, Report, VpsChange};
 pub use job::{Job, Run, RunState, Tally};
 pub use points::{Check, PointFacts};
 pub use protection::Exposure;
-pub use rate::{LOW_MBPS, blame, bytes_in_words, link_mbps, mbps};
+pub use rate::{LOW_MBPS, blame, link_mbps, mbps};
 pub(in crate::decide) use rules::decide;
 pub use slots::{CYCLES, SHORTEST_WITH_START, Slots};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};
-pub use wish::{ComputeCommand, NewVps, NicRequest, Report, VpsChange};

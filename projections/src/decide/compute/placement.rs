@@ -6,11 +6,11 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use super::rate::bytes_in_words;
 use super::rules::{Decided, Rules};
 use super::state::Compute;
 use super::values::{check_name, check_path};
 use crate::decide::Refused;
+use engine_protocol::bytes_in_words;
 
 /// Pools of one host.
 const MAX_POOLS: usize = 32;

@@ -1,5 +1,6 @@
 //! The rate of a transfer, and what is to blame for a low one.
 
+use engine_protocol::bytes_in_words;
 use log_format::event::{Limiter, Rate};
 
 /// Below this rate a transfer gets a warning.
@@ -15,18 +16,6 @@ pub fn mbps(bytes: u64, millis: u64) -> f64 {
 /// What the link carried while it had something to carry.
 pub fn link_mbps(rate: &Rate) -> f64 {
     mbps(rate.bytes, if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis })
-}
-
-/// Such as `160.42 KiB`.
-pub fn bytes_in_words(bytes: u64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    match units.into_iter().find(|(shift, _)| 1 << shift <= bytes) {
-        Some((shift, unit)) => {
-            let number = format!("{:.2}", bytes as f64 / (1_u64 << shift) as f64);
-            format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
-        }
-        None => format!("{bytes} B"),
-    }
 }
 
 /// The cause of a low rate, as a sentence.

@@ -10,11 +10,11 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, VpsId};
 
+use super::command::Report;
 use super::job::Job;
 use super::placement::Needs;
 use super::rules::Rules;
 use super::state::Compute;
-use super::wish::Report;
 
 /// Attempts after the first at a step whose trouble may pass.
 const RETRIES: u8 = 3;

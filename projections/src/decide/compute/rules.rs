@@ -8,9 +8,9 @@ use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
+use super::command::ComputeCommand;
 use super::schedules::ScheduleChange;
 use super::state::{Compute, Vps};
-use super::wish::ComputeCommand;
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rejection, Rights, Times};
 

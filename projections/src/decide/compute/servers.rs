@@ -7,6 +7,7 @@ use log_format::event::{
 };
 use log_format::ids::{PointId, VpsId};
 
+use super::command::{NewVps, NicRequest, VpsChange};
 use super::job::Job;
 use super::placement::Needs;
 use super::rules::{Decided, Rules};
@@ -14,7 +15,6 @@ use super::state::{Vps, VpsState};
 use super::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_name, check_path, checked_grace, checked_memory, checked_rules,
 };
-use super::wish::{NewVps, NicRequest, VpsChange};
 use crate::decide::{Refused, SYSTEM};
 
 /// Virtual servers of a cluster: the ids of all fit into the event of one run.

@@ -56,9 +56,9 @@ pub struct Vps {
     pub longest_grace: u32,
     /// Whether its MAC address is changed while it runs.
     pub is_mac_live: bool,
-    /// Counts the orders to its host.
+    /// Rises with each change that its host must follow, so that a late report is recognised.
     pub generation: u64,
-    /// Whether its host has answered the last of them.
+    /// Whether its host has reported on the current generation.
     pub is_reconciled: bool,
     /// What its host reported last, and since when that holds.
     pub condition: (Condition, Timestamp),

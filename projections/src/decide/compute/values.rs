@@ -2,8 +2,8 @@
 
 use log_format::event::OwnRules;
 
-use super::rate::bytes_in_words;
 use crate::decide::Refused;
+use engine_protocol::bytes_in_words;
 
 /// Seconds that a virtual server gets to stop by itself.
 pub const DEFAULT_GRACE: u32 = 60;

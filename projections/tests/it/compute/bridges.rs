@@ -1,7 +1,7 @@
 //! Whose a network is, and what follows for a host without its bridge.
 
+use engine_protocol::EngineRequest;
 use log_format::event::BridgeState::{Missing, NotABridge, Other, Own, RangeReached};
-use projections::plan::orders::EngineRequest;
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Schedules, their runs, the points that stay, and the mails about them.
 
-use projections::letters::{RenderContext, Writer};
+use projections::mail_text::{RenderContext, Writer};
 
 use super::*;
 

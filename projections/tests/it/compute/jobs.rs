@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use projections::plan::duties::{lease, may_start};
-use projections::plan::orders::{EngineRequest, EngineResponse};
+use engine_protocol::{EngineRequest, EngineResponse};
+use projections::plan::servers::{lease, may_start};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! A move proves its target before it stops a server, and turns back from a start that fails.
 
-use projections::plan::duties::lease;
-use projections::plan::orders::EngineRequest;
+use engine_protocol::EngineRequest;
+use projections::plan::servers::lease;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use projections::plan::orders::EngineRequest;
+use engine_protocol::EngineRequest;
 
 use super::*;
 

@@ -2,9 +2,9 @@
 
 use std::fs;
 
+use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig, Running};
 use engines::{BridgeView, Interface};
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{EngineRequest, EngineResponse, NicConfig, RunConfig, Running};
 
 use crate::host::{Host, fence, image, make, make_template, need_root, running, vps, wait_until};
 use crate::machines::empty_disk;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
+use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 
 use crate::host::{Host, fence, mac, make, make_template, need_root, point, running, vps, wait_until};
 

@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
 
+use engine_protocol::{EngineRequest, EngineResponse, RunConfig, Running};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::{EngineRequest, EngineResponse, RunConfig, Running};
 
 use crate::fitness::check;
 use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use engine_protocol::{EngineRequest, EngineResponse, Needs};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::{EngineRequest, EngineResponse, Needs};
 
 use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, point, vps, wait_until};
 

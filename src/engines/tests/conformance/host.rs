@@ -8,12 +8,12 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use engine_protocol::{
+    Contents, EngineRequest, EngineResponse, Fence, NicConfig, Password, RunConfig, Running, Usage,
+};
 use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
 use log_format::ids::{Epoch, PointId, VpsId};
-use projections::plan::orders::{
-    Contents, EngineRequest, EngineResponse, Fence, NicConfig, Password, RunConfig, Running, Usage,
-};
 use rustix::fs::Uid;
 
 use crate::layout::Layout;

@@ -4,8 +4,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::Command;
 
+use engine_protocol::{Contents, EngineRequest};
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Contents, EngineRequest};
 use serde_json::json;
 use tar::EntryType;
 

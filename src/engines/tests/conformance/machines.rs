@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 use log_format::event::{ProblemCode, StoreKind, Virtualization};
-use projections::plan::orders::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 
 use crate::fitness::check;
 use crate::host::{

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{ProblemCode, StoreKind};
-use projections::plan::orders::{Contents, EngineRequest, EngineResponse};
 
 use crate::host::{
     Host, POOL, fence, fence_in, image, make, need_root, output_of, point, running, vps, wait_until,

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::process::Command;
 use std::thread;
 
+use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig};
 use engines::Client;
 use log_format::event::{EngineKind, Mac, ProblemCode, StoreKind};
-use projections::plan::orders::{EngineRequest, EngineResponse, NicConfig, RunConfig};
 use rustix::fs::Uid;
 use serde_json::json;
 

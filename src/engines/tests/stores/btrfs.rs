@@ -2,10 +2,10 @@
 
 use std::io::{BufRead, Read};
 
+use engine_protocol::TransferRequest;
 use engines::stores::{CallContext, Incoming, Pools, Snapshot, StreamHeader};
 use engines::streams;
 use log_format::event::{PoolSite, Problem, StoreKind};
-use projections::plan::orders::TransferRequest;
 
 use crate::host::{Host, MIB, POOL, VPS, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};

@@ -3,10 +3,10 @@
 use std::future::pending;
 use std::time::Duration;
 
+use engine_protocol::{EngineRequest, Fence, TransferRequest};
 use engines::stores::CallContext;
 use log_format::event::{Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::Epoch;
-use projections::plan::orders::{EngineRequest, Fence, TransferRequest};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -20,7 +20,7 @@ const CHANGE_BYTES: usize = 3 * MIB / 2;
 
 for_every_store!(
     no_fault_corrupts_or_loses_a_snapshot,
-    a_transfer_goes_on_although_the_snapshots_of_both_sides_differ,
+    a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone,
     snapshots_are_dropped_while_they_travel
 );
 
@@ -183,7 +183,7 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
     spool
 }
 
-async fn a_transfer_goes_on_although_the_snapshots_of_both_sides_differ(kind: StoreKind) {
+async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: StoreKind) {
     let (mut a, mut b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
     a.create(3 * MIB);
     let data = a.change(0, &noise(1, 2 * MIB), 1);

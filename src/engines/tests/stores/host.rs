@@ -7,11 +7,11 @@ use std::process::{Child, Command};
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine_protocol::{EngineRequest, Fence, TransferRequest};
 use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
-use projections::plan::orders::{EngineRequest, Fence, TransferRequest};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};

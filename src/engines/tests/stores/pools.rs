@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use engine_protocol::{EngineRequest, EngineResponse};
 use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::{EngineRequest, EngineResponse};
 
 use crate::host::{Host, MIB, POOL, VPS};
 use crate::machine::{isolated, isolated_with_zfs, sh};

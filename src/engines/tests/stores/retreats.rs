@@ -2,10 +2,10 @@
 
 use std::fs;
 
+use engine_protocol::TransferRequest;
 use engines::stores::{CallContext, Pools};
 use engines::streams;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use projections::plan::orders::TransferRequest;
 
 use crate::host::{Host, MIB, VPS, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};

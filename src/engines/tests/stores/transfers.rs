@@ -1,9 +1,9 @@
 //! Transfers over a sound connection.
 
+use engine_protocol::{EngineRequest, Fence, TransferRequest};
 use engines::streams;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::Epoch;
-use projections::plan::orders::{EngineRequest, Fence, TransferRequest};
 
 use crate::host::{Host, MIB, VPS, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};

@@ -14,7 +14,7 @@ use api::ports::Tail;
 use log_format::event::Topic;
 use log_format::ids::LogIndex;
 
-use super::office::Notifier;
+use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 

@@ -1,5 +1,5 @@
 //! What a host has to do so that its engines match the log. After a crash the same state gives the
-//! same duties, and each of them can be repeated.
+//! same actions, and each of them can be repeated.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use log_format::event::{
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
-use super::orders::{
+use crate::decide::{Compute, Job, Report, Run, ScheduleState, Vps};
+use engine_protocol::{
     Contents, EngineRequest, EngineResponse, Fence, Needs, NicConfig, RunConfig, Running, TransferRequest,
 };
-use crate::decide::{Compute, Job, Report, Run, ScheduleState, Vps};
 
 /// Beyond lease and grace period: for the kill, and for clocks of different speed.
 const MARGIN: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const RETRY_SOON: [u64; 3] = [2, 5, 10];
 /// The same for a scheduled copy, for which no person waits.
 const RETRY_LATER: [u64; 3] = [30, 120, 300];
 
-/// Names a duty. One that is at work is dropped once its name is no longer among the duties.
+/// Names an action. One that is at work is dropped once its name is no longer among the actions.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ActionKey {
     /// An attempt at a step of a job, after so many failed ones.
@@ -33,18 +33,18 @@ pub enum ActionKey {
     Clear(Leftover),
 }
 
-/// How a duty is done.
+/// How an action is done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// By an order. The secret is root's password for [`EngineRequest::MakeVolume`].
+    /// By a request. The secret is root's password for [`EngineRequest::MakeVolume`].
     Request(EngineRequest, Option<Sealed>),
-    /// By [`EngineRequest::Start`], once a majority has confirmed the host's state, the lease is renewed,
-    /// and that state still allows it: see [`may_start`].
+    /// By [`EngineRequest::Start`], once a majority has confirmed the host's state, the lease is
+    /// renewed, and that state still allows it: see [`may_start`].
     StartLeased(EngineRequest),
     /// By two orders, the second whatever the first answers.
     Both(EngineRequest, EngineRequest),
-    /// By [`EngineRequest::Probe`] and then [`EngineRequest::Snapshot`]. The step's result is that of the snapshot,
-    /// with what the probe found.
+    /// By [`EngineRequest::Probe`] and then [`EngineRequest::Snapshot`]. The step's result is that
+    /// of the snapshot, with what the probe found.
     Probed(EngineRequest, EngineRequest),
     /// By a transfer, once the lease is renewed.
     Transfer(TransferRequest),
@@ -61,7 +61,7 @@ pub struct PlannedAction {
     pub after: Duration,
     /// How it is done.
     pub action: Action,
-    /// Of [`ActionKey::Power`]: the turn that it follows.
+    /// Of [`ActionKey::Power`]: the generation of the server that it follows.
     pub generation: u64,
     /// Of a start: whether the log says that the server runs, so that it has ended by itself.
     pub is_restart: bool,
@@ -72,7 +72,7 @@ impl PlannedAction {
         Self { name, after: Duration::ZERO, action, generation: 0, is_restart: false }
     }
 
-    /// The report on the answer to its last order; `None`: the duty is tried again later.
+    /// The report on the answer to its last request; `None`: the action is tried again later.
     pub fn report(&self, answer: Result<EngineResponse, Problem>) -> Option<Report> {
         match &self.name {
             ActionKey::Step(..) => self.report_step(answer.map(|answer| {
@@ -113,7 +113,7 @@ impl PlannedAction {
     }
 }
 
-/// The duties of a host whose engines run these servers; `None`: that is not known.
+/// The actions of a host whose engines run these servers; `None`: that is not known.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let steps = compute.open_jobs().filter_map(|job| step(compute, job, host));
     let own = compute.servers().filter(|vps| vps.place.host == host);
@@ -147,8 +147,8 @@ pub fn release(compute: &Compute, host: HostId) -> EngineRequest {
     EngineRequest::Lease { millis: 0, renewed: Vec::new(), released }
 }
 
-/// Whether the state from which [`lease`] was just computed allows the order of an
-/// [`Action::StartLeased`]. A takeover may have begun since the duty did; then the server got no
+/// Whether the state from which [`lease`] was just computed allows the request of an
+/// [`Action::StartLeased`]. A takeover may have begun since the action did; then the server got no
 /// lease, and an engine that has never had one for it would run it without an end.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
     matches!(start, EngineRequest::Start(given, _) if fence(compute, given.vps) == Some(*given))

@@ -12,7 +12,7 @@ use log_format::event::{
 use log_format::ids::HostId;
 use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState, Message};
 
-use super::office::Notifier;
+use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
 
 /// Pauses and claims end without an entry in the log.

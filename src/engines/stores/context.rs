@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use engine_protocol::Progress;
 use log_format::event::{Problem, ProblemCode};
-use projections::plan::orders::Progress;
 
 /// What a cancelled call says.
 pub(crate) const CANCELLED: &str = "the order was cancelled";

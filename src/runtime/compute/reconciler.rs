@@ -1,16 +1,16 @@
-//! Background task that carries out this host's duties: steps of jobs, starts and stops, and the
-//! removal of leftovers. [`projections::plan::duties`] says what they are.
+//! Background task that carries out this host's actions: steps of jobs, starts and stops, and the
+//! removal of leftovers. [`projections::plan::servers`] says what they are.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::ports::ROOT_PASSWORD;
+use engine_protocol::{EngineRequest, EngineResponse, Password};
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
 use projections::decide::Report;
-use projections::plan::duties::{Action, ActionKey, PlannedAction, may_start, planned_actions};
-use projections::plan::orders::{EngineRequest, EngineResponse, Password};
+use projections::plan::servers::{Action, ActionKey, PlannedAction, may_start, planned_actions};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -27,7 +27,7 @@ const REST: Duration = Duration::from_secs(15);
 const SHORT_REST: Duration = Duration::from_secs(1);
 /// How an engine service of an earlier version answers an order that it does not know.
 const UNKNOWN_ORDER: &str = "the engine service cannot read the order";
-/// Duties of each kind at work at once. A host that boots starts its servers in turns.
+/// Actions of each kind at work at once. A host that boots starts its servers in turns.
 const MAX_AT_WORK: usize = 16;
 /// How long after its start a host without leases waits for a majority before it starts replicated
 /// servers: one of them may have been taken over by force.
@@ -39,7 +39,7 @@ pub(crate) struct Reconciler {
     engines: Arc<EngineHost>,
     /// Each with its turn. It ends with the rest that it needs.
     at_work: BTreeMap<ActionKey, (u64, JoinHandle<Duration>)>,
-    /// The turn of a duty's last attempt, and the end of its rest.
+    /// The turn of an action's last attempt, and the end of its rest.
     resting: BTreeMap<ActionKey, (u64, Duration)>,
     /// The state's revision and the monotonic time of the last plan.
     planned: (u64, Duration),
@@ -59,7 +59,7 @@ impl BackgroundTask for Reconciler {
             return TaskOutcome::ok(Next::After(OBSERVE_EVERY / 4));
         }
         let now = host.clocks.now().monotonic;
-        // Before the look at the engines, which must be newer than the end of every duty.
+        // Before the look at the engines, which must be newer than the end of every action.
         let has_reaped = self.reap(now);
         if has_reaped || revision != self.planned.0 || self.planned.1 + OBSERVE_EVERY <= now {
             self.planned = (revision, now);
@@ -73,7 +73,7 @@ impl BackgroundTask for Reconciler {
             let wanted = planned_actions(&host.views().compute, this, running.as_deref());
             self.follow(wanted);
         }
-        // A duty ends a moment after its report is in the log.
+        // An action ends a moment after its report is in the log.
         TaskOutcome::ok(Next::OnLogOrAfter(if self.at_work.is_empty() {
             OBSERVE_EVERY
         } else {
@@ -87,7 +87,7 @@ impl Reconciler {
         Self { engines, at_work: BTreeMap::new(), resting: BTreeMap::new(), planned: (0, Duration::ZERO) }
     }
 
-    /// Forgets the duties that have ended; returns whether one of them has reached an engine.
+    /// Forgets the actions that have ended; returns whether one of them has reached an engine.
     fn reap(&mut self, now: Duration) -> bool {
         self.resting.retain(|_, (_, until)| now < *until);
         let mut has_reaped = false;
@@ -101,60 +101,64 @@ impl Reconciler {
 
     fn follow(&mut self, wanted: Vec<PlannedAction>) {
         let is_dropped = |name: &ActionKey| {
-            !matches!(name, ActionKey::Power(_)) && !wanted.iter().any(|duty| duty.name == *name)
+            !matches!(name, ActionKey::Power(_)) && !wanted.iter().any(|planned| planned.name == *name)
         };
         for (_, (_, work)) in self.at_work.extract_if(.., |name, _| is_dropped(name)) {
             work.abort();
         }
         let is_at_step =
-            |job| wanted.iter().any(|duty| matches!(duty.name, ActionKey::Step(own, ..) if own == job));
+            |job| wanted.iter().any(|planned| matches!(planned.name, ActionKey::Step(own, ..) if own == job));
         self.engines.progress().retain(|job, _| is_at_step(*job));
-        for duty in wanted {
+        for planned in wanted {
             let is_alike =
-                |name: &&ActionKey| std::mem::discriminant(*name) == std::mem::discriminant(&duty.name);
-            let is_resting = self.resting.get(&duty.name).is_some_and(|(turn, _)| *turn == duty.generation);
+                |name: &&ActionKey| std::mem::discriminant(*name) == std::mem::discriminant(&planned.name);
+            let is_resting =
+                self.resting.get(&planned.name).is_some_and(|(turn, _)| *turn == planned.generation);
             // Waiting for a lease and telling cost nothing, and a takeover must not queue behind them.
-            let is_telling = matches!(duty.action, Action::Report(_));
+            let is_telling = matches!(planned.action, Action::Report(_));
             let has_room = is_telling || self.at_work.keys().filter(is_alike).count() < MAX_AT_WORK;
-            if has_room && !is_resting && !self.at_work.contains_key(&duty.name) {
-                let (name, turn) = (duty.name.clone(), duty.generation);
-                self.at_work.insert(name, (turn, tokio::spawn(carry_out(Arc::clone(&self.engines), duty))));
+            if has_room && !is_resting && !self.at_work.contains_key(&planned.name) {
+                let (name, turn) = (planned.name.clone(), planned.generation);
+                self.at_work
+                    .insert(name, (turn, tokio::spawn(carry_out(Arc::clone(&self.engines), planned))));
             }
         }
     }
 }
 
-/// Does a duty and reports on it; returns the rest that it needs before it is done again.
-async fn carry_out(engines: Arc<EngineHost>, duty: PlannedAction) -> Duration {
-    sleep(duty.after).await;
-    let report = match &duty.action {
+/// Does an action and reports on it; returns the rest that it needs before it is done again.
+async fn carry_out(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration {
+    sleep(planned.after).await;
+    let report = match &planned.action {
         Action::Report(report) => Some(report.clone()),
-        Action::Transfer(shipment) => duty.report_step(engines.ship(shipment).await.map(Output::Sent)),
+        Action::Transfer(shipment) => planned.report_step(engines.ship(shipment).await.map(Output::Sent)),
         Action::Request(order, secret) => {
-            duty.report(execute(&engines, &duty, order.clone(), secret.clone()).await)
+            planned.report(execute(&engines, &planned, order.clone(), secret.clone()).await)
         }
         Action::Both(first, second) => {
             drop(engines.client.order(first.clone()).await);
-            duty.report(engines.client.order(second.clone()).await)
+            planned.report(engines.client.order(second.clone()).await)
         }
         Action::Probed(probe, snapshot) => {
             let answers_sip =
                 engines.query(probe.clone()).await == Ok(EngineResponse::Tried { answers_sip: true });
-            let taken = execute(&engines, &duty, snapshot.clone(), None).await;
-            duty.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
+            let taken = execute(&engines, &planned, snapshot.clone(), None).await;
+            planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
         }
         Action::StartLeased(order) => {
             let is_alone = || !engines.has_leases() && ALONE_AFTER <= engines.host.clocks.now().monotonic;
             match engines.renew_leases().await {
                 // A move must not wait for ever for a target whose engine service is gone.
-                Err(problem) if problem.code == ProblemCode::EnginesUnreachable => duty.report(Err(problem)),
+                Err(problem) if problem.code == ProblemCode::EnginesUnreachable => {
+                    planned.report(Err(problem))
+                }
                 Err(_) if !is_alone() => return SHORT_REST,
                 _ if !may_start(&engines.host.views().compute, order) => return SHORT_REST,
-                _ => duty.report(execute(&engines, &duty, order.clone(), None).await),
+                _ => planned.report(execute(&engines, &planned, order.clone(), None).await),
             }
         }
     };
-    let is_power = matches!(duty.name, ActionKey::Power(_));
+    let is_power = matches!(planned.name, ActionKey::Power(_));
     let Some(report) = report else { return if is_power { SHORT_REST } else { REST } };
     // The leader ignores a report that comes late, so a step's result is repeated until it is heard.
     for _ in 0..if is_power { CONDITION_TRIES } else { u32::MAX } {
@@ -165,12 +169,12 @@ async fn carry_out(engines: Arc<EngineHost>, duty: PlannedAction) -> Duration {
     }
     let is_waiting = matches!(report, Report::Condition { condition: Condition::Failed(problem), .. }
         if problem.code == ProblemCode::Missing);
-    if is_power && !is_waiting && !matches!(duty.action, Action::Report(_)) { REST } else { SHORT_REST }
+    if is_power && !is_waiting && !matches!(planned.action, Action::Report(_)) { REST } else { SHORT_REST }
 }
 
 async fn execute(
     engines: &EngineHost,
-    duty: &PlannedAction,
+    planned: &PlannedAction,
     mut order: EngineRequest,
     secret: Option<Sealed>,
 ) -> Result<EngineResponse, Problem> {
@@ -184,13 +188,13 @@ async fn execute(
         engines.compare_points(vps).await;
     }
     if let (EngineRequest::Start(fence, _), true) =
-        (&order, duty.is_restart && engines.host.leader().is_some())
+        (&order, planned.is_restart && engines.host.leader().is_some())
     {
-        let (vps, turn) = (fence.vps, duty.generation);
+        let (vps, turn) = (fence.vps, planned.generation);
         drop(engines.report(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
     }
     let report = |progress| {
-        if let ActionKey::Step(job, ..) = duty.name {
+        if let ActionKey::Step(job, ..) = planned.name {
             engines.progress().insert(job, progress);
         }
     };
@@ -204,7 +208,7 @@ async fn execute(
         Err(problem) if is_check && problem.detail.starts_with(UNKNOWN_ORDER) => {
             return Ok(EngineResponse::Done);
         }
-        Err(problem) if is_known(engines, duty, problem) => {}
+        Err(problem) if is_known(engines, planned, problem) => {}
         Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
     }
     answer
@@ -212,8 +216,8 @@ async fn execute(
 
 /// Whether the log has this problem of a server already: one that waits for its bridge is tried
 /// every few seconds.
-fn is_known(engines: &EngineHost, duty: &PlannedAction, problem: &Problem) -> bool {
-    let ActionKey::Power(vps) = duty.name else { return false };
+fn is_known(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
+    let ActionKey::Power(vps) = planned.name else { return false };
     let views = engines.host.views();
     views
         .compute

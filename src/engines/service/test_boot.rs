@@ -4,11 +4,11 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use engine_protocol::{EngineResponse, Fence, NicConfig, RunConfig};
 use log_format::event::Problem;
 use log_format::ids::VpsId;
-use projections::plan::orders::{EngineResponse, Fence, NicConfig, RunConfig};
 
-use super::turns::LockKind;
+use super::locks::LockKind;
 use super::{Service, engine, guest};
 use crate::engine::{Guest, InstanceDir};
 use crate::network::sip::Reply;

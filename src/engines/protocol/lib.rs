@@ -1,6 +1,6 @@
-//! The orders that a host gives to its engine service, and their answers.
+//! The requests that a host makes of its engine service, and their responses.
 //!
-//! Every order can be repeated: one that is fulfilled already succeeds, and one that was cut off
+//! Every request can be repeated: one that is fulfilled already succeeds, and one that was cut off
 //! begins again. The service trusts none of the values.
 
 use std::net::IpAddr;
@@ -11,8 +11,8 @@ use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 /// Names a virtual server and its epoch in the log. The service keeps the highest epoch that it has
-/// seen on disk, and refuses lower ones; after [`EngineRequest::Wipe`] also the same one, except for that
-/// order itself.
+/// seen on disk, and refuses lower ones; after [`EngineRequest::Wipe`] also the same one, except
+/// for that request itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence {
     /// The virtual server.
@@ -80,7 +80,8 @@ pub struct RunConfig {
     pub may_emulate: bool,
     /// Its network card, if it has one.
     pub card: Option<NicConfig>,
-    /// Whether [`EngineRequest::TestBoot`] waits longer for SIP, since the server is known to answer it.
+    /// Whether [`EngineRequest::TestBoot`] waits longer for SIP, since the server is known to
+    /// answer it.
     #[serde(default)]
     pub expects_sip: bool,
 }
@@ -98,7 +99,7 @@ pub struct Needs {
     pub is_memory_checked: bool,
 }
 
-/// An order.
+/// A request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EngineRequest {
     /// Answered by [`EngineResponse::HostCapabilities`].
@@ -109,7 +110,8 @@ pub enum EngineRequest {
     Space,
     /// Answered by [`EngineResponse::Usage`], within a second or two however busy the host is.
     Inspect(VpsId),
-    /// Answered by [`EngineResponse::Points`]. A pool that cannot be used is an error, never an empty list.
+    /// Answered by [`EngineResponse::Points`]. A pool that cannot be used is an error, never an
+    /// empty list.
     Points {
         /// The virtual server whose snapshots are listed.
         vps: VpsId,
@@ -154,17 +156,18 @@ pub enum EngineRequest {
     /// and continued, if it needs that. Then announces it to its neighbours, and answers with
     /// [`EngineResponse::Started`].
     Start(Fence, RunConfig),
-    /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and answers
-    /// SIP. Then kills it. Answered by [`EngineResponse::Tried`].
+    /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and
+    /// answers SIP. Then kills it. Answered by [`EngineResponse::Tried`].
     #[serde(rename = "Try")]
     TestBoot(Fence, RunConfig),
-    /// Stops a virtual server, and kills it after so many seconds. Answered by [`EngineResponse::Stopped`].
+    /// Stops a virtual server, and kills it after so many seconds. Answered by
+    /// [`EngineResponse::Stopped`].
     Stop(Fence, u32),
     /// Changes the MAC address of a running container and announces it. Answered by
     /// [`EngineResponse::Started`].
     SetMac(Fence, Mac),
-    /// Removes the definition and the volume of a virtual server, and all that a cut order left of
-    /// them. Kills it if it runs. Its snapshots stay.
+    /// Removes the definition and the volume of a virtual server, and all that a cut request left
+    /// of them. Kills it if it runs. Its snapshots stay.
     Wipe(Fence),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
     Snapshot(Fence, PointId),
@@ -178,8 +181,8 @@ pub enum EngineRequest {
         point: PointId,
     },
     /// Renews the lease of the virtual servers that another host could take over. When a lease runs
-    /// out, the service stops the server, and starts it again only under a new lease. Leases outlive
-    /// the service.
+    /// out, the service stops the server, and starts it again only under a new lease. Leases
+    /// outlive the service.
     Lease {
         /// How long from now.
         millis: u64,
@@ -191,7 +194,7 @@ pub enum EngineRequest {
 }
 
 impl EngineRequest {
-    /// The virtual server whose points this order reads or adds to.
+    /// The virtual server whose points this request reads or adds to.
     pub const fn concerns_points_of(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })
         | Self::Snapshot(Fence { vps, .. }, _)
@@ -211,7 +214,8 @@ pub struct Running {
     pub vps: VpsId,
     /// The MAC address that its card really has.
     pub mac: Option<Mac>,
-    /// Whether it has lost its bridge or is paused. [`EngineRequest::Start`] mends that, or says why not.
+    /// Whether it has lost its bridge or is paused. [`EngineRequest::Start`] mends that, or says
+    /// why not.
     #[serde(default)]
     pub is_impaired: bool,
 }
@@ -257,7 +261,7 @@ pub struct Usage {
     pub stale_millis: Option<u64>,
 }
 
-/// The answer to an order that succeeded.
+/// The answer to a request that succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EngineResponse {
     /// It is done.
@@ -306,7 +310,7 @@ pub struct TransferRequest {
     pub limit_mbps: Option<u32>,
 }
 
-/// How far a long order or a transfer has come. It is never in the log.
+/// How far a long request or a transfer has come. It is never in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Progress {
     /// Bytes so far.
@@ -317,4 +321,16 @@ pub struct Progress {
     pub is_incremental: bool,
     /// Of a transfer: the measurements of the last fifteen seconds.
     pub rate: Option<Rate>,
+}
+
+/// Such as `160.42 KiB`.
+pub fn bytes_in_words(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| 1 << shift <= bytes) {
+        Some((shift, unit)) => {
+            let number = format!("{:.2}", bytes as f64 / (1_u64 << shift) as f64);
+            format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
+        }
+        None => format!("{bytes} B"),
+    }
 }

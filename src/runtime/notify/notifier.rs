@@ -15,7 +15,7 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::decide::{Calendar, Day, Message};
 use projections::host_status::FirewallMode;
-use projections::letters::{DayOfAttacks, RenderContext, RenderedMail, Writer};
+use projections::mail_text::{DayOfAttacks, RenderContext, RenderedMail, Writer};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 

@@ -1,5 +1,6 @@
 //! Mails about the copies of virtual servers.
 
+use engine_protocol::bytes_in_words;
 use log_format::envelope::Envelope;
 use log_format::event::{
     ComputeEvent, Event, Kind, LinkJudged, PointChecked, PointLost, SnapshotPurpose, Text,
@@ -7,7 +8,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::{RenderedMail, Writer, visible};
-use crate::decide::{LOW_MBPS, bytes_in_words, link_mbps};
+use crate::decide::{LOW_MBPS, link_mbps};
 
 impl Writer<'_> {
     /// With a reason the copy failed; without one it works again.

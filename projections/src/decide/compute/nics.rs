@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use log_format::event::{Mac, Nic, VpsNetwork};
 use log_format::ids::VpsId;
 
+use super::command::NicRequest;
 use super::networks::is_usable;
 use super::rules::Rules;
 use super::state::{Compute, Vps};
-use super::wish::NicRequest;
 use crate::decide::{Refused, SYSTEM};
 
 impl Compute {

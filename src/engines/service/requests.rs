@@ -4,14 +4,12 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, NicConfig, RunConfig, Running};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode};
 use log_format::ids::PointId;
-use projections::plan::orders::{
-    Contents, EngineRequest, EngineResponse, Fence, NicConfig, RunConfig, Running,
-};
 
-use super::trials::{end_trial, is_test_boot};
-use super::turns::{LockKind, ServerLock};
+use super::locks::{LockKind, ServerLock};
+use super::test_boot::{end_trial, is_test_boot};
 use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
 use crate::engine::{Guest, VolumeSource};
 use crate::images::catalogue;

@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 use log_format::event::MailServer;
 use projections::decide::Message;
-use projections::letters::RenderedMail;
+use projections::mail_text::RenderedMail;
 
 /// The purpose for which the mail server's password is sealed.
 pub const MAIL_PASSWORD: &str = "password of the mail server";

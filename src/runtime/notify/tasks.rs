@@ -11,8 +11,8 @@ use projections::decide::Channel;
 use projections::host_status::FirewallMode;
 
 use super::backlog::Backlog;
-use super::courier::OutboxWorker;
-use super::office::Notifier;
+use super::notifier::Notifier;
+use super::outbox_worker::OutboxWorker;
 use crate::runtime::runner::{BackgroundTask, TaskOutcome};
 
 /// How often to look for summaries and ending tokens: it reads all tokens.
