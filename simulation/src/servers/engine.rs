@@ -163,9 +163,7 @@ impl Engine {
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Points { .. }
-            | EngineRequest::Measure { .. } => {
-                return Err(problem(ProblemCode::Invalid));
-            }
+            | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Check(needs) => {
                 let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));
                 key.is_none_or(|key| self.snapshots.contains_key(&key)).then_some(()).ok_or_else(missing)?;
@@ -175,7 +173,7 @@ impl Engine {
             }
             EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
             EngineRequest::MakeVolume { fence, pool, contents, .. } => {
-                self.make_volume(*fence, pool, contents)?
+                self.make_volume(*fence, pool, contents)?;
             }
             EngineRequest::Start(Fence { vps, .. }, definition) => {
                 if self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
@@ -186,11 +184,8 @@ impl Engine {
                 return Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
             }
             EngineRequest::TestBoot(fence, _) => {
-                return self
-                    .volumes
-                    .get(&fence.vps)
-                    .map(|_| EngineResponse::Tried { answers_sip: true })
-                    .ok_or_else(missing);
+                self.volumes.get(&fence.vps).ok_or_else(missing)?;
+                return Ok(EngineResponse::Tried { answers_sip: true });
             }
             EngineRequest::Stop(fence, grace_seconds) => {
                 let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
@@ -198,11 +193,8 @@ impl Engine {
             }
             EngineRequest::SetMac(Fence { vps, .. }, mac) => {
                 *self.guests.get_mut(vps).ok_or_else(missing)? = Some(*mac);
-                return Ok(EngineResponse::Started(Running {
-                    vps: *vps,
-                    mac: Some(*mac),
-                    is_impaired: false,
-                }));
+                let running = Running { vps: *vps, mac: Some(*mac), is_impaired: false };
+                return Ok(EngineResponse::Started(running));
             }
             EngineRequest::Wipe(Fence { vps, .. }) => {
                 self.volumes.remove(vps);
