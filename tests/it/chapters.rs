@@ -150,10 +150,13 @@ fn with_a_returned_host() -> Cluster {
     }
     cluster.wait_until_whole();
     assert!(cluster.term(2).success());
-    wait_until("the others have sealed several chapters", || {
-        block(&cluster);
-        5 <= cluster.sealed_chapters(0)
-    });
+    // Each chapter has its own deadline, and the pauses between looks must not set the pace.
+    for chapters in 1..=5 {
+        wait_until("the others have sealed another chapter", || {
+            (0..8).for_each(|_| block(&cluster));
+            chapters <= cluster.sealed_chapters(0)
+        });
+    }
     cluster.restart(2);
     cluster.wait_until_whole();
     wait_until("the host has fetched the missing chapters", || cluster.log(2).contains("chapters fetched"));
