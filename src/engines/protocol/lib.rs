@@ -102,7 +102,7 @@ pub struct Needs {
 /// A request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EngineRequest {
-    /// Answered by [`EngineResponse::HostCapabilities`].
+    /// Answered by [`EngineResponse::Survey`].
     Survey,
     /// Answered by [`EngineResponse::Running`].
     Observe,
@@ -132,7 +132,7 @@ pub enum EngineRequest {
     /// Sends OPTIONS requests to a running server, for two seconds at most. Answered by
     /// [`EngineResponse::Tried`]; a server that does not run does not answer.
     Probe(VpsId, Option<NicConfig>),
-    /// Makes a pool, and answers with the new [`EngineResponse::HostCapabilities`].
+    /// Makes a pool, and answers with the new [`EngineResponse::Survey`].
     MakePool {
         /// Its name.
         name: String,

@@ -37,9 +37,9 @@ const CONDITION_TRIES: u32 = 5;
 
 pub(crate) struct Reconciler {
     engines: Arc<EngineHost>,
-    /// Each with its turn. It ends with the rest that it needs.
+    /// Each with its generation. It ends with the rest that it needs.
     at_work: BTreeMap<ActionKey, (u64, JoinHandle<Duration>)>,
-    /// The turn of an action's last attempt, and the end of its rest.
+    /// The generation of an action's last attempt, and the end of its rest.
     resting: BTreeMap<ActionKey, (u64, Duration)>,
     /// The state's revision and the monotonic time of the last plan.
     planned: (u64, Duration),
