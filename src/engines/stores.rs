@@ -32,17 +32,17 @@ pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
-/// The disk in a volume of the store `qcow2`. Other files beside it are plain and small, and there
-/// are no folders.
+/// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain and
+/// small, and there are no folders.
 pub const DISK: &str = "disk.qcow2";
 
-/// A pool with less room than this counts as full.
+/// A pool with fewer free bytes than this counts as full.
 pub(crate) const SPARE_BYTES: u64 = 16 << 20;
 
 /// Makes a new qcow2 file at this path that holds the disk of a running machine at one instant.
 pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
 
-/// Calls its argument once, while no process of the guest runs.
+/// Pauses the guest, calls its argument once, and resumes the guest.
 pub type Pause<'a> = &'a dyn Fn(&mut dyn FnMut() -> Result<(), Problem>) -> Result<(), Problem>;
 
 /// What a volume uses.
@@ -50,7 +50,7 @@ pub type Pause<'a> = &'a dyn Fn(&mut dyn FnMut() -> Result<(), Problem>) -> Resu
 pub struct VolumeSize {
     /// The size to which it can grow.
     pub provisioned_bytes: u64,
-    /// Its data; `None`: not counted yet.
+    /// The bytes of its data; `None`: not counted yet.
     pub referenced_bytes: Option<u64>,
     /// The data that it shares with no snapshot and no clone.
     pub exclusive_bytes: Option<u64>,
@@ -59,9 +59,9 @@ pub struct VolumeSize {
 /// The size of a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
-    /// All of it.
+    /// The total size.
     pub total_bytes: u64,
-    /// What is free.
+    /// The free space.
     pub free_bytes: u64,
 }
 
@@ -71,9 +71,9 @@ pub type Guid = [u8; 16];
 /// A finished snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Its name.
+    /// The id under which the log knows the snapshot.
     pub point: PointId,
-    /// Its identity.
+    /// The identity of its contents.
     pub guid: Guid,
 }
 
@@ -84,30 +84,30 @@ pub struct StreamHeader {
     pub vps: VpsId,
     /// The snapshot.
     pub snapshot: Snapshot,
-    /// The snapshot to which the stream is the difference.
+    /// The snapshot on which an incremental stream builds; `None`: the stream is a full one.
     pub base: Option<Snapshot>,
 }
 
-/// A stream that arrives. It ends only where its sender ended it; a cut is an error.
+/// An incoming stream. It ends only where its sender ended it; a lost connection is an error.
 pub trait Incoming: BufRead {
     /// Succeeds if the whole stream was read and may be committed.
     fn approve(&mut self) -> Result<(), Problem>;
 }
 
-/// One pool.
+/// The operations on one pool, which each kind of store implements.
 pub trait VolumeStore: Send + Sync {
-    /// Its store.
+    /// The kind of store.
     fn kind(&self) -> StoreKind;
 
-    /// Its size.
+    /// The pool's total and free space.
     fn room(&self) -> Result<Capacity, Problem>;
 
     /// The folder of the finished volume, if there is one. It is mounted.
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
 
-    /// Begins a volume in place of an earlier draft, and returns the folder to fill: an empty one,
-    /// or a writable copy of a snapshot. A finished volume is an error. What a snapshot holds may
-    /// come from another host: follow no link in it.
+    /// Begins a draft volume, replacing an earlier draft, and returns the folder to fill: an empty
+    /// one, or a writable copy of a snapshot. Fails if a finished volume exists. A snapshot's
+    /// contents may come from another host, so follow no link in the folder.
     fn draft(
         &self,
         vps: VpsId,
@@ -131,7 +131,7 @@ pub trait VolumeStore: Send + Sync {
         work: &CallContext,
     ) -> Result<(), Problem>;
 
-    /// The same for a container that runs. The store pauses it no longer than it must.
+    /// Takes a snapshot of a running container, and pauses it no longer than necessary.
     fn snapshot_paused(
         &self,
         vps: VpsId,
@@ -151,10 +151,10 @@ pub trait VolumeStore: Send + Sync {
     /// What the volume uses. Counting may take long on a busy disk.
     fn size(&self, vps: VpsId, work: &CallContext) -> Result<VolumeSize, Problem>;
 
-    /// The snapshots of a virtual server, in the order in which they came into the pool.
+    /// The snapshots of a virtual server, in the order in which they were added to the pool.
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
 
-    /// The snapshots that can be the base of a stream of this one, the best first.
+    /// The snapshots on which an incremental stream of this one can build, the best first.
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let all = self.snapshots(vps)?;
         let older = all.iter().take_while(|other| other.point != point).count();
@@ -164,7 +164,7 @@ pub trait VolumeStore: Send + Sync {
     /// About how many bytes a stream has.
     fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem>;
 
-    /// The bytes that receiving a stream takes besides those of the stream.
+    /// The space that receiving a stream needs besides the stream's own size.
     fn overhead(&self, _cargo: &StreamHeader) -> Result<u64, Problem> {
         Ok(0)
     }
@@ -173,7 +173,7 @@ pub trait VolumeStore: Send + Sync {
     fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem>;
 
     /// Reads a stream, which may be hostile, and keeps its snapshot only if it is approved. The
-    /// caller holds the snapshot's turn in the inbox.
+    /// caller holds the snapshot's lock in the inbox.
     fn receive(
         &self,
         cargo: &StreamHeader,
@@ -187,6 +187,6 @@ pub trait VolumeStore: Send + Sync {
     /// Removes what killed transfers left, and snapshots whose removal had to wait.
     fn sweep(&self) -> Result<(), Problem>;
 
-    /// What the pool knows of snapshots that are on their way.
+    /// The pool's state of incoming snapshots.
     fn inbox(&self) -> &Inbox;
 }

@@ -36,7 +36,7 @@ pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(120);
 /// A transfer has at most an incremental stream and a full one.
 const MAX_STREAMS: usize = 2;
 
-/// The part of a service in a transfer.
+/// Whether an engine service sends or receives in a transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Side {
     Source,
@@ -53,7 +53,7 @@ pub async fn copy(
     let connect = move || {
         let pair = tokio::net::UnixStream::pair().map_err(local::unreachable);
         std::future::ready(pair.map(|(near, far)| {
-            // Without its other end, the connection fails as any other does.
+            // If this send fails, the far end is dropped, and the sender sees a closed connection.
             let _ = connected.try_send(far);
             near
         }))

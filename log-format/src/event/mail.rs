@@ -13,7 +13,7 @@ named! {
         Tls = "tls",
         /// TLS after the greeting, usually on port 587. A server that offers none gets no mail.
         Starttls = "starttls",
-        /// Not at all.
+        /// No encryption.
         None = "none",
     }
 }
@@ -33,7 +33,7 @@ pub struct MailServer {
     pub password: Option<Sealed>,
     /// The sender's e-mail address.
     pub from: String,
-    /// Whether it may have a private address: it was chosen at the shell of a host.
+    /// Whether the server may have a private address, because it was chosen at a host's shell.
     pub may_be_inside: bool,
 }
 
@@ -49,12 +49,12 @@ impl MailServer {
     }
 }
 
-/// The cluster has another mail server, or none.
+/// The cluster's mail server was set, changed or removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailServerSet {
-    /// From now on.
+    /// The new server; `None`: it was removed.
     pub after: Option<MailServer>,
-    /// Until now.
+    /// The previous server.
     pub before: Option<MailServer>,
 }
 
@@ -153,9 +153,9 @@ impl Notifications {
 /// An administrator changed the notifications.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotificationsSet {
-    /// From now on.
+    /// The new settings.
     pub after: Notifications,
-    /// Until now.
+    /// The previous settings.
     pub before: Notifications,
 }
 
@@ -195,7 +195,7 @@ impl MailChosen {
     }
 }
 
-/// An administrator has log-in details mailed to a user.
+/// An administrator asked for log-in details to be mailed to a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoginMailOrdered {
     /// The user.

@@ -1,6 +1,6 @@
-//! The way of mails and webhook messages through the outbox.
+//! The events that take mails and webhook messages through the outbox.
 //!
-//! A message names its cause and does not repeat it, so attack data stays erasable.
+//! A message refers to its cause and does not copy it, so attack data stays erasable.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,8 @@ use super::{ApiTokenId, Fields, Text};
 use crate::ids::{HostId, LogIndex, MessageNumber, SecretId};
 use crate::time::Timestamp;
 
-/// What a message is about. An `ordinal` is the place of an event in the entry that queued it.
+/// What a message is about. An `ordinal` is the position of the causing event in the log entry that
+/// queued the message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Topic {
     /// An attack, or the block that it caused.
@@ -20,7 +21,7 @@ pub enum Topic {
         ordinal: u16,
         /// The blocked address, or else the victim. Each gets one mail an hour.
         group: IpAddr,
-        /// Whether it uses up the ration, so that the next attacks get no mail.
+        /// Whether this mail reaches the rate limit, so that the next attacks get no mail.
         is_last: bool,
     },
     /// The attacks of one day.
@@ -39,16 +40,16 @@ pub enum Topic {
         token: ApiTokenId,
         /// Its name.
         name: String,
-        /// Its end.
+        /// When the token expires.
         until: Timestamp,
-        /// Which of the warnings this is: the days that are left at most.
+        /// Which warning this is: the token expires within this many days.
         days: u8,
     },
     /// Log-in details.
     Login {
         /// The event.
         ordinal: u16,
-        /// The key of its link.
+        /// The id of the key that seals the link for setting a password.
         key: Option<SecretId>,
     },
     /// A change of a user's password, second factor, tokens or rights.
@@ -65,14 +66,14 @@ pub enum Topic {
         /// Why.
         reason: Text,
     },
-    /// It is copied again after a failure.
+    /// The copy of a virtual server succeeded again after a failure.
     ReplicationRecovered {
         /// The virtual server.
         server: Text,
         /// Where it is copied to.
         target: Text,
     },
-    /// An incident of the log.
+    /// An event that the webhook reports, or one about copies that is mailed.
     Incident {
         /// The event.
         ordinal: u16,
@@ -81,7 +82,8 @@ pub enum Topic {
     FirewallFailing {
         /// The host.
         host: HostId,
-        /// The last entry that its kernel holds. It tells one failure from the next.
+        /// The last log entry that the host's kernel enforces. It distinguishes this failure from
+        /// the next one.
         enforced: LogIndex,
         /// Why.
         reason: Text,
@@ -134,7 +136,7 @@ pub enum Addressees {
     Webhook,
 }
 
-/// Messages wait: one for each topic and addressee, numbered in this order.
+/// Messages were added to the outbox: one for each topic and addressee, numbered in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessagesQueued {
     /// What they are about.
@@ -174,7 +176,7 @@ impl Attempt {
     }
 }
 
-/// A host sends a message now, and no other one does.
+/// A host claimed a message, so that no other host sends it at the same time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageClaimed {
     /// The attempt.
@@ -204,7 +206,7 @@ named! {
     /// What a failed attempt means for the next ones.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum FailureScope {
-        /// The server takes nothing now, so all its messages wait.
+        /// The server accepts no messages now, so the whole queue waits.
         Server = "server",
         /// This message waits; others go on.
         Message = "message",
@@ -218,7 +220,7 @@ named! {
 pub struct MessageFailed {
     /// The attempt.
     pub attempt: Attempt,
-    /// What follows from it.
+    /// Whether the failure affects this message or the whole queue.
     pub setback: FailureScope,
     /// Why, often in the server's words.
     pub reason: Text,
@@ -233,10 +235,10 @@ impl MessageFailed {
     }
 }
 
-/// An administrator has all waiting and failed messages tried now.
+/// An administrator asked for all waiting and failed messages to be retried now.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessagesRetried {
-    /// How many.
+    /// The number of these messages.
     pub count: u64,
 }
 

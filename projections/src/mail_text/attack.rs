@@ -92,7 +92,7 @@ impl Writer<'_> {
         Some(if is_watching { letter.note(warning) } else { letter })
     }
 
-    /// Action and note for a block.
+    /// The texts "Action" and "Action Note" for a block.
     fn block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
         let AddressBlocked { source, scope, sanction, until, strikes, .. } = *blocked;
         let subject = match scope {
@@ -115,7 +115,8 @@ impl Writer<'_> {
     }
 }
 
-/// Action and note for an attack that caused no block. The limits are those of docs/blocking.md.
+/// The texts "Action" and "Action Note" for an attack that caused no block. The limits are those of
+/// docs/blocking.md.
 fn unblocked(observed: &AttackObserved) -> [String; 2] {
     let source = observed.source;
     let action = match (observed.sanction, observed.attack) {

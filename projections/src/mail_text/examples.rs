@@ -74,7 +74,7 @@ impl Writer<'_> {
         Some(letter.note("This is an example. Its facts are invented."))
     }
 
-    /// An entry of the cluster's first host.
+    /// A log entry with these events, as if it came from the cluster's first host.
     pub(super) fn entry(&self, events: &[Event], at: Timestamp) -> Envelope {
         let host = self.views.hosts.rows().next().map(|row| row.host).unwrap_or_default();
         let origin =

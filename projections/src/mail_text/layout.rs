@@ -1,4 +1,5 @@
-//! A letter as plain text and as HTML. Some mail programs drop style sheets, so styles are inline.
+//! Lays a mail out as plain text and as HTML. Some mail programs drop style sheets, so styles are
+//! inline.
 
 use std::fmt::Write;
 
@@ -82,7 +83,7 @@ impl RenderedMail {
         self.table.iter().map(line).collect::<Vec<_>>().join("\n")
     }
 
-    /// The body as a page. It loads nothing.
+    /// The body as an HTML page, which loads no images or other resources.
     pub fn html(&self) -> String {
         let [subject, title, time, lead] =
             [&self.subject, &self.title, &self.time, &self.lead].map(|text| escaped(text));

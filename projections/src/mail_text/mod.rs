@@ -1,7 +1,7 @@
-//! The words and looks of mails. A [`RenderedMail`] is made from a message's cause when it is sent.
+//! The text and layout of mails. A [`RenderedMail`] is made from a message's cause when it is sent.
 //!
-//! Text of attackers and users appears only in the body, never in the subject, and is made visible
-//! and escaped there.
+//! Text from attackers and users appears only in the body, never in the subject. It is escaped
+//! there, and its control characters are made visible.
 
 mod abuse;
 mod account;
@@ -27,7 +27,7 @@ pub use summary::DayOfAttacks;
 use crate::decide::{Calendar, Day, Message};
 use crate::read::ReadModels;
 
-/// Writes letters with the names and settings of a cluster.
+/// Renders mails with the names and settings of a cluster.
 #[derive(Debug)]
 pub struct Writer<'a> {
     views: &'a ReadModels,
@@ -37,10 +37,10 @@ pub struct Writer<'a> {
     is_dropping: bool,
 }
 
-/// What a message needs beside the read models.
+/// The data that rendering a message needs besides the read models.
 #[derive(Debug, Default)]
 pub struct RenderContext {
-    /// The entry that queued it.
+    /// The log entry that queued the message.
     pub entry: Option<Envelope>,
     /// The secret of a link that sets a password.
     pub link: Option<String>,
@@ -49,7 +49,7 @@ pub struct RenderContext {
 }
 
 impl<'a> Writer<'a> {
-    /// `own_console` is where links lead unless the settings name a place.
+    /// Links in mails lead to `own_console`, unless the settings name another URL.
     pub fn new(views: &'a ReadModels, own_console: &'a str) -> Self {
         let notifications = &views.mail.notifications;
         let console =
@@ -57,13 +57,13 @@ impl<'a> Writer<'a> {
         Self { views, calendar: Calendar::of(notifications), console, is_dropping: true }
     }
 
-    /// The same for a cluster in which no kernel drops packets.
+    /// Makes mails about attacks say that no host drops packets.
     #[must_use]
     pub const fn only_watching(self) -> Self {
         Self { is_dropping: false, ..self }
     }
 
-    /// The letter of a message; `None` if its cause was erased, or it is for the webhook.
+    /// Renders the mail of a message; `None` if its cause was erased, or it is for the webhook.
     pub fn letter(&self, message: &Message, enclosures: &RenderContext) -> Option<RenderedMail> {
         let (entry, at) = (enclosures.entry.as_ref(), message.queued_at);
         let cause = |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
@@ -115,7 +115,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// A user's text on one line.
+/// A user's text on one line, with its control characters made visible.
 fn visible(text: &str) -> String {
     Text::new(text.as_bytes()).visible()
 }

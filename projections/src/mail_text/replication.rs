@@ -11,7 +11,7 @@ use super::{RenderedMail, Writer, visible};
 use crate::decide::{LOW_MBPS, link_mbps};
 
 impl Writer<'_> {
-    /// With a reason the copy failed; without one it works again.
+    /// The mail that a copy has failed for this reason or, without a reason, that it works again.
     pub(super) fn replication(
         &self,
         [server, target]: [&Text; 2],
@@ -28,7 +28,7 @@ impl Writer<'_> {
         letter.link("Open the console", self.url("/replication"))
     }
 
-    /// The letter about an event of this entry that concerns a link, a check or a lost point.
+    /// The mail about an event of this entry that concerns a link, a check or a lost point.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
@@ -81,7 +81,7 @@ impl Writer<'_> {
             .link("Open the console", self.url(page))
     }
 
-    /// A link has become too slow, or is fast enough again.
+    /// The mail that a link has become too slow, or is fast enough again.
     fn link(
         &self,
         LinkJudged { schedule, target, is_slow, rate }: &LinkJudged,

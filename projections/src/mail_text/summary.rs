@@ -13,9 +13,9 @@ use crate::countries::country_name;
 use crate::decide::{Calendar, Day};
 use crate::read::{AttackFilter, AttackLog, AttackOrder, counted};
 
-/// Rows of the table. Gmail cuts a mail off at 102 kB.
+/// The most rows in the mail's table. Gmail cuts a mail off at 102 kB.
 const ROWS_SHOWN: usize = 100;
-/// Rows that are counted; attacks of later ones count only in the total.
+/// The most rows that are counted in memory; further attacks count only in the total.
 const MAX_ROWS: usize = 500_000;
 
 /// Attacker, method and victim.
@@ -31,7 +31,8 @@ pub struct DayOfAttacks {
 }
 
 impl DayOfAttacks {
-    /// Counts a day. It reads every attack of the day, so give it a copy and a thread of its own.
+    /// Counts the attacks of a day. That reads all of them, so call it with a copy of the log and
+    /// on a thread of its own.
     pub fn count(log: AttackLog, calendar: Calendar, day: Day) -> Self {
         let (since, until) = (calendar.start_of(day), calendar.start_of(day.next()));
         let (mut attacks, mut rows) = (0, BTreeMap::new());
@@ -54,7 +55,7 @@ impl DayOfAttacks {
 }
 
 impl Writer<'_> {
-    /// The summary of a day, written at a time.
+    /// The mail with the summary of a day, dated `at`.
     pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> RenderedMail {
         let (title, when) =
             ("Daily Attack Summary", format!("{} ({})", day.in_words(), self.calendar.name()));
@@ -79,7 +80,8 @@ impl Writer<'_> {
         letter.link("Open the attack log of this day", self.url_of_day(day))
     }
 
-    /// The attack log of a day. The times have the zone's offset, so the address shows the date.
+    /// The URL of the console's attack log for a day. Its times have the zone's offset, so that it
+    /// shows the local date.
     pub(super) fn url_of_day(&self, day: Day) -> String {
         let start = |day| self.calendar.rfc3339(self.calendar.start_of(day)).replace('+', "%2B");
         self.url(&format!("/attacks?since={}&until={}", start(day), start(day.next())))

@@ -1,4 +1,4 @@
-//! What letters say, and what an attacker cannot make them say.
+//! What mails say, and what an attacker cannot make them say.
 
 use log_format::event::{AttackKind, AttackObserved, Evidence, Rule, Sanction};
 

@@ -1,4 +1,4 @@
-//! What must hold of the log and the engines together.
+//! The invariants between the log and the simulated engine services.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,8 @@ type Engines = BTreeMap<HostId, Engine>;
 pub(super) struct Checks {
     pub(super) model: Model,
     pub(super) work: Work,
-    /// A server may run on while its engine service is dead and its host is cut off.
+    /// Excuses a server that runs twice because its host is cut off and the engine service, which
+    /// would enforce the lease, is dead.
     pub(super) spares_unwatched: bool,
     /// Servers that were taken from these hosts by force, and may still run there.
     forced: BTreeSet<(VpsId, HostId)>,
@@ -55,7 +56,7 @@ impl Checks {
                     claimed.slot.is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
                 holds(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
             } else if let ComputeEvent::SlotsReset(reset) = event {
-                // Only slots that a clock far ahead has claimed are free again.
+                // A reset may free only slots that were claimed by a clock that ran far ahead.
                 let is_free =
                     |name: &String, slot: &Timestamp| *name == reset.schedule && reset.after < *slot;
                 let newest =
@@ -89,7 +90,7 @@ impl Checks {
         look_at_data(state, engines)
     }
 
-    /// A job is done or undone.
+    /// Checks that a job which ends has its full effect if it completed, and none otherwise.
     fn look_at_end(&mut self, id: JobId, ending: &JobOutcome) -> Result<(), Violation> {
         let (state, is_done) = (self.model.compute(), *ending == JobOutcome::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
@@ -111,8 +112,8 @@ impl Checks {
         Ok(())
     }
 
-    /// When a move gives a server to its target, or back to its source, the new owner has every write
-    /// and the former one does not run it.
+    /// Checks that when a move gives a server to its target, or back to its source, the new owner
+    /// has every write and the former one does not run it.
     fn look_at_switch(&self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
         let state = self.model.compute();
         let job = state.jobs().find(|job| job.vps() == Some(id) && job.is_switching());
@@ -128,7 +129,7 @@ impl Checks {
         })
     }
 
-    /// No server runs twice.
+    /// Checks that no server runs on two hosts.
     pub(super) fn look(&self, engines: &Engines) -> Result<(), Violation> {
         let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
         for (host, engine) in engines.iter().filter(|(_, engine)| engine.is_up() || !self.spares_unwatched) {
@@ -140,7 +141,7 @@ impl Checks {
         Ok(())
     }
 
-    /// The first difference between the log and the engines.
+    /// The first thing that is unfinished, or that differs between the log and the engines.
     pub(super) fn unrest(&self, engines: &Engines) -> Option<String> {
         let state = self.model.compute();
         if let Some(job) = state.open_jobs().next() {
@@ -169,7 +170,7 @@ fn is_as_wanted(state: &Compute, vps: &Vps, engines: &Engines) -> bool {
     runs == vps.is_on && state.state_of(vps) == if vps.is_on { VpsState::Running } else { VpsState::Stopped }
 }
 
-/// Something on a host that the log does not name.
+/// Describes a volume or snapshot on a host that the log does not name.
 fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
     if !engine.is_up() || !engine.late.is_empty() {
         return Some("is not calm".to_owned());
@@ -183,7 +184,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
     volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
 }
 
-/// Unless a person removes it, a point goes only with its server, or for a newer one.
+/// Checks that housekeeping removes a point only with its server, or when a newer one exists.
 fn look_at_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
     let is_kept =
         |point: &&Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
@@ -212,7 +213,7 @@ fn look_at_owners(state: &Compute) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Every point and every volume that the log names is there.
+/// Checks that every point and every volume that the log names exists on its host.
 fn look_at_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
     for point in state.points() {
         let is_there =

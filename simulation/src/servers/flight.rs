@@ -1,5 +1,5 @@
-//! Orders and transfers on their way. Each begins and ends at moments of its own, so they overtake
-//! each other, and a kill can fall between the two.
+//! Engine requests and transfers in flight. Each begins and ends at its own time, so they overtake
+//! each other, and a kill can fall between begin and end.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use projections::plan::servers::{Action, ActionKey, PlannedAction, transfer_requ
 use super::engine::problem;
 use super::{Around, STEP, Site};
 
-/// The longest time until a rough site begins or ends an order; most take far less.
+/// The longest delay of a request's begin or end while faults are injected; most take far less.
 const SLOWEST: Duration = Duration::from_secs(12);
-/// The longest time by which an abandoned order comes late.
+/// The longest extra delay of a request whose host process has ended.
 const LATEST: Duration = Duration::from_secs(6);
 /// How long a source waits for its target.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
@@ -23,14 +23,14 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct Flight {
     duty: PlannedAction,
     since: Duration,
-    /// When it goes on.
+    /// When the request next advances: it begins, or it ends.
     due: Duration,
-    /// The life of the engine service that took it.
+    /// Which run of the engine service took the request. A restarted service does not answer it.
     life: u32,
     pub(super) has_begun: bool,
 }
 
-/// How far a flight has come.
+/// Whether a request is still in flight, or has ended with this report.
 pub(super) enum Flown {
     OnItsWay,
     Landed(Option<Report>),
@@ -53,7 +53,7 @@ impl Site {
         STEP + if is_slow { self.prng.up_to(SLOWEST) } else { Duration::ZERO }
     }
 
-    /// The service may notice too late that no process waits for an order.
+    /// Abandons a request whose host process has ended. The service may still carry it out, late.
     pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
         if self.prng.chance(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
@@ -83,7 +83,7 @@ impl Site {
             _ if self.is_rough && self.prng.chance(10) => {
                 Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
             }
-            // Often enough for moves to turn back in every seed.
+            // Starts fail often enough for moves to turn back in every seed.
             _ if self.is_rough
                 && matches!(duty.name, ActionKey::Step(_, Step::Start, _))
                 && self.prng.chance(150) =>
@@ -105,7 +105,7 @@ impl Site {
         report.map_or(Flown::OnItsWay, Flown::Landed)
     }
 
-    /// `None`: it has only begun.
+    /// Begins or finishes an engine request; `None`: it has only begun.
     fn order(
         &mut self,
         host: HostId,
@@ -128,7 +128,7 @@ impl Site {
         }
     }
 
-    /// Whether the target takes a transfer; `None`: it has not confirmed its state yet.
+    /// Whether the target accepts a transfer; `None`: a majority has not confirmed its state yet.
     fn is_accepted(
         &mut self,
         host: HostId,
@@ -149,7 +149,7 @@ impl Site {
         Some(job.and_then(|job| transfer_request(state, job)).is_some_and(|wanted| wanted == *sent))
     }
 
-    /// `None`: it has only begun.
+    /// Begins or finishes a transfer; `None`: it has only begun.
     fn ship(
         &mut self,
         host: HostId,

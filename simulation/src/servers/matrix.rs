@@ -1,5 +1,5 @@
-//! The matrix: every kind of job is hit at every step, before it, in its middle and after it, by
-//! every blow on either host for a short and a long time, and by a cancellation.
+//! The fault matrix: before, during and after every step of every kind of job, either host gets
+//! each fault for a short and for a long time, or the job is cancelled.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::prng::Prng;
 const HOME: HostId = HostId::new(1);
 const STANDBY: HostId = HostId::new(2);
 const VAULT: HostId = HostId::new(3);
-/// Shorter than any lease or patience, and longer than all of them.
+/// How long a fault lasts: shorter than every lease and timeout, or longer than all of them.
 const ABSENCES: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(55)];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,7 +63,7 @@ enum Hit {
     Blow(HostId, Blow, Duration),
 }
 
-/// Runs every case. Returns the counters of the job that was hit, for each kind.
+/// Runs every case. Returns for each kind of job how its cases ended.
 pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
     let (ready, mut cases, mut all) = (prepare()?, 0, BTreeMap::<String, Work>::new());
     for kind in KINDS {
@@ -93,7 +93,7 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
     Ok(all)
 }
 
-/// One server with a recovery point and a backup, of which the next ones displace these.
+/// A cluster with one server, one recovery point and one backup. The next copies replace these two.
 fn prepare() -> Result<Plain, Violation> {
     let mut plain = Plain::new(0, None)?;
     plain.settle()?;
@@ -188,7 +188,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
 }
 
-/// Goes on to a moment of a step. Returns the host that does it.
+/// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out.
 fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<HostId, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {

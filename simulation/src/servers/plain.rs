@@ -19,24 +19,24 @@ use crate::prng::Prng;
 use crate::trace::Echo;
 
 const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
-/// As in the product.
+/// How long a host is silent before it is marked inactive, as in the product.
 const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// The length of the phase with faults.
 const ROUGH: Duration = Duration::from_secs(240);
-/// The longest absence of a host: longer than the patience of a job.
+/// The longest absence of a host: longer than a job waits for a silent host.
 const LONGEST_ABSENCE: Duration = Duration::from_secs(80);
 /// The most changes that a host applies once more after a crash.
 const MOST_REPLAYED: u64 = 6;
-/// Entries that explain a failure.
+/// How many of the last log entries are printed after a failure.
 const TAIL: usize = 30;
 
-/// How a host is absent.
+/// A fault that makes a host, or a part of it, absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Blow {
     PowerCut,
     Process,
     Service,
-    /// It runs, and reaches no other host.
+    /// The host runs, but reaches no other host.
     CutOff,
 }
 
@@ -44,11 +44,11 @@ pub(super) const BLOWS: [Blow; 4] = [Blow::PowerCut, Blow::Process, Blow::Servic
 
 #[derive(Clone, Default)]
 struct Follower {
-    /// Its place in the states.
+    /// The index in `Plain::states` of the state that this host has applied.
     applied: usize,
     down_until: Duration,
     cut_until: Duration,
-    /// It applies nothing new until then, unless it asks for a majority.
+    /// The host applies nothing new until then, unless it has a majority confirm its state.
     lags_until: Duration,
     heard_at: Duration,
 }
@@ -61,7 +61,8 @@ pub(super) struct Plain {
     /// The state after each change.
     states: Vec<Rc<Compute>>,
     hosts: BTreeMap<HostId, Follower>,
-    /// Requests on their way, each with its arrival and the last state when it was made.
+    /// Requests in flight to the log: the time of arrival, the index of the newest state when the
+    /// request was made, its host, and the request.
     mail: Vec<(Duration, usize, HostId, Request)>,
     tail: VecDeque<(Duration, HostId, Rc<Vec<Event>>)>,
 }
@@ -138,7 +139,7 @@ impl Plain {
         self.mail.retain(|(_, _, from, _)| *from != id);
     }
 
-    /// Goes on until every host is back and the machines match the log.
+    /// Runs the simulation until every host is back and the engines match the log.
     pub(super) fn settle(&mut self) -> Result<(), Violation> {
         let back =
             self.hosts.values().map(|host| host.lags_until.max(host.cut_until)).max().unwrap_or_default();
@@ -219,7 +220,7 @@ impl Plain {
         ensure(refused.is_none(), Checker::Running, || format!("the leader is refused: {refused:?}"))
     }
 
-    /// Decides on a wish at once. Returns why it is refused.
+    /// Decides on a command at once. Returns the rejection, if there is one.
     pub(super) fn ask(&mut self, host: HostId, wish: ComputeCommand) -> Result<Option<Rejection>, Violation> {
         let id = if let ComputeCommand::Report(_) = wish {
             HOUSEKEEPING

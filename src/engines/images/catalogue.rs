@@ -16,9 +16,9 @@ use crate::process::wait_for;
 use crate::records;
 use crate::stores::{CallContext, program};
 
-/// An older archive of Debian is built again, for its security updates.
+/// A cached archive of Debian that is older than this is rebuilt, to get security updates.
 const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
-/// The name and the identity of the building machine stay out of the archive.
+/// The script that builds Debian. It keeps the host's name and machine id out of the archive.
 const MMDEBSTRAP: &str = r#"umask 022; exec mmdebstrap --quiet --mode=root --variant=apt --format=tar \
     --include=systemd-sysv,dbus,iproute2,procps,ca-certificates \
     --customize-hook='rm -f "$1/etc/hostname" "$1/var/lib/dbus/machine-id"; : >"$1/etc/machine-id"' "$@""#;
@@ -26,7 +26,7 @@ const MMDEBSTRAP: &str = r#"umask 022; exec mmdebstrap --quiet --mode=root --var
 struct Recipe {
     name: &'static str,
     about: &'static str,
-    /// Programs, each with its Debian package.
+    /// The programs that the build needs, each with its Debian package.
     needs: &'static [(&'static str, &'static str)],
     build: fn(&Root, &Path, &CallContext) -> Result<Launch, Problem>,
 }
@@ -52,7 +52,7 @@ const RECIPES: [Recipe; 3] = [
     },
 ];
 
-/// The catalogue. Every template also lacks what its engine lacks.
+/// All templates, each with what this host is missing to build or run it.
 pub(crate) fn templates(engine_lack: Option<&MissingPrerequisite>) -> Vec<Template> {
     let describe = |recipe: &Recipe| Template {
         name: recipe.name.to_owned(),
@@ -123,7 +123,8 @@ fn debian(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Probl
     let archive = File::open(&path).doing("open the archive of Debian")?;
     drop(turn);
     layer::apply(BufReader::new(archive), root, work)?;
-    // A container may not mount these, and systemd would call itself degraded.
+    // A container may not mount these file systems. Their units are masked, or systemd would report
+    // itself as degraded.
     for name in ["config", "debug", "tracing"] {
         let unit = PathBuf::from(format!("etc/systemd/system/sys-kernel-{name}.mount"));
         root.link(&unit, Access::root(0o777), Path::new("/dev/null")).doing("mask a unit")?;
@@ -134,7 +135,7 @@ fn debian(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Probl
 fn bootstrap(archive: &Path, scratch: &Path, work: &CallContext) -> Result<(), Problem> {
     records::remove(scratch).and_then(|()| fs::create_dir(scratch)).doing("make room for Debian")?;
     let draft = scratch.join("debian.tar");
-    // In namespaces of its own, its mounts and its processes end with it.
+    // The build has its own namespaces, so that its mounts and processes end with it.
     let mut command = program::command("unshare");
     command.args(["--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", MMDEBSTRAP, "build"]);
     let built = program::run(command.env("TMPDIR", scratch).arg(suite()).arg(&draft), work).and_then(|_| {
@@ -144,7 +145,7 @@ fn bootstrap(archive: &Path, scratch: &Path, work: &CallContext) -> Result<(), P
     built.and(records::remove(scratch).doing("remove what built Debian"))
 }
 
-/// The host's own release if it is Debian, since it has the keys for that.
+/// The Debian release to build: the host's own if it runs Debian, since it has that release's keys.
 fn suite() -> String {
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
     let name = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));

@@ -27,7 +27,7 @@ const MAX_DEPTH: usize = 128;
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..opq";
 
-/// Reads until the allowance is used up or the order is cancelled.
+/// A reader that fails once its allowance of bytes is used up, or the call is cancelled.
 struct Allowed<'a, R> {
     source: R,
     bytes: &'a Cell<u64>,
@@ -36,7 +36,7 @@ struct Allowed<'a, R> {
 
 struct Layer<'a> {
     root: &'a Root,
-    /// What this layer has made, with its folders. Whiteouts hide only lower layers.
+    /// The paths that this layer has made, with their parents. Whiteouts hide only lower layers.
     own: BTreeSet<PathBuf>,
     own_bytes: usize,
 }
@@ -135,7 +135,7 @@ impl Layer<'_> {
     }
 }
 
-/// A path of an archive, without `/` and `./` before it.
+/// Makes an archive's path relative. Refuses one that contains `..` or is too deep.
 fn inside(path: &Path) -> io::Result<PathBuf> {
     if path.components().any(|part| part == Component::ParentDir) {
         return Err(refused("a path with '..' could lead out of the image"));

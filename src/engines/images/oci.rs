@@ -18,13 +18,13 @@ use crate::records;
 use crate::stores::CallContext;
 use crate::user::User;
 
-/// An index may list further indexes.
+/// How deeply indexes may be nested: an index may list further indexes.
 const MAX_NESTING: usize = 4;
 const MAX_LAYERS: usize = 256;
 const GZIP: &[u8] = &[0x1f, 0x8b];
 const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 
-/// An index has `manifests`; a manifest has the rest.
+/// An OCI index, which has `manifests`, or a manifest, which has the other fields.
 #[derive(Deserialize)]
 struct Listing {
     #[serde(default)]
@@ -77,7 +77,7 @@ struct Blob<'a> {
     descriptor: &'a Descriptor,
     hash: Context,
     bytes: u64,
-    /// Gets the bytes so far, and can cancel.
+    /// Is called with the number of bytes read so far; an error cancels the reading.
     watch: &'a dyn Fn(u64) -> Result<(), Problem>,
 }
 
@@ -103,7 +103,7 @@ pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &CallContext)
         let mut blob = layout.blob(descriptor, &watch)?;
         let applied =
             decompressed(&mut blob).doing("read a layer").and_then(|tar| layer::apply(tar, root, work));
-        // A wrong digest is the cause of whatever else went wrong.
+        // A wrong digest is reported first, since it explains any error in unpacking.
         blob.verify().and(applied)?;
         before += descriptor.size;
     }

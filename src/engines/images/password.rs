@@ -16,7 +16,8 @@ use crate::problem::{Doing, failed, invalid, lack_of, missing};
 use crate::stores::{CallContext, program};
 
 const MAX_BYTES: usize = 256;
-/// An image's hash can ask for any amount of work, so Perl gets a minute and 2 GiB.
+/// The script that hashes a password. An image's hash can demand any amount of work, so Perl is
+/// limited to a minute and 2 GiB.
 const CRYPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
 
 /// Whether this is root's password already.
@@ -48,7 +49,7 @@ pub(super) fn set(root: &Root, password: &Password, work: &CallContext) -> Resul
     root.put("etc/shadow", access, &with_root(&hashes, &hash, "::::::"))
 }
 
-/// A table of users in which root comes first and has this second field.
+/// Rewrites `passwd` or `shadow` so that root's line comes first and has this password field.
 fn with_root(table: &str, second: &str, usual_rest: &str) -> String {
     let rest = table.lines().find_map(|line| Some(line.strip_prefix("root:")?.split_once(':')?.1));
     let others: String =
@@ -63,7 +64,7 @@ fn crypt(Password(password): &Password, salt: &str, work: &CallContext) -> Resul
     if let Some(lack) = lack_of(&[("perl", "perl-base")]) {
         return Err(missing(lack));
     }
-    // A file in memory: arguments are visible to every user.
+    // The password is passed in a file in memory, since arguments are visible to every user.
     let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).doing("hash the password")?);
     writeln!(input, "{salt}\n{password}").and_then(|()| input.rewind()).doing("hash the password")?;
     let path = format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::AsRawFd::as_raw_fd(&input));

@@ -23,7 +23,7 @@ pub(super) fn install(root: &Root, from: &Path, to: &str, work: &CallContext) ->
     libraries.try_for_each(|library| copy(root, library, library))
 }
 
-/// Leaves out symbols and debugging data, which are most of a program built for development.
+/// Copies a program without its symbols and debugging data, which are most of a development build.
 fn copy(root: &Root, from: &Path, to: &Path) -> Result<(), Problem> {
     let steps = || {
         let source = File::open(from)?;
@@ -31,7 +31,7 @@ fn copy(root: &Root, from: &Path, to: &Path) -> Result<(), Problem> {
             return root.write(to, Access::root(0o755), source).map(drop);
         };
         let copy = root.write(to, Access::root(0o755), source.take(length))?;
-        // The offset, the number and the names of the sections, which are gone.
+        // Clears the header's offset, count and name index of the sections, which were cut off.
         copy.write_all_at(&[0; 8], 0x28)?;
         copy.write_all_at(&[0; 4], 0x3c)?;
         io::Result::Ok(())
@@ -39,7 +39,7 @@ fn copy(root: &Root, from: &Path, to: &Path) -> Result<(), Problem> {
     steps().doing(format_args!("copy {} into the template", from.display()))
 }
 
-/// The end of the last segment; offsets as in elf(5).
+/// The length of an ELF file up to the end of its last segment; offsets as in elf(5).
 fn loaded_length(file: &File) -> Option<u64> {
     let number = |offset: u64, bytes: usize| {
         let mut value = [0; 8];

@@ -17,7 +17,8 @@ use crate::engine::{FIRST_ID, IDS};
 use crate::problem::Doing;
 use crate::records;
 
-/// The kernel asks for another try if something was renamed or mounted during a lookup with `..`.
+/// The most attempts at one lookup. The kernel asks for another if something was renamed or mounted
+/// during a lookup with `..`.
 const MAX_LOOKUPS: usize = 100;
 
 pub(super) struct Root(OwnedFd);
@@ -41,7 +42,7 @@ impl Access {
         Self { uid: 0, gid: 0, mode }
     }
 
-    /// Gives it to something that was just made.
+    /// Sets this owner and mode on a file that was just made.
     pub(super) fn apply(self, path: &Path) -> io::Result<()> {
         if self.uid.max(self.gid) >= IDS {
             return Err(io::Error::new(io::ErrorKind::InvalidData, format!("its owner is not below {IDS}")));
@@ -72,7 +73,7 @@ impl Root {
         Ok(lookups.find(|found| !matches!(found, Err(Errno::AGAIN))).unwrap_or(Err(Errno::AGAIN))?)
     }
 
-    /// Opens a folder, and makes what is missing of it.
+    /// Opens a folder, and first makes it and its parents if they are missing.
     pub(super) fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
         if let Ok(found) = self.find(path, OFlags::DIRECTORY) {
             return Ok(found);
@@ -92,7 +93,7 @@ impl Root {
         Ok(folder)
     }
 
-    /// The place of a path, whose folder is made if needed.
+    /// Resolves a path to a name in an open folder. The folder is made if needed.
     pub(super) fn spot(&self, path: &Path) -> io::Result<Spot> {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it names no file"));
@@ -101,7 +102,7 @@ impl Root {
         Ok(Spot { path: records::path_of(&folder).join(name), _folder: folder })
     }
 
-    /// The same, after removing what is there.
+    /// Like [`Self::spot`], but removes what is at the path.
     pub(super) fn cleared(&self, path: &Path) -> io::Result<Spot> {
         let spot = self.spot(path)?;
         records::remove(&spot.path)?;
@@ -122,12 +123,12 @@ impl Root {
         access.apply(&spot.path)
     }
 
-    /// Writes a text of the service's own.
+    /// Writes a text file whose contents come from the service, not from the image.
     pub(super) fn put(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
         self.write(Path::new(path), access, text.as_bytes()).map(drop).doing(format_args!("write /{path}"))
     }
 
-    /// A small text and its access; `None`: there is no such file.
+    /// Reads a small text file, with its owner and mode; `None`: there is no such file.
     pub(super) fn text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
         let read = || {
             let file = records::reopen_plain(&self.find(Path::new(path), OFlags::empty())?)?;

@@ -1,4 +1,8 @@
-//! The highest epoch of each server, on disk.
+//! Keeps the highest epoch of each server on disk, and refuses requests of a lower one.
+//!
+//! A server's epoch rises whenever it changes hosts. Without this fence, a late request, or one
+//! from a host that restarted with an old state, could start a server that now runs elsewhere, or
+//! wipe one that has come back.
 
 use std::path::PathBuf;
 
@@ -13,16 +17,17 @@ use crate::stores::CallContext;
 
 pub(super) struct Fences {
     folder: PathBuf,
-    /// By server, so that one write to a busy disk holds up no other server.
+    /// One lock for each server, so that a write to a busy disk delays no other server.
     turns: ServerLocks,
 }
 
-/// It stays when the server is wiped: a late order must not bring the server back.
+/// The fence of one server. It is kept after a wipe, so that a late request cannot bring the server
+/// back.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     epoch: Epoch,
     is_wiped: bool,
-    /// The pool and the epoch of the last volume that was begun.
+    /// The pool and the epoch in which the server's latest volume was begun.
     pub(super) volume: Option<(String, Epoch)>,
 }
 
@@ -31,17 +36,20 @@ impl Fences {
         Self { folder, turns: ServerLocks::default() }
     }
 
-    /// Refuses an order of an earlier epoch, and remembers a later one.
+    /// Refuses a request of an earlier epoch, or of the epoch in which the server was wiped. A
+    /// later epoch is on disk before this returns, so that a crash cannot let an old request in.
     pub(super) fn admit(&self, fence: Fence) -> Result<Record, Problem> {
         self.change(fence, |record| record.refuse_if_wiped(fence))
     }
 
-    /// The same for a transfer. Snapshots outlive their volume, so a wipe does not matter.
+    /// Checks the epoch of a transfer. Snapshots outlive their volume, so a wipe does not refuse
+    /// it.
     pub(super) fn admit_stream(&self, fence: Fence) -> Result<(), Problem> {
         self.change(fence, |_| Ok(())).map(drop)
     }
 
-    /// The same, and ends the epoch for every other order.
+    /// Checks the epoch of a wipe, and marks the server as wiped, so that a late request of the
+    /// same epoch cannot create or start it again.
     pub(super) fn admit_wipe(&self, fence: Fence) -> Result<Record, Problem> {
         self.change(fence, |record| {
             record.is_wiped = true;

@@ -1,4 +1,4 @@
-//! The service's folder: who may change it, which service has it, and its socket.
+//! The service's folder: its permissions, the lock that admits one service, and the socket.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
@@ -17,17 +17,17 @@ use crate::{records, wire};
 
 /// One folder for each defined server.
 pub(super) const SERVERS: &str = "servers";
-/// One file for each server that an order has named.
+/// One file for each server that a request has named, with its highest epoch.
 pub(super) const FENCES: &str = "fences";
-/// Templates that take long to build.
+/// Holds the templates that take long to build.
 pub(super) const CACHE: &str = "cache";
 /// A service that ignores `SIGTERM` for so long gets `SIGKILL`.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// A killed service may be waiting for a busy disk.
+/// How long a new service waits for the old one to end, which may be waiting for a busy disk.
 const TAKEOVER_LIMIT: Duration = Duration::from_secs(120);
 
-/// Makes the folder, and returns its real path. A user who could replace it could give root any
-/// configuration to run.
+/// Makes the folder, and returns its real path. It is refused if the host's user could replace it,
+/// since that user could then make root run any configuration.
 pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> {
     if !geteuid().is_root() {
         return Err(missing("the engine service needs root; run it with `sudo`"));
@@ -66,7 +66,8 @@ fn check_above(above: &Path, user: User) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Ends the service that has the folder, and keeps the folder for as long as the file is open.
+/// Ends the service that holds the folder's lock, and takes the lock. It is held for as long as the
+/// returned file is open.
 pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(directory.join("service.lock")).doing("open the service's lock")?;

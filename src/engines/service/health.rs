@@ -1,4 +1,4 @@
-//! Servers that run without doing their work, as they have lost their bridge or are paused.
+//! Finds and repairs impaired servers: those that run, but have lost their bridge or are paused.
 
 use std::{fs, thread};
 
@@ -24,7 +24,8 @@ pub(super) fn note_bridge(place: &InstanceDir, card: Option<&NicConfig>) -> Resu
     records::provide(&place.folder.join(BRIDGE), bridge.unwrap_or_default().as_bytes())
 }
 
-/// A killed service may have started a server without noting its bridge.
+/// Removes an empty bridge file, since a killed service may have started the server without
+/// recording its bridge. The server is then treated like one that an earlier version started.
 pub(super) fn recover(place: &InstanceDir) {
     if noted_bridge(place).is_some_and(|name| name.is_empty()) {
         let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGE));
@@ -41,7 +42,7 @@ pub(super) fn look(place: &InstanceDir, guest: &dyn Guest) -> Running {
 }
 
 fn look_among(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
-    // The list may be older than a start that has just ended, so a fresh one confirms it.
+    // The list of links may predate a start that has just finished, so a fresh one confirms it.
     let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
     let state = guest.state();
@@ -54,13 +55,14 @@ fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool 
         _ if bridge.as_ref().is_some_and(String::is_empty) => false,
         Ok(Some(port)) => !ports::is_plugged(links, port, bridge.as_deref()),
         Ok(None) => bridge.is_some(),
-        // It is ending.
+        // The server is shutting down.
         Err(_) => false,
     }
 }
 
 impl Service {
-    /// Machines that hang are waited for side by side, so the list is late by one wait at most.
+    /// The state of all running servers. They are queried in parallel, so machines that hang delay
+    /// the list by one timeout at most.
     pub(super) fn observe(&self) -> Vec<Running> {
         let found = |place: InstanceDir| Some((guest(&place).filter(|_| !is_test_boot(&place))?, place));
         let guests: Vec<_> = self.places.all().into_iter().filter_map(found).collect();
@@ -76,7 +78,7 @@ impl Service {
         })
     }
 
-    /// Plugs a running server in and continues it, as far as it needs that.
+    /// Reconnects a running server to its bridge and resumes it, where either is needed.
     pub(super) fn mend(
         &self,
         place: &InstanceDir,

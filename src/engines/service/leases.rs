@@ -1,8 +1,9 @@
-//! Leases: for how long a server may run without word from the cluster.
+//! Leases: how long a server may run without a renewal from the cluster. They keep a host that is
+//! cut off from running a server that another host has taken over.
 //!
-//! Which servers need a lease is synced to the disk, and changes seldom. Their ends change every
-//! few seconds and are not synced: they are times of the boot clock, and after a new boot every
-//! lease has run out.
+//! The list of leased servers changes seldom and is synced to disk, so that no crash lets one run
+//! without a lease. The expiry times change every few seconds and are not synced: they are times of
+//! the boot clock, and after a reboot every lease counts as expired.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,7 +19,7 @@ use crate::problem::{Doing, invalid};
 use crate::process::since_boot;
 use crate::records::{self, held};
 
-/// Many times the servers of a full host.
+/// The most leases that the service keeps: many times the servers of a full host.
 const MAX_LEASES: usize = 8_192;
 const GRACES: &str = "leased.json";
 const ENDS: &str = "lease-ends.json";
@@ -26,9 +27,10 @@ const ENDS: &str = "lease-ends.json";
 pub(super) struct Leases {
     directory: PathBuf,
     boot: String,
-    /// Never locked during a write, so that a busy disk does not hold up the watchdog.
+    /// The leases in force. The lock is never held during a write, since a busy disk would then
+    /// keep the watchdog from stopping a server in time.
     current: Mutex<BTreeMap<VpsId, Lease>>,
-    /// What the file of grace periods holds.
+    /// The grace periods as they are on disk, so that their file is synced only when they change.
     saved: Mutex<Vec<(VpsId, Duration)>>,
 }
 
@@ -75,7 +77,8 @@ impl Leases {
         self.save()
     }
 
-    /// Forgets the lease of a wiped server. One that still runs may be meant for its next epoch.
+    /// Forgets the lease of a wiped server if it has expired. A valid one is kept: it may be for
+    /// the server's next epoch here, which would otherwise run without a lease.
     pub(super) fn forget_if_expired(&self, vps: VpsId) -> Result<(), Problem> {
         held(&self.current).retain(|leased, lease| *leased != vps || lease.end > since_boot());
         self.save()
@@ -102,7 +105,8 @@ impl Leases {
         Ok(())
     }
 
-    /// The leases that have run out, each with what is left of its grace period.
+    /// The expired leases, each with what is left of its grace period. That period counts from the
+    /// expiry, so that a late stop does not overlap the start on another host.
     pub(super) fn expired(&self) -> Vec<(VpsId, Duration)> {
         let now = since_boot();
         let current = held(&self.current);

@@ -1,4 +1,4 @@
-//! Each server has two locks, so that a long copy holds up no start and no stop.
+//! Each server has two locks, so that a long copy delays no start and no stop.
 
 use std::collections::BTreeSet;
 use std::sync::{Condvar, Mutex, PoisonError};
@@ -10,10 +10,10 @@ use log_format::ids::VpsId;
 use crate::records::held;
 use crate::stores::CallContext;
 
-/// How often a waiting request looks whether it was cancelled.
+/// How often a waiting request checks whether it was cancelled.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// A request that needs both takes `Volume` first.
+/// The two locks of a server. A request that needs both takes `Volume` first, to avoid a deadlock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LockKind {
     /// Making, copying and removing the volume.
@@ -22,7 +22,7 @@ pub(super) enum LockKind {
     Power,
 }
 
-/// It has an entry for each request that runs.
+/// The locks that are held. Only running requests hold any, which bounds the set.
 #[derive(Default)]
 pub(super) struct ServerLocks {
     taken: Mutex<BTreeSet<(VpsId, LockKind)>>,

@@ -17,13 +17,14 @@ use crate::records::held;
 use crate::stores::{CallContext, VolumeSize};
 
 const DEADLINE: Duration = Duration::from_millis(1_500);
-/// Beyond so many servers, figures that are not being measured are forgotten.
+/// The most servers whose figures are kept. Beyond it, those not being measured are forgotten.
 const MAX_METERS: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Meters(Mutex<BTreeMap<VpsId, Arc<Meter>>>);
 
-/// Two gauges, so that a busy disk does not hide the processes.
+/// The figures of one server. Load and size are measured apart, so that a busy disk does not delay
+/// the list of processes.
 #[derive(Default)]
 struct Meter {
     load: Mutex<Gauge<Load>>,

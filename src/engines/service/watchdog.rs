@@ -1,5 +1,7 @@
-//! Stops the servers whose leases have run out. It waits for no order's turn: another host starts
-//! the server when the grace period is over.
+//! Stops the servers whose leases have expired, so that none runs on two hosts after a takeover.
+//!
+//! It takes no lock of a server: a slow request could otherwise delay the stop beyond the grace
+//! period, after which another host starts the server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

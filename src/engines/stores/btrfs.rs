@@ -24,11 +24,12 @@ use super::{
 
 /// The number by which `statfs` names btrfs.
 const MAGIC: u32 = 0x9123_683e;
-/// Receives into the subvolume `$1`, and reaches nothing else: not by a path, a link or a device.
+/// The script that receives into the subvolume `$1`. It can reach nothing else: not by a path, a
+/// link or a device.
 const CONFINED: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
 /// The fields of `btrfs subvolume show` lie within so many bytes.
 const SHOWN_BYTES: u64 = 16 << 10;
-/// Actions of `find`.
+/// Actions of `find`: make a subvolume writable, and delete it.
 const UNLOCK: [&str; 10] = ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
 const DELETE: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
 
@@ -64,8 +65,8 @@ impl Btrfs {
         Ok(send)
     }
 
-    /// The receiver gets a copy of the base, so it needs nothing outside its folder, and the base
-    /// can be dropped meanwhile.
+    /// Copies the base into the receiver's folder, so that the receiver needs nothing outside it,
+    /// and the base can be dropped meanwhile. Returns the copy's UUID.
     fn copy_base(
         &self,
         cargo: &StreamHeader,
@@ -141,7 +142,8 @@ impl VolumeStore for Btrfs {
         }
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         self.tree.quarantine((vps, point), |folder| {
-            // A running guest can make this walk fail. It is then repeated in the freeze.
+            // A running guest can make this walk fail. It is then repeated while the guest is
+            // paused.
             let (mut survey, mut parts) = (Survey::of(&volume, work).unwrap_or_default(), Vec::new());
             pause(&mut || {
                 let paths = std::mem::take(&mut survey).confirm(&volume, work)?;
@@ -178,7 +180,7 @@ impl VolumeStore for Btrfs {
                     found.push((shown.number, Snapshot { point, guid: shown.received.unwrap_or(shown.own) }));
                 }
                 Err(problem) if path.exists() => return Err(problem),
-                // It was made writable by hand, or dropped just now.
+                // The snapshot was made writable by hand, or was dropped just now.
                 Ok(_) | Err(_) => {}
             }
         }
@@ -262,11 +264,11 @@ fn delete(path: &Path) -> Result<(), Problem> {
         return Ok(());
     }
     files::refuse_mounts(path)?;
-    // Ours lie directly in it, and are found without a walk through all of their files.
+    // The store's own subvolumes are direct children, so try without a walk through all files.
     if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE), &work).is_ok() {
         return Ok(());
     }
-    // Nothing can be deleted in a read-only one.
+    // Nothing can be deleted in a read-only subvolume, so all are made writable first.
     run(find_subvolumes(path, &[]).args(UNLOCK), &work)?;
     run(find_subvolumes(path, &[]).args(DELETE), &work).map(drop)
 }
@@ -279,8 +281,8 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
 }
 
 fn show(path: &Path) -> Result<Subvolume, Problem> {
-    // After the fields it looks at all subvolumes of the pool, and fails if a guest has one at a
-    // very long path.
+    // After printing the fields, `btrfs` scans all subvolumes of the pool, and fails if a guest has
+    // one at a very long path. So its failure counts only if fields are missing.
     let mut output = Vec::new();
     let ended = program::read_from(subvolume("show").arg(path), &CallContext::default(), |pipe| {
         pipe.take(SHOWN_BYTES).read_to_end(&mut output)?;
@@ -304,7 +306,7 @@ fn show(path: &Path) -> Result<Subvolume, Problem> {
     })
 }
 
-/// A refusal, as it passes through a reader or a writer.
+/// The refusal of a stream as an IO error, so that it can pass through a reader or a writer.
 fn refuse(what: &str) -> io::Error {
     io::Error::other(bad_stream(what))
 }

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use engine_protocol::Progress;
 use log_format::event::{Problem, ProblemCode};
 
-/// What a cancelled call says.
+/// The error text of a cancelled call. Other hosts recognise it by its words.
 pub(crate) const CANCELLED: &str = "the order was cancelled";
 
-/// Carries progress out of a blocking call, and the wish to cancel into it. Clones share both.
+/// Carries progress out of a blocking call, and cancellation into it. Clones share both.
 #[derive(Clone, Default)]
 pub struct CallContext {
     is_cancelled: Arc<AtomicBool>,
@@ -17,7 +17,7 @@ pub struct CallContext {
 }
 
 impl CallContext {
-    /// With a receiver of progress, which must not block.
+    /// A context that passes progress to `report`, which must not block.
     pub fn new(report: impl Fn(Progress) + Send + Sync + 'static) -> Self {
         Self { is_cancelled: Arc::default(), report: Some(Arc::new(report)) }
     }

@@ -15,8 +15,7 @@ use super::{CallContext, Capacity};
 /// How soon a waiting call notices that it was cancelled.
 const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
-/// Turns an error into a problem. One that only passed through a reader or a writer stays as it
-/// was.
+/// Turns an IO error into a problem. An error that only wraps a problem is unwrapped.
 pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
     move |error| match error.downcast::<Problem>() {
         Ok(problem) => problem,
@@ -32,7 +31,7 @@ pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
     rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&GLANCE)).is_ok_and(|ready| 0 < ready)
 }
 
-/// Repeats a call on a descriptor that never blocks, until it succeeds or the work is cancelled.
+/// Retries a call on a non-blocking descriptor until it no longer would block, or is cancelled.
 pub(super) fn patient<T>(
     descriptor: impl AsFd,
     wanted: PollFlags,
@@ -48,7 +47,7 @@ pub(super) fn patient<T>(
     }
 }
 
-/// Makes a folder that only root can enter: volumes hold set-user-id programs of strangers.
+/// Makes a folder that only root can enter, since volumes hold untrusted set-user-id programs.
 pub(super) fn make_folder(path: &Path) -> Result<(), Problem> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
     made.map_err(failed(format_args!("make {}", path.display())))
@@ -75,7 +74,7 @@ pub(super) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     })
 }
 
-/// A place at or below a folder on which something is mounted, as the kernel writes it.
+/// A mount point at or below a folder, spelled as in `/proc/self/mounts`.
 pub(super) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
     let table = read_or_empty(Path::new("/proc/self/mounts"))?;
     let (table, mut own) = (String::from_utf8_lossy(&table), folder.display().to_string());
@@ -101,7 +100,7 @@ pub(super) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
     rename(&new, path)
 }
 
-/// The contents of a file; none if it is not there.
+/// The contents of a file; empty if it does not exist.
 pub(super) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
     match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),

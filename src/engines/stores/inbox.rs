@@ -1,5 +1,5 @@
-//! Snapshots on their way into a pool: the bytes that have arrived, and which are not wanted any
-//! more.
+//! The state of a pool's incoming snapshots: the bytes that have arrived, and which snapshots were
+//! dropped and must be refused.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -14,12 +14,12 @@ use super::locks::{Locks, Turn};
 use super::{CallContext, files};
 use crate::records::held;
 
-/// How many dropped snapshots a pool remembers. A late transfer is minutes late, not thousands of
-/// snapshots.
+/// How many dropped snapshots a pool remembers. That is ample: a late transfer is only minutes
+/// late.
 const MAX_DROPPED: usize = 4_096;
 /// How many snapshots a pool remembers whose incremental stream it has refused.
 const MAX_REFUSED: usize = 256;
-/// How long the bytes of a cut transfer wait for the next attempt.
+/// How long the bytes of an interrupted transfer are kept for the next attempt.
 const SPOOL_LIFE: Duration = Duration::from_secs(7 * 86_400);
 
 /// A snapshot in a pool.
@@ -39,7 +39,8 @@ pub(super) fn key_of(name: &str) -> Option<Key> {
 /// The part of receiving that all stores share.
 pub struct Inbox {
     spools: PathBuf,
-    /// Hashes of the last dropped snapshots. The file is outside the pool, which may be full.
+    /// The file with the hashes of the last dropped snapshots. It is outside the pool, which may be
+    /// full.
     dropped: Mutex<PathBuf>,
     refused: Mutex<VecDeque<Key>>,
     turns: Locks<Key>,
@@ -57,7 +58,7 @@ impl Inbox {
         })
     }
 
-    /// The right to receive a snapshot. An earlier attempt, whose sender has given up, is
+    /// Takes the lock for receiving a snapshot. An earlier attempt, whose sender has given up, is
     /// cancelled.
     pub(crate) fn admit(
         &self,
@@ -69,7 +70,8 @@ impl Inbox {
         self.refuse_dropped(vps, point).map(|()| turn)
     }
 
-    /// The right to make a snapshot here. A late order must not bring a dropped one back.
+    /// Takes the lock for making a snapshot. A dropped one is refused, so that a late request
+    /// cannot bring it back.
     pub(super) fn reserve(
         &self,
         vps: VpsId,
@@ -117,7 +119,7 @@ impl Inbox {
         &self.turns
     }
 
-    /// Removes spools for which no attempt came.
+    /// Removes the spools that no attempt has touched for [`SPOOL_LIFE`].
     pub(super) fn sweep(&self) -> Result<(), Problem> {
         for name in files::names(&self.spools)? {
             let Some(_turn) = key_of(&name).and_then(|key| self.turns.if_free(key)) else { continue };
@@ -139,7 +141,7 @@ impl Inbox {
         marks.insert(0, mark);
         marks.truncate(MAX_DROPPED);
         match files::replace(&path, marks.as_flattened()) {
-            // Dropping snapshots is what mends a full disk.
+            // A full disk must not prevent the drop, since dropping snapshots is what frees space.
             Err(problem) if problem.code == ProblemCode::NoSpace => Ok(()),
             result => result,
         }

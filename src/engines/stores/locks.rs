@@ -1,4 +1,4 @@
-//! Locks by name.
+//! Locks by key, whose holders can be cancelled.
 
 use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -11,13 +11,13 @@ use super::CallContext;
 /// How soon a waiting call notices that it was cancelled.
 const GLANCE: Duration = Duration::from_millis(50);
 
-/// Gives each key to one call at a time. It has one entry for each call that has a turn.
+/// Lets one call at a time hold each key. The map has one entry for each lock that is held.
 pub(super) struct Locks<K> {
     taken: Mutex<BTreeMap<K, CallContext>>,
     released: Condvar,
 }
 
-/// Ends when it is dropped.
+/// A lock that is held. Dropping it releases the lock.
 pub(crate) struct Turn<'a, K: Ord> {
     turns: &'a Locks<K>,
     key: K,
@@ -28,17 +28,17 @@ impl<K: Ord + Copy> Locks<K> {
         Self { taken: Mutex::new(BTreeMap::new()), released: Condvar::new() }
     }
 
-    /// Waits for the call that has the turn.
+    /// Takes the lock, after waiting for its holder.
     pub(super) fn wait(&self, key: K, work: &CallContext) -> Result<Turn<'_, K>, Problem> {
         self.take(key, work, |_| {})
     }
 
-    /// Cancels the call that has the turn, and waits for it.
+    /// Takes the lock, after cancelling its holder and waiting for it.
     pub(super) fn seize(&self, key: K, work: &CallContext) -> Result<Turn<'_, K>, Problem> {
         self.take(key, work, CallContext::cancel)
     }
 
-    /// The turn, if no call has it.
+    /// Takes the lock if it is free.
     pub(super) fn if_free(&self, key: K) -> Option<Turn<'_, K>> {
         let mut taken = self.lock();
         (!taken.contains_key(&key)).then(|| {

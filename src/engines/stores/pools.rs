@@ -26,7 +26,7 @@ struct Record {
     name: String,
     kind: StoreKind,
     site: PoolSite,
-    /// Unset while its place is prepared.
+    /// False while the pool is being made.
     is_made: bool,
 }
 
@@ -60,7 +60,7 @@ impl Pools {
         Ok(pools)
     }
 
-    /// Every store, with what the host lacks for it.
+    /// Every kind of store, with what the host is missing to use it.
     pub fn stores() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
         [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, lack(kind))).into()
     }
@@ -88,7 +88,7 @@ impl Pools {
                     format!("this host has a pool {name} already"),
                 ));
             }
-            // It was checked before the attempt that was cut, and may not be empty any more.
+            // The site was checked before the interrupted attempt, and may not be empty any more.
             Some(earlier) if earlier == record => {}
             Some(earlier) => self.check(&record, &others).and_then(|()| self.site(&earlier).clear())?,
             None => self.check(&record, &others)?,
@@ -104,7 +104,7 @@ impl Pools {
                 self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())?;
                 site.finish()
             }
-            // A place that existed may hold the pool's own folder now, so its record stays.
+            // An existing folder or dataset may hold the pool's files by now, so the record stays.
             Err(problem) if matches!(record.site, PoolSite::Existing(_)) => Err(problem),
             Err(problem) => site.clear().and_then(|()| self.save(others)).and(Err(problem)),
         }

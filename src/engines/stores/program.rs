@@ -1,4 +1,4 @@
-//! Other programs. None outlives its call or the service.
+//! Runs other programs. None outlives its call or the service.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -18,7 +18,7 @@ use super::files::{failed, glance, patient};
 
 /// Maximum bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
-/// The capacity of a pipe that carries a stream: fewer switches between the two processes.
+/// The capacity of a pipe that carries a stream. A large one saves context switches.
 const PIPE_BYTES: usize = 1 << 20;
 /// A stream is passed on in pieces of this size, which stay in the processor's cache.
 const PIECE_BYTES: usize = 256 << 10;
@@ -58,7 +58,7 @@ pub(crate) fn run(command: &mut Command, work: &CallContext) -> Result<String, P
     run_watched(command, work, || {})
 }
 
-/// The same, and calls `watch` many times a second meanwhile.
+/// Like [`run`], but calls `watch` many times a second while the program runs.
 pub(super) fn run_watched(
     command: &mut Command,
     work: &CallContext,
@@ -111,7 +111,7 @@ pub(super) fn read_from<T>(
     Ok(found)
 }
 
-/// Runs a program while `write` gives it its input. Errors call it by this name.
+/// Runs a program while `write` feeds its input. Error messages call the program `name`.
 pub(super) fn write_to(
     name: &str,
     command: &mut Command,
@@ -121,14 +121,14 @@ pub(super) fn write_to(
     let mut running = Running::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
     running.name = name.to_owned();
     let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), work)?);
-    // A program that stopped reading has the better explanation.
+    // If the program stopped reading, its own error explains more than the broken pipe.
     if written.as_ref().err().is_none_or(|error| error.kind() == ErrorKind::BrokenPipe) {
         running.finish(work, || {})?;
     }
     written.map_err(failed(format_args!("write to `{}`", running.name)))
 }
 
-/// Our end of a pipe. It waits only as long as the work is not cancelled.
+/// The service's end of a pipe. A read or write stops waiting when the call is cancelled.
 pub(super) struct Pipe<'a> {
     end: File,
     work: &'a CallContext,
@@ -219,7 +219,7 @@ fn text_of(file: &File) -> String {
 
 fn bytes_of(mut file: &File) -> Vec<u8> {
     let mut bytes = Vec::new();
-    // A file in memory has no errors.
+    // Reading a file in memory cannot fail.
     let _ = file.rewind().and_then(|()| file.take(MAX_OUTPUT).read_to_end(&mut bytes));
     bytes
 }

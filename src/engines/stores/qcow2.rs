@@ -23,11 +23,11 @@ use super::{
     VolumeSize, VolumeStore,
 };
 
-/// In a snapshot: the folder with the volume's files.
+/// The name of the folder in a snapshot that has the volume's files.
 const FILES: &str = "files";
-/// In that folder: the disk.
+/// The name of the raw disk in that folder.
 const RAW: &str = "disk.raw";
-/// In a snapshot: its guid, and its number among the snapshots of its virtual server.
+/// The name of the file with a snapshot's guid and its number among the server's snapshots.
 const LABEL: &str = "label";
 /// A stream is passed on in pieces of this size.
 const PIECE_BYTES: usize = 256 << 10;
@@ -63,7 +63,7 @@ impl Qcow2 {
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
     fn check_room(&self, disk: &Path, copies: u64, work: &CallContext) -> Result<(), Problem> {
-        // The file's size says little: a disk may be compressed, or have room set aside.
+        // The file's size says little, since a disk may be compressed or preallocated.
         let mut measure = command("qemu-img");
         measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
         let said = program::run(&mut measure, work).unwrap_or_default();
@@ -163,7 +163,7 @@ impl VolumeStore for Qcow2 {
     fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         let used = allocated(&volume)?;
-        // The fourth word of an image is the size of its disk.
+        // Bytes 24 to 31 of a qcow2 header hold the disk's virtual size.
         let mut header = [[0; 8]; 4];
         let read =
             File::open(volume.join(DISK)).and_then(|mut disk| disk.read_exact(header.as_flattened_mut()));
@@ -183,7 +183,7 @@ impl VolumeStore for Qcow2 {
         self.send(cargo, &mut scale, work).map(|()| scale.0)
     }
 
-    /// The snapshot starts as a copy of its base.
+    /// An incremental snapshot starts as a copy of its base, so it needs the base's size too.
     fn overhead(&self, cargo: &StreamHeader) -> Result<u64, Problem> {
         self.base(cargo)?.map_or(Ok(0), |base| allocated(&base))
     }
@@ -257,7 +257,7 @@ fn allocated(folder: &Path) -> Result<u64, Problem> {
     Ok(files::names(folder)?.iter().map(|name| files::allocated(&folder.join(name))).sum())
 }
 
-/// Counts bytes.
+/// A writer that only counts bytes.
 struct Scale(u64);
 
 impl Write for Scale {

@@ -8,9 +8,9 @@ use log_format::ids::{PointId, VpsId};
 use super::files;
 use super::inbox::{Inbox, Key, key_of, name_of};
 
-/// How the problem of a stream begins that a store does not take.
+/// The start of the error text with which a store refuses a stream.
 pub(crate) const REFUSED: &str = "the stream is refused";
-/// The ending of a snapshot that is dropped and not yet removed.
+/// The file extension of a snapshot that is dropped and not yet removed.
 const GONE: &str = "gone";
 
 /// Removes a volume or a snapshot, if it is there.
@@ -54,7 +54,7 @@ impl Tree {
         self.home.join("drafts").join(vps.to_string())
     }
 
-    /// The path of a new draft, with nothing there.
+    /// Removes an earlier draft, and returns the path for a new one. Fails if a volume exists.
     pub(super) fn clear_draft(&self, vps: VpsId) -> Result<PathBuf, Problem> {
         if self.volume(vps).is_some() {
             return Err(has_volume(vps));
@@ -72,7 +72,8 @@ impl Tree {
         Ok(self.volume_path(vps))
     }
 
-    /// A volume becomes a draft first, so that half of it never counts as a volume.
+    /// Removes volume and draft. The volume is renamed to a draft first, so that a half-removed one
+    /// never counts as a volume.
     pub(super) fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
         (self.remove)(&self.draft(vps))?;
         if let Some(volume) = self.volume(vps) {
@@ -95,7 +96,8 @@ impl Tree {
         Ok(keys.filter(|key| key.0 == vps).map(|key| key.1).collect())
     }
 
-    /// Lends `fill` a path with nothing there, and removes what it leaves. The caller has the turn.
+    /// Calls `fill` with an unused path, and then removes what it has left there. The caller holds
+    /// the snapshot's lock.
     pub(super) fn quarantine(
         &self,
         key: Key,
@@ -120,7 +122,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Removes the dropped snapshots that were in use at their time.
+    /// Removes the dropped snapshots that were still in use when they were dropped.
     pub(super) fn collect(&self) {
         let folder = self.home.join("points");
         let is_dropped = |name: &&String| {

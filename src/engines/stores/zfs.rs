@@ -33,29 +33,29 @@ use super::{
 };
 use crate::records::held;
 
-/// Maximum chores in a row; the rest waits for the next call.
+/// The most cleanup steps in one call; the rest waits for the next call.
 const MAX_CHORES: usize = 1_000;
-/// So much of a stream is kept to repeat it. It is more than a pipe holds, so ZFS has accepted the
-/// stream before the rest is read.
+/// How much of a stream's start is buffered for a retry. It is more than a pipe holds, so ZFS has
+/// accepted the stream before the rest is read.
 const START_BYTES: u64 = 2 << 20;
-/// How often a busy dataset is offered a stream or mounted, and the pause between two tries.
+/// How often a receive or a mount is tried on a busy dataset, and the pause between two tries.
 const MAX_TRIES: usize = 150;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
-/// How ZFS refuses a stream for a line that was written to after the base.
+/// The errors with which ZFS refuses a stream for a line that was written to after the base.
 const CHANGED: [&str; 2] = ["has been modified", "match incremental source"];
-/// The first word of a stream's first record after its type.
+/// The magic number that follows the type of a stream's first record.
 const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
 
 pub(super) struct Zfs {
     root: String,
-    /// Volumes are mounted below it.
+    /// The folder below which volumes are mounted.
     mounts: PathBuf,
     inbox: Inbox,
     /// Held while datasets of a virtual server are looked up and changed.
     changing: Locks<VpsId>,
     /// Held while a stream arrives, and by everything that would move or destroy its line.
     receiving: Locks<VpsId>,
-    /// One entry for each stream that leaves. Destroying or moving its snapshots would fail on
+    /// One entry for each outgoing stream. Destroying or moving its snapshots would fail on
     /// OpenZFS, and wait for its end on zfs-fuse.
     sending: Mutex<Vec<VpsId>>,
     /// The warnings since the last sweep.
@@ -141,7 +141,7 @@ impl Zfs {
         change(&self.family(vps)?)
     }
 
-    /// A name for a new line. Lines are not mounted unless they say so.
+    /// The name for a new line, whose parent is made if needed. By default lines are not mounted.
     fn new_line(&self, vps: VpsId, family: &Family) -> Result<String, Problem> {
         if family.parent.is_none() {
             zfs(&["create", "-o", "mountpoint=none", &self.parent(vps)])?;
@@ -149,12 +149,14 @@ impl Zfs {
         Ok(format!("{}/{:08x}", self.parent(vps), u128::from_be_bytes(files::random()?) as u32))
     }
 
-    /// Takes the role from the draft and the volume, and frees what no snapshot has of them.
+    /// Turns the draft and the volume into plain carriers of snapshots, and frees their data that
+    /// is in no snapshot.
     fn retire(&self, vps: VpsId, family: &Family) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             chores::unmount(&line.name, &self.folder(vps))?;
-            // A later bookmark of another program forbids this. The data then goes with the line.
+            // A later bookmark of another program forbids the rollback. The data is then freed when
+            // the line is destroyed.
             if let Some(Err(problem)) = family.last_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
             {
                 self.warn(vps, problem.detail);
@@ -164,8 +166,8 @@ impl Zfs {
         Ok(())
     }
 
-    /// Mounts the volume after a rename that has left it unmounted. The problem stands if the
-    /// snapshot still has its name.
+    /// Mounts the volume after a rename of a snapshot has left it unmounted. Returns `problem` if
+    /// the rename itself failed.
     fn mount_again(&self, vps: VpsId, point: PointId, problem: Problem) -> Result<(), Problem> {
         let family = self.family(vps)?;
         if family.mark(point).is_some() {
@@ -193,8 +195,8 @@ impl Zfs {
         })
     }
 
-    /// A line that a stream can go into: a new one, or a carrier that ends with the base, unless
-    /// ZFS has refused that.
+    /// The line that a stream is received into: the carrier that ends with the stream's base,
+    /// unless ZFS has refused that one, or else a new line.
     fn line_for(
         &self,
         cargo: &StreamHeader,
@@ -217,7 +219,7 @@ impl Zfs {
         Ok(line)
     }
 
-    /// Feeds `zfs receive`, and returns the line.
+    /// Feeds a stream to `zfs receive`, and returns the line that received it.
     fn feed(
         &self,
         cargo: &StreamHeader,
@@ -256,7 +258,7 @@ impl Zfs {
             if can_repeat && refused.is_none() && CHANGED.iter().any(says) {
                 refused = offered;
             } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
-                // ZFS goes on for a moment with the stream of a service that was killed.
+                // After a service was killed, ZFS stays busy with its stream for a moment.
                 std::thread::sleep(BUSY_PAUSE);
                 work.check()?;
             } else {
@@ -494,7 +496,8 @@ impl VolumeStore for Zfs {
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.with(vps, |family| {
             let Some(mark) = family.mark(point) else { return Ok(()) };
-            // The program that holds a snapshot releases it by its name.
+            // A held snapshot is not renamed, since the program that holds it releases it by its
+            // name.
             if mark.is_held {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
@@ -547,7 +550,7 @@ fn check_start(start: &[u8], cargo: &StreamHeader) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Reports what passes through it.
+/// A writer that reports the bytes written as progress.
 struct Counted<'a> {
     pipe: &'a mut dyn Write,
     done: u64,

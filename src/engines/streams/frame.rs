@@ -1,8 +1,8 @@
 //! The frames of a transfer. Pure.
 //!
 //! A frame has a kind (1 byte), a length (4), the same length inverted (4), a BLAKE3 hash (32) and
-//! its body. A message is JSON, and its hash is its own. The hash of data is that of the whole
-//! stream up to its end, so no changed byte reaches a store.
+//! its body. A message is JSON, and the hash covers that body. In a data frame the hash covers the
+//! whole stream so far, so no changed byte reaches a store.
 
 use std::io;
 
@@ -36,34 +36,35 @@ pub(super) struct Head {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Plan {
     pub(super) guid: Guid,
-    /// The snapshot itself, if the target has it already.
+    /// The base of an incremental stream. It is the snapshot itself if the target has that already.
     pub(super) base: Option<(PointId, Guid)>,
     pub(super) fallback: Option<String>,
     pub(super) estimate: u64,
 }
 
-/// In the order in which they are sent. A side refuses a message that it does not know.
+/// The messages, in the order in which they are sent. A side refuses one that it does not know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     /// Opens a transfer.
     Ship(TransferRequest),
-    /// Opens a measurement: noise follows.
+    /// Opens a measurement of the link; random data follows.
     Measure,
     /// The target's store, and its snapshots of the virtual server.
     Inventory(StoreKind, Vec<(PointId, Guid)>),
     Plan(Plan),
-    /// The target has so many bytes from an earlier attempt.
+    /// The length and the hash of the bytes that the target has from an earlier attempt.
     Resume(u64, Hash),
-    /// The data starts here: after those bytes if the source has made the same, or else at zero.
+    /// The offset at which the data starts: after those bytes if the source's stream begins with
+    /// them, or else zero.
     Start(u64),
     /// The target's store has read so many bytes.
     Ack(u64),
     /// The length and the hash of the whole stream.
     End(u64, Hash),
     Committed,
-    /// At any time: this side has got on with something that takes long.
+    /// May come at any time: this side is making progress with something that takes long.
     Busy,
-    /// At any time, and last.
+    /// May come at any time, and ends the transfer.
     Failed(Problem),
 }
 
@@ -103,7 +104,7 @@ impl Head {
             return Err(damaged());
         }
         match serde_json::from_slice(body) {
-            // Its text is from outside.
+            // The text comes from another host, so it goes through the constructor that cleans it.
             Ok(Message::Failed(Problem { code, detail })) => {
                 Ok(Some(Message::Failed(Problem::new(code, detail))))
             }

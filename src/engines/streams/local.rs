@@ -1,4 +1,4 @@
-//! What both host processes need: their own service, and a watch on progress.
+//! What both host processes need: a connection to their engine service, and a watchdog for stalls.
 
 use std::io;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::{Side, timed_out};
 use crate::Client;
 use crate::wire::{MAX_LINE, Reply, Request};
 
-/// What a socket between a host and its service holds, if the system allows so much.
+/// The buffer size of a socket between a host process and its service, if the system allows it.
 pub(super) const SOCKET_BYTES: usize = 1 << 20;
 
 pub(super) fn unreachable(error: io::Error) -> Problem {
@@ -40,7 +40,7 @@ fn plain(error: &io::Error) -> String {
     }
 }
 
-/// A connection to this host's service, which has agreed to its part.
+/// Opens a connection on which this host's service has accepted its side of a transfer.
 pub(super) async fn open(
     client: &Client,
     side: Side,
@@ -53,7 +53,7 @@ pub(super) async fn open(
         line.push(b'\n');
         stream.write_all(&line).await?;
         line.clear();
-        // Byte by byte, since frames follow.
+        // The reply is read byte by byte, so that none of the frames after it is consumed.
         while line.last() != Some(&b'\n') && (line.len() as u64) < MAX_LINE {
             line.push(stream.read_u8().await?);
         }
@@ -65,7 +65,7 @@ pub(super) async fn open(
     opening.await.map_err(unreachable)
 }
 
-/// Notices a transfer that stands still.
+/// Notices a transfer that has stalled.
 #[derive(Default)]
 pub(super) struct Watchdog(Notify);
 

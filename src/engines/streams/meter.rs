@@ -1,4 +1,4 @@
-//! The clocks of a sender, which the two directions of its connection share.
+//! Measures a sender's rate and waiting times. Both directions of its connection share the meter.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,12 +9,12 @@ use log_format::event::Rate;
 use super::rate::Reading;
 use super::tcp::Probe;
 
-/// The rate of a running transfer is that of this time.
+/// The rate of a running transfer is averaged over this time.
 const WINDOW_MILLIS: u64 = 15_000;
 /// Maximum readings in the window.
 const MAX_READINGS: usize = 64;
 
-/// Why a sender does not write.
+/// Why a sender does not write: it waits for its store (starved), or for the rate limit (paced).
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wait {
     Starved,
@@ -28,7 +28,7 @@ pub(super) struct Meter {
 
 #[derive(Default)]
 struct State {
-    /// At the first acknowledgement: the time, the offset and the kernel's count.
+    /// The time, the offset and the kernel's busy time at the first acknowledgement.
     start: Option<(Instant, u64, Option<u64>)>,
     offset: u64,
     starved: Duration,
@@ -58,7 +58,7 @@ impl Meter {
         state.at_last_ack = self.read(&state);
     }
 
-    /// Counts the time that a future takes.
+    /// Awaits a future, and counts its time as this kind of wait.
     pub(super) async fn during<T>(&self, wait: Wait, future: impl Future<Output = T>) -> T {
         self.lock().waiting = Some((wait, Instant::now()));
         let output = future.await;
@@ -110,7 +110,7 @@ impl Meter {
 }
 
 impl State {
-    /// Starved and paced, with the wait that lasts.
+    /// The total times starved and paced, including a wait that is still going on.
     fn waits(&self) -> (Duration, Duration) {
         match self.waiting {
             Some((Wait::Starved, since)) => (self.starved + since.elapsed(), self.paced),

@@ -1,4 +1,4 @@
-//! Measures a link with noise. No engine service takes part.
+//! Measures a link by sending random data, called noise. No engine service takes part.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -62,7 +62,7 @@ async fn pour(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
     Ok(())
 }
 
-/// Acknowledges the noise, until it is all there or the source has had enough.
+/// Acknowledges the noise, until all has arrived or the source closes the connection.
 pub(super) async fn absorb(
     input: &mut (impl AsyncRead + Unpin),
     output: &mut (impl AsyncWrite + Unpin),

@@ -1,12 +1,12 @@
-//! Judges what held a transfer back. Pure.
+//! Decides what limited a transfer: the link, the source, the target or the rate limit. Pure.
 
 use log_format::event::{Limiter, Rate};
 
-/// Below this, the start of TCP and the round trips hide the speed of the link.
+/// Below this size, TCP's slow start and the round trips hide the speed of the link.
 const ENOUGH_BYTES: u64 = 8 << 20;
-/// After so long they hide nothing any more, however little was sent.
+/// After this time a transfer is judged, however little it has sent.
 const ENOUGH_MILLIS: u64 = 5_000;
-/// A small transfer that is over within this time has not even met its limit.
+/// A small transfer that ends within this time is not judged, not even against its rate limit.
 const AT_ONCE_MILLIS: u64 = 1_000;
 
 /// A link that was busy for so long has shown its speed.
@@ -22,20 +22,21 @@ pub(super) fn of_noise(rate: Rate) -> Rate {
 /// The counters of a transfer since its first byte.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Reading {
-    /// Acknowledged by the target.
+    /// The bytes that the target has acknowledged.
     pub(super) bytes: u64,
     pub(super) millis: u64,
-    /// With data in flight and no window or buffer in the way; `None`: the kernel does not say.
+    /// The time with data in flight and no limit by window or buffer; `None`: the kernel does not
+    /// say.
     pub(super) busy_millis: Option<u64>,
-    /// Waiting for the source's store.
+    /// The time spent waiting for the source's store.
     pub(super) starved_millis: u64,
-    /// Waiting because of the limit.
+    /// The time spent waiting for the rate limit.
     pub(super) paced_millis: u64,
 }
 
 impl Reading {
     /// The rate from an earlier reading to this one. Whether there is enough data to judge depends
-    /// on all of it: a very slow link never carries enough within a few seconds.
+    /// on the whole transfer, since a very slow link never carries enough within a few seconds.
     pub(super) fn since(self, earlier: Self) -> Rate {
         let millis = self.millis.saturating_sub(earlier.millis);
         let busy =
@@ -47,9 +48,11 @@ impl Reading {
             _ if is_small && self.millis < AT_ONCE_MILLIS => Limiter::TooLittleData,
             _ if millis < 2 * paced => Limiter::Limit,
             _ if is_small && self.millis < ENOUGH_MILLIS => Limiter::TooLittleData,
-            // Over a long distance even a trickle keeps data in flight.
+            // The source is checked before the link: over a long distance even a trickle keeps the
+            // connection busy.
             _ if millis < 2 * starved => Limiter::Source,
-            // The data was ready and did not get away. A slow target looks the same from here.
+            // The data was ready but left slowly. Without the kernel's counters, a slow target
+            // cannot be told from a slow link.
             None => Limiter::Link,
             Some(busy) if 7 * millis < 10 * busy => Limiter::Link,
             Some(busy) if starved < millis.saturating_sub(busy + starved + paced) => Limiter::Target,

@@ -14,7 +14,8 @@ use super::local::{self, Watchdog};
 use super::{Side, noise};
 use crate::Client;
 
-/// How long the source has to read the last word and close. Closing first could destroy that word.
+/// How long the source has to read the last message and close. If the target closed first, a TCP
+/// reset could discard that message.
 const LINGER: Duration = Duration::from_secs(5);
 /// What has arrived is passed on in pieces of up to this size.
 const PIECE_BYTES: usize = 256 << 10;
@@ -48,7 +49,7 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
         result.clone().map_or_else(Message::Failed, |()| Message::Committed).write(&mut output).await?;
         tokio::io::copy(&mut input, &mut tokio::io::sink()).await
     };
-    // A source that misses the last word repeats the shipment.
+    // A source that misses the last message repeats the transfer.
     let _ = tokio::time::timeout(LINGER, farewell).await;
     result
 }
@@ -74,7 +75,7 @@ async fn answer(
     }
 }
 
-/// Passes the source's bytes on, until it has gone.
+/// Passes the source's bytes to the service, until the source closes the connection.
 async fn carry(
     source: &mut (impl AsyncRead + Unpin),
     mut service: WriteHalf<'_>,
@@ -88,7 +89,8 @@ async fn carry(
             Ok(_) => {}
             Err(error) => return error,
         }
-        // TLS gives one record at a time. An error here comes again with the next read.
+        // TLS gives one record at a time, so gather those that are ready. An error here is returned
+        // again by the next read.
         while piece.len() < PIECE_BYTES {
             tokio::select! {
                 biased;
@@ -97,7 +99,7 @@ async fn carry(
             }
         }
         if service.write_all(&piece).await.is_err() {
-            // A service that has stopped reading says why.
+            // The service has stopped reading. `answer` gets its reason and ends the transfer.
             return pending().await;
         }
         watchdog.progress();

@@ -1,18 +1,18 @@
-//! When a failed incremental stream is followed by a full one. Pure.
+//! Decides when a failed incremental stream is followed by a full one. Pure.
 
 use log_format::event::{Problem, ProblemCode};
 
 use crate::stores::{CANCELLED, REFUSED};
 
-/// What a target says when its transfer was cancelled.
+/// The start of a target's error text when its transfer was cancelled.
 pub(super) const GIVEN_UP: &str = "the target gave the transfer up";
 /// Maximum characters of a store's error in the reason for a full copy.
 const MAX_REASON: usize = 300;
 
-/// Whether a service's problem lies in its store and this stream, so that a full one may work. A
-/// lack of room, a cut, a cancel and bytes that were changed on the way do not.
+/// Whether a store has failed at this particular stream, so that a full one may work. That is not
+/// so for a full pool, a lost connection, a cancellation, or bytes that were changed on the way.
 ///
-/// Hosts of earlier versions tell these apart by their words alone.
+/// Hosts of earlier versions report some of these with the same code, so the text decides.
 pub(super) fn is_of_store(problem: &Problem) -> bool {
     let begins = |words| problem.detail.starts_with(words);
     (problem.code == ProblemCode::EngineFailed && !begins(GIVEN_UP) && !begins(CANCELLED))

@@ -22,14 +22,15 @@ use crate::Client;
 
 /// How often progress is reported.
 const REPORT_TIME: Duration = Duration::from_millis(250);
-/// Under a limit, so much is written at once: calls on the same link wait for no long burst.
+/// The bytes of one write under a rate limit. It is small, so that phone calls on the same link
+/// wait behind no long burst.
 const BURST_BYTES: usize = 16 << 10;
-/// How much of a pause a limited stream may make up for.
+/// How much lost time a rate-limited stream may catch up on.
 const CREDIT: Duration = Duration::from_millis(50);
 
 struct Sender<'a> {
     shipment: &'a TransferRequest,
-    /// The service is shown none of the target's bases.
+    /// Forces a full stream, by hiding the target's bases from the source's service.
     is_full: bool,
     meter: Meter,
     watchdog: Watchdog,
@@ -120,7 +121,7 @@ fn lost(error: io::Error) -> Problem {
 }
 
 impl Sender<'_> {
-    /// A target of an earlier version calls itself by its number.
+    /// A target of an earlier version names itself by its number in an error; this rewords that.
     fn without_number(&self, problem: Problem) -> Problem {
         match problem.detail.strip_prefix(&format!("target {}:", self.shipment.to_host)) {
             Some(room) => Problem::new(problem.code, format!("the target has{room}")),
@@ -128,7 +129,7 @@ impl Sender<'_> {
         }
     }
 
-    /// Reads what the target says, up to its last word.
+    /// Reads the target's messages, up to its last one.
     async fn listen(
         &self,
         mut target: impl AsyncRead + Unpin,
@@ -142,7 +143,7 @@ impl Sender<'_> {
                     self.acked.notify_one();
                 }
                 (Some(Message::Busy), _) => {}
-                // A service that has stopped reading says why.
+                // Errors of writes to the service are ignored here: `carry` reads its reason.
                 (Some(Message::Inventory(kind, mut points)), _) if self.is_full => {
                     points.retain(|(point, _)| *point == self.shipment.point);
                     drop(Message::Inventory(kind, points).write(&mut service).await);
@@ -181,11 +182,13 @@ impl Sender<'_> {
                     self.plan.get_or_init(|| plan.clone()).base.is_some_and(|(_, guid)| guid == plan.guid);
             }
             if self.write(&mut target, &bytes, &mut due).await.is_err() || is_last {
-                // What the target has said, or that it has gone, is the better explanation.
+                // `listen` ends the transfer, with the target's answer or the loss of its
+                // connection.
                 return pending().await;
             }
             match message {
-                // The target first feeds its store with what it had; that is no time of the link.
+                // The target first replays its spool into its store. Wait, so that this time does
+                // not count against the link.
                 Some(Message::Start(_)) => self.acked.notified().await,
                 Some(_) => self.watchdog.progress(),
                 None => tokio::task::yield_now().await,
@@ -200,8 +203,9 @@ impl Sender<'_> {
         due: &mut Instant,
     ) -> io::Result<()> {
         let Some(mbps) = self.shipment.limit_mbps else {
-            // Apart from its head, data fills whole TLS records. It is also not copied to a place 5
-            // bytes further into a page, which takes some processors of AMD 15 times as long.
+            // The header is written apart, so that the data fills whole TLS records. That also
+            // avoids a copy to an offset of 5 bytes in a page, which is 15 times slower on some AMD
+            // processors.
             let (head, rest) = bytes.split_at(if BURST_BYTES < bytes.len() { HEAD_BYTES } else { 0 });
             target.write_all(head).await?;
             return frame::write(target, rest).await;
@@ -217,7 +221,7 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Never ends.
+    /// Reports progress at intervals. It never returns.
     async fn keep_reporting(&self, report: &mut impl FnMut(Progress)) -> Problem {
         let mut ticks = tokio::time::interval(REPORT_TIME);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,4 +1,4 @@
-//! A service's connection in a transfer. It blocks, and has no time limit: the host process has
+//! The engine service's end of a transfer. It blocks, and has no time limit: the host process has
 //! one, and closes the connection.
 
 use std::io::{self, Read, Write};
@@ -17,7 +17,7 @@ use super::{Side, source, target};
 use crate::stores::{CallContext, Pools, VolumeStore, failed};
 use crate::wire::Reply;
 
-/// How often a side that works without sending says so.
+/// How often a side that works without sending data sends `Busy`.
 const BUSY_TIME: Duration = Duration::from_millis(250);
 /// How soon a cancelled transfer stops reading.
 const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
@@ -32,7 +32,8 @@ pub(super) struct Part<'a> {
 }
 
 impl Part<'_> {
-    /// Fails if the transfer is cancelled, or the service has seen a later epoch by now.
+    /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
+    /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
         self.work.check().and_then(|()| (self.check_epoch)(self.shipment.fence))
     }
@@ -43,7 +44,8 @@ pub(super) struct Line {
     last_sent: Mutex<Instant>,
 }
 
-/// Serves a connection whose request was read. `check_epoch` refuses an earlier epoch.
+/// Serves a transfer whose request was read. `check_epoch` refuses an earlier epoch, so that a
+/// former owner of the server can neither send nor store a snapshot of it.
 pub(crate) fn serve(
     socket: UnixStream,
     (side, shipment): (Side, &TransferRequest),
@@ -59,7 +61,8 @@ pub(crate) fn serve(
     let work = CallContext::new(move |_| reporter.say_busy());
     std::thread::scope(|scope| {
         scope.spawn(|| line.watch(&work));
-        // A panic must end the watch as well.
+        // Closes the socket even after a panic, or the scope would wait for the watching thread for
+        // ever.
         let _closing = Closing(&line.socket);
         let part = Part { line: &line, shipment, store: &*store, work: &work, check_epoch };
         let result = if side == Side::Source { source::run(&part) } else { target::run(&part) };
@@ -100,7 +103,7 @@ impl Line {
         (&self.socket).write_all(data)
     }
 
-    /// Reads the next frame that says more than "busy", with its body in `body`.
+    /// Reads the next frame other than `Busy`, with its body in `body`.
     pub(super) fn read(&self, body: &mut Vec<u8>) -> io::Result<(Head, Option<Message>)> {
         loop {
             let mut start = [0; HEAD_BYTES];
@@ -119,15 +122,16 @@ impl Line {
         self.read(&mut Vec::new())?.1.ok_or_else(frame::out_of_turn)
     }
 
-    /// Stores report from the thread that writes the frames, so this never splits one.
+    /// Sends `Busy` if nothing was sent lately. Stores report progress from the thread that writes
+    /// the frames, so this never splits one.
     fn say_busy(&self) {
         if BUSY_TIME <= self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() {
-            // The watch notices a closed connection.
+            // An error is ignored, since `watch` notices a closed connection.
             let _ = self.say(&Message::Busy);
         }
     }
 
-    /// Cancels the work when the connection closes, and ends reading when the work is cancelled.
+    /// Cancels the call when the connection closes, and ends reading when the call is cancelled.
     fn watch(&self, work: &CallContext) {
         while work.check().is_ok() {
             if rustix::event::poll(&mut [PollFd::new(&self.socket, PollFlags::RDHUP)], Some(&GLANCE)) == Ok(1)

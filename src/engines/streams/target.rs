@@ -19,9 +19,10 @@ const ACK_BYTES: u64 = 1 << 20;
 const ACK_TIME: Duration = Duration::from_millis(100);
 /// The spool is read in pieces of this size.
 const PIECE_BYTES: usize = 256 << 10;
-/// After so many bytes, the buffers on the way no longer hide the speed of the link.
+/// After this many bytes, network buffers no longer hide the speed of the link.
 const SAMPLE_BYTES: u64 = 32 << 20;
-/// A link above this speed, a little over 1 Gbit/s, brings bytes again as fast as they are resumed.
+/// Above this speed, a little over 1 Gbit/s, sending bytes again is as fast as resuming from a
+/// spool.
 const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
@@ -45,13 +46,14 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
         result = take(part, &cargo, &plan, &spool);
     }
     match result {
-        // Only a cut leaves the bytes for the next attempt.
+        // Only an interrupted transfer keeps its spool for the next attempt.
         Err(_) if part.work.check().is_err() => {
             let detail = format!("{GIVEN_UP}: its recovery point was removed, or is sent again");
             Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
         }
         result => {
-            // Its pages are freed when it is closed, and the source need not wait for that.
+            // Closing a removed file frees its pages, which is slow. It stays open until the source
+            // has its answer.
             let _open = File::open(&spool);
             let _ = fs::remove_file(spool);
             result.and_then(|()| part.line.say(&Message::Committed))
@@ -81,7 +83,7 @@ fn take(part: &Part<'_>, cargo: &StreamHeader, plan: &Plan, path: &Path) -> io::
         part,
         spool,
         to_replay: hasher.count(),
-        // Half of what is left stays for the running servers.
+        // The spool gets half of the spare space; the rest stays for the running servers.
         to_spool: spare / 2,
         fetched: (0, Duration::ZERO),
         hasher,
@@ -93,8 +95,9 @@ fn take(part: &Part<'_>, cargo: &StreamHeader, plan: &Plan, path: &Path) -> io::
     part.store.receive(cargo, &mut inflow, part.work).map_err(|problem| refusal(part, cargo, problem))
 }
 
-/// A source of an earlier version does not turn to a full stream by itself. But it tries again
-/// after a corrupt stream, and is then offered no base.
+/// The error for a stream that the store failed at. A source of an earlier version does not fall
+/// back to a full stream by itself, but it retries after a corrupt stream, and is then offered no
+/// base.
 fn refusal(part: &Part<'_>, cargo: &StreamHeader, problem: Problem) -> io::Error {
     if cargo.base.is_none() || part.work.check().is_err() || !retreat::is_of_store(&problem) {
         return io::Error::other(problem);
@@ -103,14 +106,14 @@ fn refusal(part: &Part<'_>, cargo: &StreamHeader, problem: Problem) -> io::Error
     io::Error::other(if problem.code == ProblemCode::CorruptStream { problem } else { bad_stream(problem) })
 }
 
-/// A connection that has closed cancels the work, even before the watch has seen it.
+/// Cancels the call if the error is a closed connection, even before `Line::watch` has seen that.
 fn note_cut(part: &Part<'_>, error: &io::Error) {
     if error.get_ref().is_none_or(|inner| !inner.is::<Problem>()) {
         part.work.cancel();
     }
 }
 
-/// The free bytes that the snapshot leaves.
+/// The bytes that stay free after the snapshot is received. Fails if it does not fit.
 fn spare_bytes(part: &Part<'_>, cargo: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
     let estimate = estimate.saturating_add(part.store.overhead(cargo)?);
     let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
@@ -120,8 +123,8 @@ fn spare_bytes(part: &Part<'_>, cargo: &StreamHeader, estimate: u64) -> Result<u
     })
 }
 
-/// Whether a spool saves no time. It writes every byte a second time, and to resume, the source
-/// reads all of them again and the store takes all of them again.
+/// Whether the link is so fast that a spool saves no time. A spool writes every byte a second time,
+/// and on resuming both the source and the store process all of them again.
 fn is_fast((bytes, waited): (u64, Duration)) -> bool {
     SAMPLE_BYTES <= bytes && waited.as_secs_f64() < bytes as f64 / FAST_BYTES_A_SECOND as f64
 }
@@ -129,10 +132,11 @@ fn is_fast((bytes, waited): (u64, Duration)) -> bool {
 /// The stream as the store reads it: first the spool, then the connection.
 struct Inflow<'a> {
     part: &'a Part<'a>,
-    /// It needs no sync: the next attempt compares whatever it holds with the source.
+    /// The spool needs no sync: the next attempt compares whatever it holds with the source.
     spool: File,
     to_replay: u64,
-    /// When this is used up, the spool stays a prefix.
+    /// How many more bytes may be spooled. After that, the spool holds only the start of the
+    /// stream.
     to_spool: u64,
     /// The bytes from the connection, and the time spent waiting for them.
     fetched: (u64, Duration),
@@ -192,7 +196,8 @@ impl BufRead for Inflow<'_> {
                 0 => self.fetch().inspect_err(|error| note_cut(self.part, error)),
                 _ => self.replay(),
             };
-            // As a problem, no store takes it for the end of the stream or for its own pipe.
+            // The error is wrapped in a `Problem`, so that no store mistakes it for the end of the
+            // stream or for an error of its own pipe.
             result
                 .inspect_err(|_| self.piece.clear())
                 .map_err(failed("read the stream"))

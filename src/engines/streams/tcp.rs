@@ -11,13 +11,13 @@ const NLM_F_REQUEST: u16 = 1;
 const IPPROTO_TCP: u8 = 6;
 const INET_DIAG_INFO: u16 = 2;
 const REQUEST_BYTES: u32 = 72;
-/// The head of the answer and its `inet_diag_msg`; attributes follow.
+/// The offset of the reply's attributes, after its header and its `inet_diag_msg`.
 const ATTRIBUTES_AT: usize = 16 + 72;
 /// Where `tcp_info` has its busy time. The times limited by window and by buffer follow.
 const BUSY_AT: usize = 168;
 
 pub(super) enum Probe {
-    /// Not TCP: there is no link.
+    /// The socket is not TCP, so there is no link to measure.
     Local,
     Tcp {
         netlink: Option<OwnedFd>,

@@ -1,5 +1,5 @@
-//! Reports what this host has of the networks' bridges. It needs no engine service, since a host
-//! without one can still show that a network is the administrator's.
+//! Reports the state of the networks' bridges on this host. It needs no engine service, since a
+//! host without one can still show that a network is the administrator's.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use projections::decide::{Compute, Report};
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-/// The time between two looks at few networks.
+/// The shortest time between two checks of the bridges.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// Each look reads the host's routes, so every network lengthens that time by this much.
+/// The check reads the host's routes for each network, so each lengthens that time by this much.
 const FOR_EACH_NETWORK: Duration = Duration::from_millis(30);
 
 pub(crate) struct BridgeTask(pub(crate) Arc<EngineHost>);

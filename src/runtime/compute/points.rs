@@ -1,4 +1,4 @@
-//! Compares the log's points with this host's pools, and counts their data.
+//! Compares the points that the log names with this host's pools, and measures their sizes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,12 +16,12 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 const COMPARE_EVERY: Duration = Duration::from_secs(20);
 /// The pause between two servers: a pool of ZFS starts a program for each.
 const BETWEEN_SERVERS: Duration = Duration::from_millis(500);
-/// How long the engine service may count one snapshot.
+/// How long the engine service may take to measure one snapshot.
 const MEASURE_WITHIN: Duration = Duration::from_secs(900);
-/// How long a snapshot that could not be counted is left alone.
+/// How long after a failed measurement of a snapshot the next one is tried.
 const MEASURE_AGAIN_AFTER: Duration = Duration::from_secs(600);
 
-/// Finds lost points also while no job uses them.
+/// Finds points that their pool has lost, even while no job uses them.
 pub(crate) struct CompareTask(pub(crate) Arc<EngineHost>);
 
 impl BackgroundTask for CompareTask {
@@ -41,12 +41,12 @@ impl BackgroundTask for CompareTask {
     }
 }
 
-/// Counts the data of this host's new points, one at a time.
+/// Measures the sizes of this host's new points, one at a time.
 pub(crate) struct MeasureTask {
     engines: Arc<EngineHost>,
     /// The points that were tried, each with the monotonic time of the attempt.
     tried: BTreeMap<PointId, Duration>,
-    /// The state's revision at which no point was left to count.
+    /// The state's revision at which no point was left to measure.
     done_at: Option<u64>,
 }
 

@@ -1,13 +1,14 @@
-//! Tells when a host whose servers need no lease may stop sending lease orders.
+//! Decides when a host whose servers need no lease may stop sending lease requests.
 
 use engine_protocol::EngineRequest;
 use log_format::ids::VpsId;
 
-/// How often the service must have confirmed the same release: an older order that it got late may
-/// have overtaken the first one.
+/// How often in a row the service must confirm the same release. A delayed renewal may arrive after
+/// the first release and restore the lease; when that expired, the server would be stopped.
 const RELEASES: u8 = 3;
 
-/// What the last lease orders have released, if they renewed nothing and were answered.
+/// The servers that the last confirmed lease requests released without renewing any, and how many
+/// such requests came in a row.
 #[derive(Default)]
 pub(super) struct Released {
     servers: Vec<VpsId>,
@@ -15,7 +16,7 @@ pub(super) struct Released {
 }
 
 impl Released {
-    /// What is known once the service has confirmed this order.
+    /// The state after the service has confirmed this request.
     pub(super) fn after(self, order: &EngineRequest) -> Self {
         only_released(order).map_or_else(Self::default, |servers| Self {
             times: if servers == self.servers { self.times.saturating_add(1) } else { 1 },
@@ -23,13 +24,13 @@ impl Released {
         })
     }
 
-    /// Whether this order would change nothing.
+    /// Whether this request would change nothing, so that it need not be sent.
     pub(super) fn covers(&self, order: &EngineRequest) -> bool {
         RELEASES <= self.times && only_released(order) == Some(&self.servers)
     }
 }
 
-/// The servers that an order releases, if it renews no lease.
+/// The servers that a request releases, if it renews no lease.
 fn only_released(order: &EngineRequest) -> Option<&[VpsId]> {
     let EngineRequest::Lease { renewed, released, .. } = order else { return None };
     renewed.is_empty().then_some(released)

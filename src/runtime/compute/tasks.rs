@@ -1,4 +1,5 @@
-//! The small background tasks for virtual servers: survey, leases, and what is due in the cluster.
+//! The small background tasks for virtual servers: they report the host's capabilities, renew
+//! leases, and advance schedules.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,19 +16,21 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the service is asked what it can do.
 const SURVEY_EVERY: Duration = Duration::from_secs(10);
-/// The same while it does not answer.
+/// How often the service is asked while it does not answer.
 const KNOCK_EVERY: Duration = Duration::from_secs(2);
-/// Surveys without an answer before the log says so: a restart is no news.
+/// How many surveys may go unanswered before the log records that, so that a restart is not
+/// reported.
 const MISSES: u32 = 5;
-/// Several renewals may fail before the shortest lease runs out.
+/// How often leases are renewed. Several renewals may fail before the shortest lease expires, so a
+/// short outage stops no server.
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 
 /// Starts the engine service of a host that root runs by hand, if `storage init` has made its
 /// folder and it does not run. The package has a unit for that. Call it before the process gives up
 /// its privileges.
 ///
-/// Such a service ends when it gets no orders, and reading the log may take long. The future keeps
-/// it company.
+/// Such a service ends when it gets no requests, and reading the log at the start may take long.
+/// The returned future keeps it alive with a request every few seconds.
 pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + use<>> {
     let client = Client::at(folder.to_owned());
     if !rustix::process::geteuid().is_root() || !client.directory().exists() {
@@ -54,7 +57,8 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
     })
 }
 
-/// Writes down what this host's engine service can do. A host that never had one writes nothing.
+/// Records in the log what this host's engine service can do. A host that never had one records
+/// nothing.
 pub(crate) struct SurveyTask {
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) misses: u32,
@@ -77,7 +81,8 @@ impl BackgroundTask for SurveyTask {
     }
 }
 
-/// Keeps this host's replicated servers running while it hears a majority.
+/// Renews the leases of this host's replicated servers while it reaches a majority. On a host that
+/// is cut off they expire, so the servers stop before another host takes them over.
 pub(crate) struct LeaseTask(pub(crate) Arc<EngineHost>);
 
 impl BackgroundTask for LeaseTask {
@@ -92,10 +97,11 @@ impl BackgroundTask for LeaseTask {
     }
 }
 
-/// Has the leader claim slots, start the next copy of a run, and take up jobs of silent hosts.
+/// Asks the leader to do what is due: claim a schedule's slot, start a run's next copy, and end or
+/// reassign the jobs of silent hosts.
 pub(crate) struct ScheduleTask {
     pub(crate) engines: Arc<EngineHost>,
-    /// The state's revision and the monotonic time of the last question.
+    /// The state's revision and the monotonic time at which `Report::Due` was last submitted.
     pub(crate) asked: (u64, Duration),
 }
 

@@ -1,8 +1,8 @@
-//! Posts the incidents from before the outbox: while a host is too old to read its events, the log
-//! itself is the webhook's queue.
+//! Posts the incidents from before the cluster had an outbox: while a host is too old to read the
+//! outbox's events, the log itself is the webhook's queue.
 //!
-//! Hosts exchange with their pings up to which entry all incidents were delivered, and save it, so
-//! that the next leader continues there.
+//! In their pings, hosts exchange the entry up to which all incidents were delivered. They save it,
+//! so that the next leader continues there.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,26 +19,27 @@ use crate::runtime::runner::{Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Pauses double up to this one.
+/// The longest pause between two attempts; pauses double up to it.
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// An incident is skipped after this time, so that later ones are delivered.
 const GIVE_UP: Duration = Duration::from_secs(24 * 3_600);
-/// Entries read at once.
+/// How many log entries are read at once.
 const PIECE: usize = 1_000;
 /// File with the last entry whose incidents were delivered.
 const FILE: &str = "webhook-told";
-/// Entries without incidents after which the position is saved.
+/// After this many entries without incidents, the position is saved all the same.
 const SAVE_AFTER: u64 = 1_000;
 
 pub(super) struct Backlog {
     office: Arc<Notifier>,
     data: DataDirectory,
-    /// The last entry that is done; `None` before the first look, and without a webhook.
+    /// The last entry whose incidents were delivered; `None` before the first run, and without a
+    /// webhook.
     told: Option<LogIndex>,
     saved: LogIndex,
-    /// The failing firewalls that were delivered, by the ids of their incidents.
+    /// The ids of the incidents about failing firewalls that were delivered.
     failing: BTreeSet<String>,
-    /// While the server fails: since when, and the next attempt, by the monotonic clock.
+    /// While the server fails: the monotonic times of its first failure and of the next attempt.
     setback: Option<(Duration, Duration)>,
 }
 
@@ -48,7 +49,7 @@ impl Backlog {
         Self { office, data, told: None, saved: LogIndex::default(), failing: BTreeSet::new(), setback: None }
     }
 
-    /// `None`: nothing from before the outbox is left for this host to do.
+    /// Delivers what is due; `None`: this host has nothing left to deliver from before the outbox.
     pub(super) async fn run(&mut self, failures: &[Topic]) -> Option<TaskOutcome> {
         let host = Arc::clone(&self.office.host);
         if host.views().settings.current().webhook.is_empty() {
@@ -72,7 +73,7 @@ impl Backlog {
         Some(TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY)))
     }
 
-    /// The saved position, or the entry that set the webhook.
+    /// Where delivery starts: at the saved position, or else at the last change of the settings.
     fn begin(&self) -> LogIndex {
         let saved = self.data.text(FILE).ok().and_then(|text| text.trim().parse().ok()).map(LogIndex::new);
         let named = self.office.host.views().settings.last_change().map(|change| change.log_index);
@@ -133,7 +134,8 @@ impl Backlog {
         }
     }
 
-    /// Makes an attempt unless the server has a pause. An incident that is given up counts too.
+    /// Posts an incident, unless a pause after a failure still lasts. An incident that is given up
+    /// counts as delivered.
     async fn is_delivered(&mut self, incident: &Incident) -> bool {
         let now = self.office.host.clocks.now().monotonic;
         if self.setback.is_some_and(|(_, again)| now < again) {

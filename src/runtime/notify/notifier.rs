@@ -24,17 +24,18 @@ use crate::config::{Config, SharedKey};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::secrets::vault::Vault;
 
-/// How long a mail server may take for one mail: some check it for minutes, and a claim holds five.
+/// How long a mail server may take for one mail. Some scan it for minutes, but the attempt must end
+/// before its claim does, after five.
 const MAIL_TIME: Duration = Duration::from_secs(240);
-/// The same while a person waits.
+/// How long a mail server may take for a test mail, for which a person waits.
 const TEST_TIME: Duration = Duration::from_secs(30);
 /// How long the webhook's server may take.
 const POST_TIME: Duration = Duration::from_secs(10);
-/// Tests that run at once.
+/// The most delivery tests that run at once.
 const MAX_TESTS: usize = 4;
 const ERASED: &str = "its cause was attack data, which is erased";
 
-/// This host's way to the servers.
+/// Delivers this host's messages to the mail server and the webhook.
 pub(crate) struct Notifier {
     pub(super) host: Arc<HostHandle>,
     fetcher: Fetcher,
@@ -97,7 +98,7 @@ impl Notifier {
         Self { host, fetcher, vault, console, key, tests: Semaphore::new(MAX_TESTS) }
     }
 
-    /// Makes one attempt.
+    /// Makes one attempt to deliver a message.
     pub(super) async fn deliver(&self, message: &Message) -> Result<(), Undelivered> {
         let mut enclosures = self.enclosures(message).await?;
         let Some(to) = &message.to else {
@@ -132,7 +133,7 @@ impl Notifier {
             ));
         }
         let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::for_good)?;
-        // Without the URL: that of a chat is a secret.
+        // The error leaves out the URL, since that of a chat's webhook is a secret.
         self.fetcher()
             .post(&url, request, POST_TIME)
             .await
@@ -155,7 +156,7 @@ impl Notifier {
             .await
     }
 
-    /// The same at every host and attempt, so it has nothing of the settings.
+    /// A mail's Message-ID. It must be equal at every host and attempt, so it uses no setting.
     fn message_id(&self, at: Timestamp, number: &str) -> String {
         format!("{}.{number}@{}.palisade", at.nanos(), self.host.identity.cluster)
     }
@@ -212,7 +213,7 @@ fn sealed_link(enclosures: &RenderContext) -> Option<Sealed> {
     if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
 }
 
-/// This message cannot be written now; others may.
+/// A failure that delays only this message, such as one in rendering it.
 const fn for_now(reason: String) -> Undelivered {
     Undelivered { setback: FailureScope::Message, reason }
 }

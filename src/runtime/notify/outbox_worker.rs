@@ -1,4 +1,4 @@
-//! Works off one queue of the outbox: claims a message in the log, sends it, records the result.
+//! Processes one queue of the outbox: claims a message in the log, sends it, records the result.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState,
 use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
 
-/// Pauses and claims end without an entry in the log.
+/// How often the queue is checked, since pauses and claims end without an entry in the log.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Messages of one run, so that the task's other work gets its turn.
+/// The most messages in one run, so that the task's other work is not starved.
 const MAX_IN_A_RUN: usize = 200;
 const INTERRUPTED: &[u8] = b"the host stopped during an attempt, so the message may arrive twice";
 
@@ -46,7 +46,7 @@ impl OutboxWorker {
     /// Queues a message that has no cause in the log. The leader checks and addresses it.
     pub(super) async fn queue(&self, topic: Topic) {
         let queued = MessagesQueued { topics: vec![topic], to: Addressees::Mail(Vec::new()) };
-        // It stays due, so the next run tries again.
+        // If this fails, the topic stays due, and the next run tries again.
         drop(self.submit(queued.into()).await);
     }
 
@@ -69,7 +69,8 @@ impl OutboxWorker {
         Ok(())
     }
 
-    /// Ends a claim of this host that no attempt is behind, as after a crash.
+    /// The event that fails a claim which this host holds without a running attempt, as after a
+    /// crash.
     fn interrupted(&self) -> Option<MailEvent> {
         let (views, this) = (self.office.host.views(), self.office.host.identity.host);
         let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
@@ -85,7 +86,7 @@ impl OutboxWorker {
         Ok(())
     }
 
-    /// The next message, once the log says that this host sends it.
+    /// Claims the next message. Returns it once the log confirms that this host sends it.
     async fn claim_next(&self) -> Result<Option<Message>, SubmitError> {
         let Some(attempt) = self.next_attempt() else { return Ok(None) };
         self.submit(MessageClaimed { attempt }.into()).await?;

@@ -1,5 +1,5 @@
-//! The background tasks `mail` and `webhook`. Each queues what has no cause in the log, and works
-//! off its queue.
+//! The background tasks `mail` and `webhook`. Each queues the messages that no event causes, and
+//! sends its queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use super::notifier::Notifier;
 use super::outbox_worker::OutboxWorker;
 use crate::runtime::runner::{BackgroundTask, TaskOutcome};
 
-/// How often to look for summaries and ending tokens: it reads all tokens.
+/// How often to check for due summaries and expiring tokens. Each check reads all tokens.
 const CALENDAR_EVERY: Duration = Duration::from_secs(5);
-/// Warnings of ending tokens that are queued at one look.
+/// The most summaries and token warnings that one check queues.
 const MAX_QUEUED: usize = 100;
 /// How long a firewall must fail to be an incident: it retries every 2 s.
 const FAILING_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct MailTask {
     courier: OutboxWorker,
-    /// By the monotonic clock.
+    /// When summaries and tokens are next checked, by the monotonic clock.
     next_look: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! The request that tells the webhook of an incident.
+//! The HTTP request that reports an incident to the webhook.
 
 use api::incidents::Incident;
 use http_body_util::Full;
@@ -24,7 +24,8 @@ pub(super) fn request(
     Ok(request.body(Full::new(Bytes::from(body)))?)
 }
 
-/// A sentence may quote an attacker, so in a chat it must not mention, link or format.
+/// The body in the form that the webhook expects. The text may quote an attacker, so for a chat it
+/// is escaped: it must not mention users, link or format.
 fn body(incident: &Incident, form: WebhookForm) -> serde_json::Result<Vec<u8>> {
     let text = format!("Palisade: {}", incident.text);
     match form {

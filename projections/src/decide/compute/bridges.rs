@@ -22,7 +22,8 @@ pub(super) struct Bridges {
 }
 
 impl Compute {
-    /// Networks in one report of a host. Each brings two events at most, and an entry holds 1,024.
+    /// The most networks in one report of a host. Each causes up to two events, and a log entry
+    /// holds 1,024.
     pub const MAX_BRIDGES_REPORTED: usize = 256;
 
     /// Whether a network is the cluster's own; `None`: not all hosts have reported on it.
@@ -41,7 +42,8 @@ impl Compute {
         self.bridges_of(network)?.states.get(&host).copied()
     }
 
-    /// Why a host cannot plug a server into a network, as the rest of a sentence about that host.
+    /// Why a host cannot connect a server to a network. The text continues a sentence that begins
+    /// with the host's name.
     pub fn bridge_trouble(&self, network: &VpsNetwork, host: HostId) -> Option<String> {
         let VpsNetwork { name, bridge, range, .. } = network;
         match (self.bridge_state(network, host)?, self.is_own(network)) {
@@ -80,8 +82,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// A host repeats its report on a network until that is classified, so the classification also
-    /// follows when a host that never reported is removed.
+    /// Records the bridges that a host reports. A host repeats its report until the network is
+    /// classified, so a network also gets classified after a host that never reported is removed.
     pub(super) fn observe_bridges(&self, seen: Vec<(VpsNetwork, BridgeState)>) -> Vec<Event> {
         let (host, mut events) = (self.command.origin.host, Vec::new());
         for (network, state) in seen.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
@@ -100,7 +102,8 @@ impl Rules<'_> {
         events
     }
 
-    /// Whether a network is the cluster's own; `None`: a host that could disprove it is missing.
+    /// Whether a network is the cluster's own; `None`: a host that could disprove it has not
+    /// reported yet.
     fn classify(&self, network: &VpsNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
         let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
         if any(BridgeState::Other) || any(BridgeState::NotABridge) {

@@ -12,9 +12,10 @@ use super::values::{check_name, check_path};
 use crate::decide::Refused;
 use engine_protocol::bytes_in_words;
 
-/// Pools of one host.
+/// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
-/// Below the first, btrfs makes no file system; no file system has a file of the second.
+/// The smallest and the largest loop file. btrfs makes no smaller file system, and no file system
+/// holds a larger file.
 const LOOP_BYTES: (u64, u64) = (256 << 20, 1 << 50);
 
 /// What a virtual server needs of a host.
@@ -23,7 +24,7 @@ pub(super) struct Needs<'a> {
     pub(super) engine: EngineKind,
     pub(super) may_emulate: bool,
     pub(super) pool: Option<&'a str>,
-    /// The store of its snapshots.
+    /// The kind of store that its snapshots are in, which the pool must match.
     pub(super) store: Option<StoreKind>,
     pub(super) source: Option<&'a Source>,
     /// The network whose bridge it is plugged into.
@@ -57,7 +58,7 @@ fn no_pool(kind: StoreKind) -> MissingPrerequisite {
 }
 
 impl Compute {
-    /// What a host's engine service can do, or what the host lacks to have one.
+    /// What a host's engine service can do, or what is missing for the service to run there.
     pub fn survey_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
         match self.host(host) {
             Some(known) if known.is_answering => Ok(&known.survey),
@@ -82,7 +83,7 @@ impl Compute {
         self.pool_for(host, needs).err()
     }
 
-    /// The pool that keeps snapshots of this store on a host.
+    /// A host's pool for snapshots of this kind of store.
     pub(super) fn pool_of(&self, host: HostId, kind: StoreKind) -> Result<&Pool, MissingPrerequisite> {
         usable(self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind), no_pool(kind))
     }
@@ -119,7 +120,7 @@ impl Compute {
     }
 }
 
-/// The first pool that works, or the trouble of the first one.
+/// The first pool that works. If none does, the error says what the first one lacks.
 fn usable<'a>(
     pools: impl Iterator<Item = &'a Pool>,
     none: MissingPrerequisite,
@@ -147,7 +148,7 @@ impl Rules<'_> {
         }
     }
 
-    /// The place for a virtual server on this host.
+    /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
     pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<PoolRef, Refused> {
         self.need_active(host)?;
         let survey = self.compute.survey_of(host).map_err(|lack| self.not_ready(host, &lack))?;
@@ -175,7 +176,7 @@ impl Rules<'_> {
         Ok(PoolRef { host, pool: pool.name.clone() })
     }
 
-    /// The place on the suitable host with the fewest virtual servers.
+    /// Chooses a pool on the suitable host that has the fewest virtual servers.
     pub(super) fn place_anywhere(&self, needs: Needs<'_>, suits: impl Fn(HostId) -> bool) -> Option<PoolRef> {
         let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
         let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());

@@ -1,11 +1,12 @@
-//! The rate of a transfer, and what is to blame for a low one.
+//! The rate of a transfer, and the cause of a low one.
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{Limiter, Rate};
 
 /// Below this rate a transfer gets a warning.
 pub const LOW_MBPS: f64 = 25.0;
-/// Above this one a slow link counts as mended; the gap keeps the mails from flapping.
+/// Above this rate a slow link counts as recovered. The gap to [`LOW_MBPS`] prevents a mail at
+/// every small change.
 pub(super) const MENDED_MBPS: f64 = 27.5;
 
 /// Megabits a second.
@@ -13,7 +14,7 @@ pub fn mbps(bytes: u64, millis: u64) -> f64 {
     bytes as f64 * 8.0 / 1_000.0 / millis.max(1) as f64
 }
 
-/// What the link carried while it had something to carry.
+/// The rate of the link, counting only the time in which it had data to carry.
 pub fn link_mbps(rate: &Rate) -> f64 {
     mbps(rate.bytes, if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis })
 }

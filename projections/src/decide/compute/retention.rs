@@ -7,8 +7,8 @@ use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
 
-/// The places of those that stay, among times that are sorted from the newest on. The newest always
-/// stays. A day, week or month that an earlier count has covered is not counted again.
+/// The indices of the backups to keep, given their times from newest to oldest. The newest is
+/// always kept. A day, week or month that already has a kept backup is not counted again.
 pub(super) fn kept(times: &[Timestamp], retention: Retention, calendar: Calendar) -> BTreeSet<usize> {
     let mut kept: BTreeSet<usize> = (0..usize::from(retention.last).min(times.len())).collect();
     let day = |at| calendar.day_of(at);

@@ -18,15 +18,17 @@ use crate::decide::{CLOCK_TOLERANCE, Refused};
 
 /// Missed slots are counted this far back.
 const COUNTED: Duration = Duration::from_secs(31 * 86_400);
-/// The shortest time between two mails about one slow link.
+/// The shortest time between two warnings about one slow link.
 const QUIET: Duration = Duration::from_secs(86_400);
-/// No first run is further away than a day with the hour that autumn adds.
+/// The longest possible wait for a schedule's first run: a day, with a margin for the end of
+/// daylight saving time.
 const LONGEST_WAIT: Duration = Duration::from_secs(26 * 3_600);
-/// Exclusions that one entry ends; an entry holds 1,024 events.
+/// The most one-time backup exclusions that one log entry resets; an entry holds 1,024 events.
 const MAX_ENDED_EXCLUSIONS: usize = 512;
 
 impl Compute {
-    /// Whether the leader should ask for what is due.
+    /// Whether a run or a job may need a decision now, so that the leader should submit
+    /// `Report::Due`.
     pub fn may_be_due(&self, now: Timestamp) -> bool {
         let is_due = |plan: &ScheduleState| {
             plan.open_run().is_some()
@@ -43,14 +45,14 @@ impl ScheduleState {
         self.schedule.is_enabled.then(|| self.slots_after(self.claimed_until).next()).flatten()
     }
 
-    /// Its slots after a time, without those before its first run.
+    /// The schedule's slots after a time, without those before its first run.
     pub fn slots_after(&self, time: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
         let left_out = self.first_slot.map(|first| first.before(Duration::from_secs(1)));
         Slots::of(&self.schedule).after(left_out.map_or(time, |until| until.max(time)))
     }
 
-    /// Whether a clock that was ahead, or the log's time after such a clock, has used up slots that
-    /// are still to come.
+    /// Whether the schedule was advanced by a clock that ran ahead, so that it would skip slots
+    /// that are still to come.
     pub(super) fn is_ahead_of(&self, clock: Timestamp) -> bool {
         CLOCK_TOLERANCE < self.claimed_until.since(clock)
             || self.first_slot.is_some_and(|first| LONGEST_WAIT < first.since(clock))
@@ -66,7 +68,8 @@ impl Rules<'_> {
         Ok(self.claim(plan, None, 0, None))
     }
 
-    /// Does the first thing that is due.
+    /// The events for the first thing that is due: a reset of slots, a new run, or a run's next
+    /// copy.
     pub(super) fn advance_runs(&self) -> Option<Vec<Event>> {
         let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of(self.now.clock);
         let reset =
@@ -78,7 +81,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Of several slots that have passed only the last one runs, and not if the next one is near.
+    /// Claims the latest slot that has passed, and counts earlier ones as missed. Its run is
+    /// skipped if the previous run is still open, or the next slot is near.
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
         plan.next_slot().filter(|slot| *slot <= now)?;
@@ -142,7 +146,7 @@ impl Rules<'_> {
         Some([started.into()].into_iter().chain(end.into_iter().flatten()).collect())
     }
 
-    /// The pool for a copy, and why the copy cannot even begin.
+    /// The target pool of a copy, and the problem if the copy cannot even begin.
     fn target_of(&self, vps: &Vps, destination: &Destination) -> Option<(PoolRef, Option<Problem>)> {
         let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
@@ -166,7 +170,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Adds the mails about a copy: when it begins to fail, when it works again, and about its link.
+    /// Adds the mails about a copy: its first failure, its recovery, and a change in its link's
+    /// speed.
     pub(super) fn tell_of_copy(&self, job: &Job, ending: &JobOutcome, events: &mut Vec<Event>) {
         let (Some((plan, run)), Some(subject)) =
             (job.run().and_then(|run| self.compute.run(run)), &job.subject)
@@ -193,7 +198,8 @@ impl Rules<'_> {
                 false => is_slow && QUIET <= self.now.log.since(plan.slow_at),
             };
             if is_news {
-                // The end of a copy that has sent something follows the event of its last step.
+                // `LinkJudged` is at this index in the entry, since the event of the copy's last
+                // step comes before `events`.
                 topics.push(Topic::Incident { ordinal: u16::try_from(events.len() + 1).unwrap_or(u16::MAX) });
                 events
                     .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());

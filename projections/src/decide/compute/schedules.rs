@@ -13,9 +13,10 @@ use super::state::ScheduleState;
 use super::values::{check_name, within};
 use crate::decide::{Calendar, Refused};
 
-/// Schedules of a cluster, and as many datasets.
+/// The most schedules of a cluster, and also the most datasets.
 const MAX_SCHEDULES: usize = 256;
-/// Recovery points of one job and server; also each count of a dataset.
+/// The most recovery points that a schedule keeps of a server. It also limits each retention count
+/// of a dataset.
 const MAX_KEPT: u32 = 64;
 
 /// Whether a command adds its schedule or changes it.
@@ -26,7 +27,8 @@ pub(super) enum ScheduleChange {
 }
 
 impl<'a> Rules<'a> {
-    /// A schedule copies servers of any partition.
+    /// Requires the privilege in the whole cluster, since a schedule copies servers of any
+    /// partition.
     fn need_replication(&self) -> Result<(), Refused> {
         self.rights.need(Privilege::ReplicationEdit)
     }
@@ -42,7 +44,7 @@ impl<'a> Rules<'a> {
         Ok(if is_same { Vec::new() } else { self.redefine(schedule, None) })
     }
 
-    /// The same for a schedule whose next run is the one at its start time.
+    /// Adds or changes a schedule, and makes its next run the one at its start time.
     pub(super) fn start_schedule_at(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
         let schedule = self.checked_schedule(schedule, definition)?;
         let first = Slots::of(&schedule).first_after(self.now.clock);
@@ -51,15 +53,15 @@ impl<'a> Rules<'a> {
 
     /// The events that give a schedule these settings.
     pub(super) fn redefine(&self, schedule: Schedule, first: Option<Timestamp>) -> Vec<Event> {
-        // A cycle without a start time does not wait for one.
+        // A short cycle has no start time, so its first run is at its next slot.
         let first = first.or((schedule.cycle_minutes < SHORTEST_WITH_START).then_some(self.now.clock));
         let reset = self.reset_slots(&schedule.name, first);
         [ScheduleDefined { schedule }.into()].into_iter().chain(reset).collect()
     }
 
-    /// Lets a schedule go on from now by the leader's clock. Without `first`, a first run that is
-    /// still to come stays. A slot that a leader with a slightly faster clock has claimed stays
-    /// claimed.
+    /// The event that makes a schedule continue from now, by the leader's clock. Without `first`, a
+    /// pending first run is kept. A slot that a leader with a slightly faster clock has claimed
+    /// stays claimed, so that it does not run twice.
     pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Option<Event> {
         let clock = self.now.clock;
         let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of(clock));
@@ -149,7 +151,7 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// Drops points, and the snapshots that their sources keep for them.
+    /// Removes points, and the base snapshots that their source hosts keep for incremental copies.
     fn drop_with_bases(&self, owner: &str, points: Vec<&Point>) -> Decided {
         if points.iter().any(|point| self.is_held(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));

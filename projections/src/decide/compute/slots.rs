@@ -1,5 +1,5 @@
-//! The times at which a schedule runs. They follow the clock on the wall: a slot in the hour that
-//! spring leaves out runs when that gap ends, and one in the hour that autumn repeats runs once.
+//! The times at which a schedule runs, called slots. They follow local time: a slot in the hour
+//! that daylight saving skips runs at the end of that hour, and one in the repeated hour runs once.
 
 use std::time::Duration;
 
@@ -8,9 +8,9 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Calendar, Day};
 
-/// The cycles in minutes. Each divides a day.
+/// The intervals that a schedule can have, in minutes. Each divides a day.
 pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440];
-/// The shortest cycle with a start time.
+/// The shortest cycle, in minutes, for which a schedule has a start time.
 pub const SHORTEST_WITH_START: u16 = 120;
 const MINUTES_A_DAY: u16 = 1_440;
 
@@ -23,7 +23,7 @@ pub struct Slots {
 }
 
 impl Slots {
-    /// UTC serves if only a newer version knows the zone.
+    /// The slots of a schedule, in UTC if only a newer version knows its time zone.
     pub fn of(schedule: &Schedule) -> Self {
         let calendar = Calendar::named(&schedule.time_zone).unwrap_or(Calendar::UTC);
         Self { calendar, cycle: schedule.cycle_minutes.max(1), start: schedule.start_minute }
@@ -31,7 +31,7 @@ impl Slots {
 
     /// The slots strictly after a time, in order, without end.
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
-        // The leader asks for the next slot all the time, so the earlier ones are not all computed.
+        // The leader asks for the next slot often, so a binary search skips the day's earlier ones.
         let minutes = move |day| {
             let all: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY).step_by(self.cycle.into()).collect();
             let passed = all.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
@@ -40,7 +40,7 @@ impl Slots {
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
         let all =
             days.flat_map(move |day| minutes(day).map(move |minute| self.calendar.minute_of(day, minute)));
-        // The slots of a gap fall on one moment, and become one.
+        // All slots in the hour that daylight saving skips fall on one moment; keep one of them.
         let mut last = time;
         all.filter(move |slot| {
             last < *slot && {
@@ -50,12 +50,12 @@ impl Slots {
         })
     }
 
-    /// The first slot after a time that is at the start time itself.
+    /// The next slot at the schedule's start time, such as the next 02:30.
     pub(super) fn first_after(self, time: Timestamp) -> Option<Timestamp> {
         Self { cycle: MINUTES_A_DAY, ..self }.after(time).next()
     }
 
-    /// The cycle.
+    /// The time between two slots.
     pub fn cycle(self) -> Duration {
         Duration::from_secs(u64::from(self.cycle) * 60)
     }

@@ -9,7 +9,7 @@ use log_format::event::Notifications;
 use log_format::time::Timestamp;
 
 const SECONDS_A_DAY: u64 = 86_400;
-/// Every zone's offset is a multiple of it.
+/// A quarter of an hour. Every zone's offset is a multiple of it.
 const QUARTER: Duration = Duration::from_secs(900);
 
 /// A date, as days since 1970-01-01.
@@ -29,7 +29,7 @@ impl Day {
         Self(self.0.saturating_add(1))
     }
 
-    /// So many days earlier.
+    /// The date this many days earlier.
     #[must_use]
     pub const fn before(self, days: u32) -> Self {
         Self(self.0.saturating_sub(days))
@@ -97,8 +97,8 @@ impl Calendar {
         moments.find(|at| day <= self.day_of(*at)).unwrap_or(early)
     }
 
-    /// The first moment at which the clocks show a minute of a day, or the end of the gap in which
-    /// they leave it out. No zone has left out more than a day.
+    /// The first moment at which local time shows this minute of the day. If a clock change skips
+    /// the minute, it is the end of that gap. No zone has skipped more than a day.
     pub fn minute_of(self, day: Day, minute: u16) -> Timestamp {
         let midnight = day.date().and_time(NaiveTime::MIN);
         let mut shown = (0..=1_440).map(|later| midnight + TimeDelta::minutes(i64::from(minute) + later));

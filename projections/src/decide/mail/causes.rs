@@ -43,7 +43,8 @@ pub(in crate::decide) fn queue_messages(
     events.extend(queued.into_iter().filter(|queued| !queued.topics.is_empty()).map(Event::from));
 }
 
-/// The recipients and the users who want a kind of notification. A user's own choice comes first.
+/// The addresses that get a kind of notification: the configured recipients, and the users who
+/// chose it. A user's own choice overrides the list of recipients.
 pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec<String> {
     let (mail, accounts) = (&model.mail, &model.accounts);
     let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
@@ -57,7 +58,7 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
 
 /// The abuse that an observation shows, and the abused system.
 fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
-    // The topic came with this level, and an older host would stop at it.
+    // `Topic::Abuse` came with this level. An older host could not read it and would stop.
     if model.level() < Kind::StandingSeen.level() {
         return None;
     }
@@ -67,7 +68,8 @@ fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)>
     match event {
         AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
         AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
-            // A host's own exemptions are unknown here. Their attacks name one `user@host`.
+            // The leader does not know a host's own exemptions. An attack by an exempt source shows
+            // by its account, which has the form `user@host`.
             && !attack.account.as_bytes().contains(&b'@')
             && !is_exempt(attack.source))
         .then_some((Abuse::Guessing, attack.victim)),
@@ -87,16 +89,17 @@ fn of_abuse(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option
         .then(|| MessagesQueued { topics, to: Addressees::Mail(Vec::from_iter(addresses)) })
 }
 
-/// One mail for each new block, or else for the attack, within the rations.
+/// One mail for each new block, or else one for the attack, within the rate limits.
 fn of_attacks(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
     let left = Some(model.mail.attacks_left(at)).filter(|left| 0 < *left)?;
-    // A mail told of these when their block began.
+    // A source that is blocked already was mailed when its block began.
     let is_known =
         |source| matches!(model.verdict(source, at), Verdict::Blocked { .. } | Verdict::Denied { .. });
     let mut causes: Vec<(u16, IpAddr)> =
         (0..).zip(events).filter_map(|(ordinal, event)| Some((ordinal, blocked_attacker(event)?))).collect();
     if let (Some(Event::Attack(AttackEvent::Observed(attack))), []) = (events.first(), causes.as_slice()) {
-        // The source is attack data and must not be in the event, so these count by their victim.
+        // The source is erasable attack data and must not be in the queued event, so attacks
+        // without a block are grouped by their victim.
         let is_news = !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
         causes.extend(is_news.then_some((0, attack.victim)));
     }
@@ -124,7 +127,8 @@ fn blocked_attacker(event: &Event) -> Option<IpAddr> {
     }
 }
 
-/// The mail about a user's own account. No setting turns these off: a thief would do that first.
+/// The mail about a user's own account. No setting turns these off, since an attacker who has taken
+/// over the account would do that first.
 fn of_account(model: &Model, asked: &CommandBody, first: &Event) -> Option<(Topic, Vec<String>)> {
     let to = |user: &Person| vec![user.email.clone()];
     if let Event::Mail(event) = first

@@ -3,7 +3,7 @@
 //! ```text
 //!  queued ──> waiting ──claimed──> sending ──accepted──> sent
 //!              ^   ^                │   │
-//!              │   └─── a setback ──┘   └── refused for good, or too old ──> failed
+//!              │   └─── a failure ──┘   └── refused for good, or too old ──> failed
 //!              └───────────────────── retried by an administrator ─────────────┘
 //! ```
 
@@ -15,24 +15,24 @@ use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Messages that wait in one queue. With one more, the oldest counts as failed.
+/// The most messages that wait in one queue. With one more, the oldest counts as failed.
 pub const MAX_WAITING: usize = 10_000;
-/// Failed messages that are kept for a retry.
+/// The most failed messages that are kept for a retry.
 const MAX_FAILED: usize = 1_000;
 /// How long a failed message is kept: a mistyped address must not need attention for ever.
 const FAILED_KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
-/// Sent messages that are still shown.
+/// The most sent messages that are kept for display.
 const MAX_SENT: usize = 100;
-/// The pause after a first setback. It doubles with each further one.
+/// The pause after a first failure. It doubles with each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause of a queue, so that a server that is back gets its messages soon.
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// The longest pause of a single message, such as one for a full mailbox.
 const LONGEST_DEFERRAL: Duration = Duration::from_secs(3_600);
-/// How long the claim of an active host holds: longer than any attempt may take.
+/// How long the claim of an active host is valid: longer than any attempt may take.
 const CLAIM_HOLDS: Duration = Duration::from_secs(300);
 
-/// The two ways out. Each has a queue of its own, so that neither holds up the other.
+/// How a message is delivered. Each channel has its own queue, so that neither delays the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Channel {
     /// To the mail server.
@@ -42,7 +42,7 @@ pub enum Channel {
 }
 
 impl Channel {
-    /// Both.
+    /// Both channels.
     pub const ALL: [Self; 2] = [Self::Mail, Self::Webhook];
 
     /// The name in API, console and command line.
@@ -53,7 +53,7 @@ impl Channel {
         }
     }
 
-    /// How long a message is tried. Five days are usual for mail (RFC 5321, 4.5.4.1).
+    /// How long a message is retried. Five days are usual for mail (RFC 5321, 4.5.4.1).
     const fn patience(self) -> Duration {
         match self {
             Self::Mail => Duration::from_secs(5 * 86_400),
@@ -65,13 +65,13 @@ impl Channel {
 /// A mail to one address, or a message to the webhook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Its identity.
+    /// The number that identifies the message.
     pub number: MessageNumber,
     /// What it is about.
     pub topic: Topic,
     /// The e-mail address; `None`: the webhook.
     pub to: Option<String>,
-    /// The entry that queued it, which also has its cause.
+    /// The log entry that queued the message. It also holds the event that caused it.
     pub index: LogIndex,
     /// The time of that entry.
     pub queued_at: Timestamp,
@@ -83,7 +83,8 @@ pub struct Message {
     pub due: Timestamp,
     /// Why the last attempt failed.
     pub error: Option<Text>,
-    /// Since when it is tried.
+    /// When the message was queued or last retried by an administrator. It is given up a fixed time
+    /// after that.
     tried_since: Timestamp,
 }
 
@@ -92,12 +93,13 @@ pub struct Message {
 pub struct Claim {
     /// The host.
     pub host: HostId,
-    /// Since when.
+    /// When the host claimed the message.
     pub at: Timestamp,
 }
 
 impl Message {
-    /// Whether a host may claim it: no host does, or one that is gone or hangs.
+    /// Whether a host may claim the message: it has no claim, or the claim's host is inactive or
+    /// hangs.
     pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
         self.claim.is_none_or(|claim| !is_active(claim.host) || CLAIM_HOLDS <= now.since(claim.at))
     }
@@ -118,10 +120,10 @@ pub struct Queue {
     waiting: BTreeMap<MessageNumber, Message>,
     failed: VecDeque<Message>,
     sent: VecDeque<Message>,
-    /// Setbacks of the server in a row.
+    /// How often in a row the server has failed.
     setbacks: u32,
     paused_until: Timestamp,
-    /// The last setback of the server, until it accepts a message again.
+    /// The server's last error, until it accepts a message again.
     error: Option<Text>,
 }
 
@@ -237,7 +239,8 @@ impl Outbox {
         self.mail.waiting().chain(self.mail.failed()).filter_map(Message::key)
     }
 
-    /// The keys of links in the last mails that were sent. A host may never have seen them in use.
+    /// The keys of links in the last mails that were sent. They are listed for deletion, since a
+    /// host may never have seen these mails waiting.
     pub fn spent_keys(&self) -> impl Iterator<Item = SecretId> {
         self.mail.sent().filter_map(Message::key)
     }
@@ -336,7 +339,7 @@ fn keep(latest: &mut VecDeque<Message>, message: Message, most: usize) {
     latest.push_back(message);
 }
 
-/// The pause after so many setbacks, without a limit.
+/// The pause after this many failures, before any upper limit is applied.
 fn pause(setbacks: u32) -> Duration {
     FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(setbacks.saturating_sub(1)))
 }

@@ -1,4 +1,4 @@
-//! Decides on commands about mail and the outbox. A command names the event that it wants.
+//! Decides on commands about mail and the outbox. Such a command holds the event that it asks for.
 
 use log_format::event::{
     Addressees, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen, MailEvent, MailServerSet,
@@ -13,10 +13,11 @@ use super::settings::{checked_notifications, checked_server};
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, Model, Refused, Rejection, Rights, Times, User};
 
-/// Users who get notifications beside the recipients: all addresses fit into one event.
+/// The most users who get notifications besides the recipients, so that all addresses fit into one
+/// event.
 pub(super) const MAX_SUBSCRIBERS: usize = 200;
 
-/// The events that follow from a wanted one, or why it is refused.
+/// The events that follow from a requested one, or why it is refused.
 pub(in crate::decide) fn decide(
     model: &Model,
     command: &Command,
@@ -43,7 +44,8 @@ pub(in crate::decide) fn decide(
         MailEvent::NotificationsSet(NotificationsSet { after, before: _ }) => {
             rights.need(Privilege::SettingsEdit)?;
             let (after, before) = (checked_notifications(after)?, mail.notifications.clone());
-            // Links that set passwords lead there.
+            // Links that set passwords lead to this URL, so changing it needs the same privilege as
+            // changing the mail server.
             if after.console_url != before.console_url {
                 rights.need(Privilege::MailEdit)?;
             }
@@ -55,7 +57,8 @@ pub(in crate::decide) fn decide(
             need_a_host()?;
             queued.topics.into_iter().next().and_then(|topic| queue(model, topic, now.clock))
         }
-        // These three are repeated until they are confirmed, so one that comes late is no error.
+        // A host repeats claims and results until they are confirmed, so a late one is ignored, not
+        // refused.
         MailEvent::Claimed(claimed) => own(claimed.attempt)?
             .filter(|message| message.attempts.checked_add(1) == Some(claimed.attempt.number))
             .filter(|message| message.is_free(|host| model.host_is_active(host) == Some(true), now.log))
@@ -113,7 +116,8 @@ fn order_login(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Res
     Ok(LoginMailOrdered { user: user.person(), ..ordered }.into())
 }
 
-/// A message without a cause in the log. The leader checks that it is due, and addresses it.
+/// Queues a message that no event causes, such as a summary. The leader checks that it is due, and
+/// chooses its addressees.
 fn queue(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
     let mail = &model.mail;
     let to = match &topic {

@@ -11,7 +11,7 @@ use crate::url::WebUrl;
 
 /// Maximum recipients; for more, name a mailing list.
 const MAX_RECIPIENTS: usize = 32;
-/// Bytes of a name in the DNS.
+/// The longest DNS name, in bytes.
 const LONGEST_HOST: usize = 253;
 const MINUTES_A_DAY: u16 = 24 * 60;
 
@@ -21,7 +21,7 @@ pub fn check_address(field: &'static str, address: &str) -> Result<(), Refused> 
     check_email(&address.to_lowercase()).map_err(|_| Refused::invalid(field, address, advice))
 }
 
-/// The server as the log gets it.
+/// Validates a mail server, and returns it in the form in which the log stores it.
 pub(super) fn checked_server(
     mut server: MailServer,
     before: Option<&MailServer>,
@@ -47,7 +47,8 @@ pub(super) fn checked_server(
     let is_plain = |encryption| encryption == Encryption::None;
     let is_as_safe =
         |old: &MailServer| old.user == *user && is_plain(*encryption) <= is_plain(old.encryption);
-    // Else a caller could have the password sent to a server of their own, and read it there.
+    // Otherwise a caller could have the stored password sent to a server of their own, and read it
+    // there.
     if password.is_some()
         && before.is_some_and(|old| old.password == *password)
         && !same.is_some_and(is_as_safe)
@@ -60,7 +61,7 @@ pub(super) fn checked_server(
     Ok(server)
 }
 
-/// The notifications as the log gets them.
+/// Validates the notification settings, and returns them in the form in which the log stores them.
 pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notifications, Refused> {
     wanted.recipients.sort();
     wanted.recipients.dedup();

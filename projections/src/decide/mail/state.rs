@@ -18,16 +18,16 @@ use super::outbox::{Channel, Outbox};
 use crate::decide::{Accounts, ApiToken, User};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Attacks that are mailed within a time, at most: some at once, and many in a day.
+/// The rate limits for mails about attacks: the most mails, and the time in which they count.
 const RATIONS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, DAY)];
 const ATTACKS_A_DAY: usize = 100;
-/// How long an address gets no second mail.
+/// How long after a mail about an address no second one about it is sent.
 const INCIDENT_LASTS: Duration = Duration::from_secs(3_600);
-/// Mails about each kind of abuse in a day, at most. Attacks do not count, so that a flood of them
-/// cannot hide a stolen account.
+/// The most mails a day about each kind of abuse. Mails about attacks do not count, so that a flood
+/// of them cannot hide a stolen account.
 const ABUSES_A_DAY: usize = 24;
 const DAY: Duration = Duration::from_secs(86_400);
-/// Summaries that follow after the cluster was down; older days get none.
+/// The most daily summaries that are sent late after the cluster was down; older days get none.
 const SUMMARIES_MADE_UP: u32 = 7;
 /// Days before a token's end on which its owner is warned.
 const WARNINGS: [u8; 3] = [1, 3, 14];
@@ -44,25 +44,28 @@ pub struct Mail {
     pub(super) choices: BTreeMap<UserId, MailChoice>,
     /// The last [`ATTACKS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
-    /// The abuse that was mailed within a day before the last such mail, with its system.
+    /// The mails about abuse of the last day: time, kind and telephone system. It is pruned when
+    /// the next one is queued.
     abuses: Vec<(Timestamp, Abuse, IpAddr)>,
     /// Since when summaries are on.
     summaries_since: Option<Timestamp>,
     last_summary: u32,
-    /// The last warning of each token, with the token's end.
+    /// The last expiry warning of each token, as days before the expiry, and the expiry itself.
     warned: BTreeMap<ApiTokenId, (u8, Timestamp)>,
-    /// The last failure of each host's firewall that the webhook was sent.
+    /// For each host, the last failure of its firewall that was queued for the webhook.
     pub(super) failing: BTreeMap<HostId, LogIndex>,
     outbox_since: Option<LogIndex>,
 }
 
 impl Mail {
-    /// The entry from which on incidents go through the outbox; `None` while a host is too old.
+    /// The log entry from which incidents go through the outbox; `None` while a host is too old for
+    /// it.
     pub const fn outbox_since(&self) -> Option<LogIndex> {
         self.outbox_since
     }
 
-    /// What a user gets of the kinds that are on: without a choice, all if listed as a recipient.
+    /// The notifications that a user wants. A user who has not chosen gets all of them if listed as
+    /// a recipient, and otherwise none.
     pub fn choice_of(&self, user: &User) -> MailChoice {
         let is_listed = self.notifications.recipients.contains(&user.profile.email);
         let usual = MailChoice { each_attack: is_listed, daily_summary: is_listed };
@@ -75,14 +78,14 @@ impl Mail {
         self.outbox.secret_keys().chain(password.map(|sealed| sealed.key)).collect()
     }
 
-    /// The mails that only the clock causes, and that are due.
+    /// The mails that are due by the clock alone: daily summaries and warnings of expiring tokens.
     pub fn due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let tokens = accounts.users().flat_map(|user| accounts.tokens_of(user, now));
         let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
         summary.into_iter().chain(tokens.filter_map(|token| self.warning_due(token, now))).collect()
     }
 
-    /// Whether the webhook was not sent this failure of a firewall yet.
+    /// Whether this failure of a host's firewall has not been queued for the webhook yet.
     pub fn is_new_failure(&self, host: HostId, enforced: LogIndex) -> bool {
         self.failing.get(&host) != Some(&enforced)
     }
@@ -98,7 +101,7 @@ impl Mail {
         let until = token.narrowing.until.filter(|until| now < *until && self.server.is_some())?;
         let length = |days: u8| Duration::from_secs(u64::from(days) * 86_400);
         let days = WARNINGS.into_iter().find(|days| until.since(now) <= length(*days))?;
-        // A token for a week gets no warning on its first day.
+        // A token that is valid for a week does not get the 14-day warning on its first day.
         let is_news = length(days) + length(1) <= until.since(token.created_at)
             && self.warned.get(&token.id).is_none_or(|(last, _)| days < *last);
         is_news.then(|| Topic::TokenEnds { token: token.id, name: token.name.clone(), until, days })
@@ -137,7 +140,8 @@ impl Mail {
         }
     }
 
-    /// Folds any event: others end the webhook, mark the days, remove users and raise the level.
+    /// Applies any event. Some that are not about mail matter too: a change of the webhook, a new
+    /// chapter, a removed user and a raised level.
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         if let Event::Mail(event) = event {
             self.evolve_own(event, index, at);
@@ -185,7 +189,7 @@ impl Mail {
         self.summaries_since = has_summaries.then(|| self.summaries_since.unwrap_or(at));
     }
 
-    /// Notes what must not be queued again.
+    /// Records a queued topic, so that it is not queued again and counts towards the rate limits.
     fn remember(&mut self, topic: &Topic, at: Timestamp) {
         match *topic {
             Topic::Attack { group, .. } => {

@@ -17,14 +17,14 @@ use crate::records;
 
 /// The kernel is advised after so many bytes.
 const BATCH_BYTES: usize = 16 << 20;
-/// A batch also ends with so many files.
+/// The most files in one batch.
 const BATCH_FILES: usize = 1_024;
 /// For fewer bytes of a file, the advice costs more than it saves.
 const FILE_BYTES: usize = 128 << 10;
-/// Batches that wait for a slow disk. Further ones are left to the kernel.
+/// The most batches that wait for a slow disk. Further ones are left to the kernel.
 const MAX_BATCHES: usize = 4;
 
-/// Paths from a stream, each with the bytes that have passed, and where the last of them end.
+/// For each path in a stream: the bytes transferred, and the offset at which the last chunk ends.
 type Batch = BTreeMap<Vec<u8>, (usize, u64)>;
 
 pub(super) struct Advisor {
@@ -33,8 +33,8 @@ pub(super) struct Advisor {
     batches: SyncSender<Batch>,
 }
 
-/// Runs `transfer`, which notes the chunks of its stream. Their paths begin at `prefix` in this
-/// folder.
+/// Runs `transfer` beside a thread that advises the kernel of the chunks that `transfer` notes.
+/// Their paths are relative to `prefix` in this folder.
 pub(super) fn beside<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
     let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
     thread::scope(|scope| {

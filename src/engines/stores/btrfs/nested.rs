@@ -1,8 +1,9 @@
-//! Subvolumes that a guest has made. btrfs leaves them out of a snapshot and puts an empty stub in
-//! their place, so each gets a snapshot of its own, whose files are then reflinked over the stub.
+//! Snapshots of the subvolumes that a guest has made. btrfs leaves them out of a snapshot and puts
+//! an empty stub in their place, so each gets a snapshot of its own, whose files are then reflinked
+//! over the stub.
 //!
-//! Every path here is a guest's. It is opened without following a link, and programs get the
-//! descriptor as their input.
+//! The guest controls every path here. So it is opened without following a link, and programs get
+//! the descriptor as their standard input.
 
 use std::fs::{File, FileTimes};
 use std::io;
@@ -21,19 +22,19 @@ use crate::stores::program::{command, run};
 
 /// Maximum subvolumes in one volume.
 const MAX_NESTED: usize = 1_024;
-/// So many snapshots are taken at once. They share a transaction, which keeps the freeze short.
+/// How many snapshots are taken at once. They share a transaction, which keeps the pause short.
 const AT_ONCE: usize = 16;
-/// A program's input, as a path.
+/// The path of a program's standard input.
 const INPUT: &str = "/proc/self/fd/0";
-/// In the folder of a snapshot that is put together: the writable snapshot of the volume.
+/// The name of the volume's writable snapshot, in the folder in which a snapshot is assembled.
 pub(super) const WHOLE: &str = "whole";
-/// Beside it: the snapshots of the subvolumes, each named by its number.
+/// The name of the folder beside it that has the subvolumes' snapshots, each named by its number.
 const PARTS: &str = "parts";
 
 /// A subvolume of a guest.
 pub(super) struct Part {
     number: usize,
-    /// From the volume.
+    /// The path, relative to the volume.
     path: PathBuf,
 }
 
@@ -68,7 +69,8 @@ pub(super) fn capture(
     Ok(parts)
 }
 
-/// Makes the parts plain folders of the snapshot [`WHOLE`] in `folder`. The guest runs meanwhile.
+/// Copies the subvolumes' snapshots as plain folders into the snapshot [`WHOLE`] in `folder`. The
+/// guest runs meanwhile.
 pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &CallContext) -> Result<(), Problem> {
     let whole = File::open(folder.join(WHOLE)).map_err(failed("open the snapshot"))?;
     let mut count = command("du");
@@ -114,7 +116,7 @@ impl Part {
         run(copy.arg(source).arg(format!("{INPUT}/.")).stdin(place), work).map(drop)
     }
 
-    /// Puts an empty folder in the place of its stub.
+    /// Replaces the subvolume's stub with an empty folder.
     fn replace_stub(&self, whole: &File, source: &Path) -> io::Result<File> {
         let (parent, name) = self.path.parent().zip(self.path.file_name()).ok_or(io::ErrorKind::NotFound)?;
         let parent = beneath(whole, &Path::new(".").join(parent))?;

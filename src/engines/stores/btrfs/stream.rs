@@ -51,13 +51,13 @@ pub(super) struct Chunk<'a> {
     pub(super) bytes: usize,
 }
 
-/// Passes on a stream of this host unchanged, and shows most of its chunks.
+/// A writer that passes an outgoing stream on unchanged, and reports most of its chunks to `seen`.
 pub(super) struct Watched<'a, F> {
     out: &'a mut dyn Write,
     seen: F,
-    /// Bytes until the next head.
+    /// The bytes until the next command's header.
     to_skip: usize,
-    /// What has passed of that head.
+    /// The part of that header that has been written so far.
     head: Vec<u8>,
 }
 
@@ -125,8 +125,8 @@ pub(super) fn pass(
     }
 }
 
-/// The whole commands at the start of these bytes that pass unchanged. One write for all of them
-/// wakes the receiver once.
+/// The leading whole commands that need no change. They are written at once, so that the receiver
+/// wakes only once.
 fn plain_run<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] {
     let mut rest = ready;
     loop {
@@ -141,7 +141,7 @@ fn plain_run<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] 
     ready.split_at(ready.len() - rest.len()).0
 }
 
-/// The chunk of a write, if the bytes after its head reach as far as its data.
+/// The chunk of a write command, if `after` holds its attributes up to the start of the data.
 fn chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
     let mut next = |wanted: u16| {
         let (&[a, b, c, d], rest) = after.split_first_chunk()?;
@@ -149,7 +149,7 @@ fn chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
         after = rest.get(length..).unwrap_or_default();
         (head.number == WRITE && u16::from_le_bytes([a, b]) == wanted).then_some((length, rest.get(..length)))
     };
-    // The kernel keeps this order.
+    // The kernel writes the attributes in this order.
     let path = next(PATH)?.1.filter(|path| path.len() <= MAX_PATH)?;
     let offset = u64::from_le_bytes(*next(FILE_OFFSET)?.1?.first_chunk()?);
     Some(Chunk { path, offset, bytes: next(DATA)?.0 })
@@ -170,7 +170,7 @@ impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
             self.head.extend(start);
             (rest, self.to_skip) = (after, 0);
             if self.head.len() == HEAD_BYTES as usize {
-                // After a command that is not understood, nothing is looked into any more.
+                // After a header that cannot be parsed, the rest of the stream is not inspected.
                 let found = head(&mut self.head.as_slice()).ok();
                 found.as_ref().and_then(|head| chunk(head, rest)).into_iter().for_each(&mut self.seen);
                 self.to_skip = found.map_or(usize::MAX, |head| head.length as usize);
@@ -214,9 +214,9 @@ fn adapt(
     Ok(())
 }
 
-/// Makes a checked clone from the base one from the snapshot itself, by a path that leads to the
-/// copy of the base. btrfs-progs 6.2 finds any other source only by its received UUID, which that
-/// copy may lack, and which other subvolumes may share.
+/// Rewrites a validated clone command that copies from the base: it names the snapshot itself, with
+/// a path that leads to the copy of the base. btrfs-progs 6.2 finds any other source only by its
+/// received UUID, which that copy may lack, and which other subvolumes may share.
 fn redirect(clone: &mut Attributes, own: Guid) {
     if clone.iter().all(|(number, value)| *number != CLONE_UUID || *value == own) {
         return;
@@ -270,7 +270,7 @@ fn encode(number: u16, attributes: &Attributes) -> Vec<u8> {
     let with = |sum: u32| {
         [&(body.len() as u32).to_le_bytes()[..], &number.to_le_bytes(), &sum.to_le_bytes(), &body].concat()
     };
-    // btrfs neither starts from all ones nor inverts the result.
+    // The CRC-32C of btrfs neither starts from all ones nor inverts the result.
     with(!crc32c::crc32c_append(!0, &with(0)))
 }
 

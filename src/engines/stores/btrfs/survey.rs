@@ -20,9 +20,9 @@ use crate::stores::{CallContext, files};
 /// The subvolumes in a volume at one time.
 #[derive(Default)]
 pub(super) struct Survey {
-    /// From the volume. Parents come before their children.
+    /// The paths, relative to the volume. Parents come before their children.
     paths: Vec<PathBuf>,
-    /// Their lines in the list, from before the walk.
+    /// Their lines in `btrfs subvolume list`, from before the walk.
     lines: Option<Vec<Line>>,
 }
 
@@ -50,7 +50,8 @@ impl Survey {
         Ok(Self { paths: paths.map(|path| OsStr::from_bytes(path).into()).collect(), lines })
     }
 
-    /// The paths that the subvolumes have now, when the guest is frozen.
+    /// The subvolumes' paths now that the guest is paused. The walk is repeated if the list
+    /// changed.
     pub(super) fn confirm(self, volume: &Path, work: &CallContext) -> Result<Vec<PathBuf>, Problem> {
         let is_whole = self.lines.as_ref().is_some_and(|lines| lines.len() == self.paths.len());
         if is_whole && self.lines == lines(volume, work) {

@@ -1,4 +1,5 @@
-//! Where a pool lives: checks the wish of the host's process, prepares the place, and mounts it.
+//! Where a pool lives: validates the site that the host process asks for, prepares it, and mounts
+//! it.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -22,26 +23,26 @@ const MAX_SITE: usize = 160;
 /// Programs read what appears in these folders, so no pool goes there.
 const SYSTEM: &[&str] =
     &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
-/// The loop file, in the pool's own folder.
+/// The name of the loop file, in the pool's own folder.
 const IMAGE: &str = "pool.img";
-/// In the same folder, which was empty before: this file proves that an attempt to make a pool has
-/// put everything there, and has not ended.
+/// A marker in the pool's own folder, which was empty before. It proves that everything there comes
+/// from an unfinished attempt to make the pool, and may be removed.
 const UNFINISHED: &str = "unfinished";
-/// The folder or dataset that a pool makes for itself in a place that existed.
+/// The name of the folder or dataset that a pool makes for itself inside its site.
 const HOME: &str = "palisade";
 
 fn invalid(detail: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::Invalid, detail)
 }
 
-/// A pool and its own folder in the service's.
+/// A pool's record, and the pool's own folder inside the service's folder.
 pub(super) struct Site<'a> {
     pub(super) record: &'a Record,
     pub(super) records: PathBuf,
 }
 
 impl Site<'_> {
-    /// The pool's folder, file or dataset, for people.
+    /// The pool's folder, file or dataset, as it is shown to users.
     pub(super) fn location(&self) -> String {
         match &self.record.site {
             PoolSite::Default => self.home().display().to_string(),
@@ -50,7 +51,7 @@ impl Site<'_> {
         }
     }
 
-    /// Refuses a place that does not suit. `taken` are the places of the service and its pools.
+    /// Refuses an unsuitable site. `taken` has the locations of the service and of its other pools.
     pub(super) fn check(&self, service: &Path, taken: &[String]) -> Result<(), Problem> {
         let kind = self.record.kind;
         let folder = match (&self.record.site, kind) {
@@ -101,7 +102,7 @@ impl Site<'_> {
         )))
     }
 
-    /// Ends an attempt whose pool is listed now.
+    /// Removes the marker of an unfinished attempt, once the pool is listed as made.
     pub(super) fn finish(&self) -> Result<(), Problem> {
         files::remove(&self.records.join(UNFINISHED))
     }
@@ -146,7 +147,7 @@ impl Site<'_> {
         if self.has_zpool()? {
             zfs::call("zpool", &["destroy", &self.zpool()], &work)?;
         }
-        // The proof goes last.
+        // The marker goes last, so that an interrupted removal can be repeated.
         ["mount", IMAGE, HOME, UNFINISHED].iter().try_for_each(|name| files::remove(&self.records.join(name)))
     }
 
@@ -163,7 +164,7 @@ impl Site<'_> {
         let home = self.home();
         Ok(match self.record.kind {
             StoreKind::Zfs => Arc::new(Zfs::open(&self.dataset(), &self.records)?),
-            // Its disk is not mounted: the pool must not begin again on the one below.
+            // The pool's disk is not mounted. An empty pool must not be made on the disk beneath.
             _ if !home.is_dir() => {
                 return Err(Problem::new(ProblemCode::Missing, format!("{} is not there", home.display())));
             }
@@ -185,7 +186,7 @@ impl Site<'_> {
             zfs::tune_zpool(&self.zpool());
         } else if !files::is_mounted(&mount) {
             files::make_folder(&mount)?;
-            // What is freed in the pool is freed in the file.
+            // With `discard`, space that is freed in the pool is also freed in the loop file.
             let discard = if self.record.kind == StoreKind::Btrfs { "discard=async" } else { "discard" };
             run(
                 command("mount")
@@ -201,7 +202,7 @@ impl Site<'_> {
         Ok(())
     }
 
-    /// Has the loop device bypass the page cache: the file system in it has a cache of its own.
+    /// Makes the loop device bypass the page cache, since the file system in it has its own.
     fn cache_once(&self, work: &CallContext) -> Result<(), Problem> {
         let mut list = command("losetup");
         list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(IMAGE));

@@ -43,7 +43,8 @@ fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, File>> {
     let names = files::names(folder).map_err(io::Error::other)?;
     let opened =
         names.into_iter().map(|name| File::open(folder.join(&name)).map(|file| (name, file))).collect();
-    // A snapshot is renamed before its files go: if it is still there, the list was whole.
+    // A snapshot is renamed before its files are removed. So if the folder is still there, the list
+    // was complete.
     fs::metadata(folder).and(opened)
 }
 

@@ -16,14 +16,14 @@ use crate::stores::CallContext;
 use crate::stores::files::failed;
 use crate::stores::program::{command, run};
 
-/// A call waits for a few commits of its zpool, each of which can take a minute on a saturated
-/// disk.
+/// How long a call may take. It waits for a few commits of its zpool, each of which can take a
+/// minute on a saturated disk.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 /// How soon a call notices that it was cancelled, or that its zpool was suspended.
 const GLANCE: Duration = Duration::from_millis(200);
 
-/// The threads that were left behind, with their zpools. A zpool gets no new call while it has one,
-/// so there are at most as many as calls ran at once.
+/// The threads of calls that were given up, with their zpools. A zpool gets no new call while it
+/// has such a thread, which bounds the list.
 static OVERDUE: Mutex<Vec<(String, JoinHandle<()>)>> = Mutex::new(Vec::new());
 
 /// Runs `zfs`. The last argument is a dataset or a snapshot.
@@ -50,7 +50,8 @@ pub(super) fn zpool_of(dataset: &str) -> &str {
     dataset.split(['/', '@']).next().unwrap_or(dataset)
 }
 
-/// OpenZFS answers this without the locks that `zpool status` would wait for.
+/// Whether a zpool is suspended. OpenZFS answers this without the locks that `zpool status` would
+/// wait for.
 pub(super) fn is_suspended(zpool: &str) -> bool {
     fs::read_to_string(format!("/proc/spl/kstat/zfs/{zpool}/state"))
         .is_ok_and(|state| state.trim() == "SUSPENDED")

@@ -19,14 +19,16 @@ use crate::stores::files;
 const MAX_WARNINGS: usize = 1_000;
 
 impl Zfs {
-    /// Destroys what is not needed. While a stream arrives or leaves, that is left to its end.
+    /// Destroys what is not needed. During a transfer it does nothing, as the transfer's end calls
+    /// it.
     pub(super) fn collect(&self, vps: VpsId) {
         if let Some(_turn) = self.receiving.if_free(vps) {
             self.collect_in_turn(vps);
         }
     }
 
-    /// A chore that fails is skipped until the next call.
+    /// Does the cleanup while the caller holds the lock `receiving`. A step that fails is skipped
+    /// until the next call.
     pub(super) fn collect_in_turn(&self, vps: VpsId) {
         let mut skipped = BTreeSet::new();
         for _ in 0..MAX_CHORES {
@@ -38,7 +40,7 @@ impl Zfs {
         }
     }
 
-    /// Does one chore, and returns whether there may be more.
+    /// Does one cleanup step, and returns whether there may be more.
     fn step(&self, vps: VpsId, family: &Family, skipped: &mut BTreeSet<Chore>) -> bool {
         if self.is_sending(vps) {
             return false;
@@ -67,7 +69,7 @@ impl Zfs {
         zfs(&["set", "canmount=noauto", line])?;
         zfs(&["set", &format!("mountpoint={path}"), line])?;
         mount(line, &folder)?;
-        // To remove a folder in `.zfs` would destroy a snapshot.
+        // `.zfs` is left out, since removing a folder in it would destroy a snapshot.
         let entries = [&path, "-mindepth", "1", "-maxdepth", "1", "!", "-name", ".zfs"];
         let remove = ["-exec", "rm", "-rf", "--one-file-system", "{}", "+"];
         let removed = call_on(line, "find", &[entries.as_slice(), &remove].concat());

@@ -1,10 +1,10 @@
-//! The datasets of one virtual server, and what is to be removed of them. Pure.
+//! The datasets of one virtual server, and which of them can be removed. It does no IO.
 //!
 //! A *line* is a dataset with its snapshots. A takeover from a snapshot, or a stream whose base is
 //! not the last of its line, starts a new line as a clone.
 //!
-//! Only what has a name of the store's own making is ever removed. All else is *foreign*: the
-//! snapshots, bookmarks and datasets of other programs.
+//! Only what the store has named itself is ever removed. All else is *foreign*: the snapshots,
+//! bookmarks and datasets of other programs.
 
 use std::collections::BTreeMap;
 
@@ -21,9 +21,10 @@ pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,d
 pub(super) enum Role {
     Draft,
     Volume,
-    /// It only carries snapshots.
+    /// The line only holds snapshots.
     Carrier,
-    /// It has no files, and stays only for what is foreign in it.
+    /// The line was emptied, and stays only because it has foreign snapshots, bookmarks or
+    /// children.
     Spent,
 }
 
@@ -44,7 +45,7 @@ impl Line {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Point(PointId),
-    /// Unfinished or dropped.
+    /// An unfinished or dropped snapshot, which is to be destroyed.
     Waste,
     /// Dropped while another program held it. ZFS destroys it with its last hold and clone.
     Deferred,
@@ -91,7 +92,7 @@ impl Mark {
     }
 }
 
-/// A step towards a family without waste.
+/// One step in the cleanup of a server's datasets.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Chore {
     Destroy(String),
@@ -105,14 +106,15 @@ pub(super) struct Family {
     /// The dataset above the lines, if it exists.
     pub(super) parent: Option<String>,
     pub(super) lines: Vec<Line>,
-    /// The oldest first.
+    /// The snapshots of all lines, oldest first.
     pub(super) marks: Vec<Mark>,
-    /// The names of all that is foreign.
+    /// The names of the snapshots, bookmarks and datasets of other programs.
     foreign: Vec<String>,
 }
 
 impl Family {
-    /// Reads rows of name, property and value of all below `parent`.
+    /// Parses the output of `zfs get` for `parent` and all below it: rows of name, property and
+    /// value.
     pub(super) fn parse(parent: &str, table: &str) -> Self {
         let mut datasets: BTreeMap<&str, BTreeMap<&str, &str>> = BTreeMap::new();
         for row in table.lines() {
@@ -174,14 +176,14 @@ impl Family {
             && self.line_of(base).is_some_and(|line| line.role == Role::Carrier)
     }
 
-    /// What can be done now, the most urgent first.
+    /// The cleanup steps that are possible now, the most urgent first.
     pub(super) fn chores(&self) -> impl Iterator<Item = Chore> {
         let is_free = |mark: &&Mark| !mark.is_held && self.clones_of(mark).next().is_none();
         let waste = self.marks.iter().filter(|mark| mark.kind == Kind::Waste).filter(is_free);
         let idle = || self.lines.iter().filter(|line| !line.is_writable());
         let bare = idle().filter(|line| self.last_of(&line.name).is_none() && !self.has_foreign(&line.name));
         let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
-        // The clone takes all snapshots of the line over, and leaves it bare.
+        // A promoted clone takes over all snapshots of the line, which can then be destroyed.
         let heirs = idle().filter_map(|line| {
             let is_needed = |clone: &&Line| clone.is_writable() || self.has_points(clone);
             self.clones_of(self.last_of(&line.name)?).find(is_needed)
@@ -196,7 +198,7 @@ impl Family {
             .chain(spent.map(|line| Chore::Empty(line.name.clone())))
     }
 
-    /// How other programs keep dropped points from being freed, and what helps.
+    /// Warnings that say how other programs keep dropped points from being freed, and what helps.
     pub(super) fn obstacles(&self) -> impl Iterator<Item = String> {
         let dropped = || self.marks.iter().filter(|mark| mark.is_dropped());
         let held = dropped().filter(|mark| mark.is_held).map(|Mark { name, .. }| {
@@ -227,7 +229,8 @@ impl Family {
         self.marks_of(&line.name).any(|mark| mark.snapshot().is_some())
     }
 
-    /// To destroy a dataset would destroy its bookmarks without a word.
+    /// Whether a line has foreign snapshots, bookmarks or children. ZFS would destroy the bookmarks
+    /// with the dataset, without a warning.
     fn has_foreign(&self, line: &str) -> bool {
         self.foreign
             .iter()

@@ -10,7 +10,7 @@ use super::exists;
 use crate::stores::CallContext;
 use crate::stores::program::is_installed;
 
-/// Snapshot tools skip the pool, and `setfacl` works in a guest as it does on btrfs.
+/// With these properties snapshot tools skip the pool, and `setfacl` works in a guest as on btrfs.
 const DATASET_PROPERTIES: [(&str, &str); 2] = [("com.sun:auto-snapshot", "false"), ("acltype", "posixacl")];
 /// For a zpool in a loop file: what is freed in it is freed in the file, and if the disk under it
 /// fills, writes fail instead of waiting for ever.
@@ -35,13 +35,13 @@ pub(super) fn tune_dataset(root: &str) {
     tune("zfs", root, &DATASET_PROPERTIES);
 }
 
-/// Only for a zpool that the service has made.
+/// Sets the properties of a zpool. Call it only for one that the service has made.
 pub(in crate::stores) fn tune_zpool(zpool: &str) {
     tune("zpool", zpool, &ZPOOL_PROPERTIES);
 }
 
-/// Sets the properties that have no value of their own there, so an administrator's choice stays.
-/// The pool works without them: zfs-fuse lacks two, and a full pool takes none.
+/// Sets those properties that have no local value, so that an administrator's choice stays. The
+/// pool works without them: zfs-fuse lacks two, and a full pool accepts no change.
 fn tune(program: &str, name: &str, properties: &[(&str, &str)]) {
     let work = CallContext::default();
     for (property, value) in properties {
@@ -54,7 +54,7 @@ fn tune(program: &str, name: &str, properties: &[(&str, &str)]) {
     }
 }
 
-/// The command that lets a pool below this dataset open.
+/// The command that an administrator should run when a pool below this dataset does not open.
 pub(in crate::stores) fn remedy(dataset: &str) -> String {
     let zpool = zpool_of(dataset);
     if is_suspended(zpool) {
