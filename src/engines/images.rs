@@ -22,33 +22,33 @@ use crate::problem::{Doing, invalid};
 use crate::records;
 use crate::stores::CallContext;
 
-pub(crate) fn fill(draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
+pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
     // No user of the host may reach the container's set-user-id programs.
     std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
     fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")?;
     let rootfs = draft.join(ROOTFS);
-    match filling.contents {
+    match source.contents {
         Contents::Template(name) => {
             let root = Root::create(&rootfs)?;
-            complete(draft, &root, &catalogue::build(name, &root, filling.cache, work)?)?;
+            complete(draft, &root, &catalogue::build(name, &root, source.cache, context)?)?;
         }
         Contents::Image(path) => {
-            if filling.password.is_none() {
+            if source.password.is_none() {
                 return Err(invalid(
                     "a server from an OCI image needs a root password: the image's own is public",
                 ));
             }
             let root = Root::create(&rootfs)?;
-            complete(draft, &root, &oci::unpack(Path::new(path), filling.reader, &root, work)?)?;
+            complete(draft, &root, &oci::unpack(Path::new(path), source.reader, &root, context)?)?;
         }
         Contents::Point { .. } => drop(Launch::read(draft)?),
     }
-    let Some(password) = filling.password else { return Ok(()) };
+    let Some(password) = source.password else { return Ok(()) };
     let root = Root::open(&rootfs)?;
-    if matches!(filling.contents, Contents::Image(_)) && password::is_current(&root, password, work)? {
+    if matches!(source.contents, Contents::Image(_)) && password::is_current(&root, password, context)? {
         return Err(invalid("this root password is the image's own, which is public; choose another one"));
     }
-    password::set(&root, password, work)
+    password::set(&root, password, context)
 }
 
 fn complete(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {

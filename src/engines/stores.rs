@@ -112,7 +112,7 @@ pub trait VolumeStore: Send + Sync {
         &self,
         vps: VpsId,
         from: Option<(VpsId, PointId)>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<PathBuf, Problem>;
 
     /// Writes the draft to the disk and makes it the volume. Its folder may change.
@@ -128,7 +128,7 @@ pub trait VolumeStore: Send + Sync {
         vps: VpsId,
         point: PointId,
         running: Option<CopyDisk<'_>>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem>;
 
     /// Takes a snapshot of a running container, and pauses it no longer than necessary.
@@ -137,9 +137,9 @@ pub trait VolumeStore: Send + Sync {
         vps: VpsId,
         point: PointId,
         pause: Pause<'_>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        pause(&mut || self.snapshot(vps, point, None, work))
+        pause(&mut || self.snapshot(vps, point, None, context))
     }
 
     /// Removes a snapshot and what has arrived of it. It cannot be made or received afterwards.
@@ -149,7 +149,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// What the volume uses. Counting may take long on a busy disk.
-    fn size(&self, vps: VpsId, work: &CallContext) -> Result<VolumeSize, Problem>;
+    fn size(&self, vps: VpsId, context: &CallContext) -> Result<VolumeSize, Problem>;
 
     /// The snapshots of a virtual server, in the order in which they were added to the pool.
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
@@ -162,7 +162,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// About how many bytes a stream has.
-    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem>;
+    fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem>;
 
     /// The space that receiving a stream needs besides the stream's own size.
     fn overhead(&self, _cargo: &StreamHeader) -> Result<u64, Problem> {
@@ -170,15 +170,15 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// Writes a stream.
-    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem>;
+    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem>;
 
     /// Reads a stream, which may be hostile, and keeps its snapshot only if it is approved. The
     /// caller holds the snapshot's lock in the inbox.
     fn receive(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         input: &mut dyn Incoming,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem>;
 
     /// The store's part of [`Self::drop_snapshot`].

@@ -46,7 +46,7 @@ pub(crate) enum Side {
 /// Copies a snapshot into another pool of this host. Dropping the future cancels it.
 pub async fn copy(
     client: &Client,
-    shipment: &TransferRequest,
+    request: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
     let (connected, mut waiting) = tokio::sync::mpsc::channel(MAX_STREAMS);
@@ -64,7 +64,7 @@ pub async fn copy(
             let _ = receive(client, far, |_| async { Ok(()) }).await;
         }
     };
-    tokio::join!(ship(client, connect, shipment, report), receiving).0
+    tokio::join!(ship(client, connect, request, report), receiving).0
 }
 
 fn timed_out(after: Duration) -> Problem {

@@ -12,7 +12,7 @@ use crate::read::describe_attack;
 impl Writer<'_> {
     pub(super) fn abuse(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let Event::Attack(cause) = cause else { return None };
-        let (letter, kind, source) = match cause {
+        let (mail, kind, source) = match cause {
             AttackEvent::Noted(noted) => (self.fraud(entry, noted), Abuse::AccountFraud, noted.source),
             AttackEvent::Observed(attack) => (self.guessing(entry, attack), Abuse::Guessing, attack.source),
             AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => return None,
@@ -24,8 +24,8 @@ impl Writer<'_> {
         let pause = format!(
             "This system gets no further mail of this kind for {pause}; the console shows every case."
         );
-        let letter = letter.fact("Seen by", self.host_of(entry)).note(pause);
-        Some(letter.link("Open the page of this address", self.url(&format!("/ip/{source}"))))
+        let mail = mail.fact("Seen by", self.host_of(entry)).note(pause);
+        Some(mail.link("Open the page of this address", self.url(&format!("/ip/{source}"))))
     }
 
     fn fraud(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {

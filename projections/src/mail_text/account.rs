@@ -30,25 +30,25 @@ impl Writer<'_> {
             _ => return None,
         };
         let lead = format!("In your Palisade account {}, {what}.", visible(email));
-        let mut letter = self.begin("Security Notification", entry.accepted_at, lead).about(what);
+        let mut mail = self.begin("Security Notification", entry.accepted_at, lead).about(what);
         match &**event {
-            AccountEvent::UserChanged(changed) => letter = with_changes(letter, changed),
+            AccountEvent::UserChanged(changed) => mail = with_changes(mail, changed),
             AccountEvent::UserSignedIn(signed) => {
-                letter = letter.fact("IP Address", signed.began.address.to_string())
+                mail = mail.fact("IP Address", signed.began.address.to_string())
             }
             _ => {}
         }
-        Some(self.with_caller(letter, entry).note(IF_NOT_YOU).link("Open your account", self.url("/account")))
+        Some(self.with_caller(mail, entry).note(IF_NOT_YOU).link("Open your account", self.url("/account")))
     }
 
     fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> RenderedMail {
         let lead =
             format!("An API token was created for your Palisade account {}.", visible(&created.user.email));
-        let letter = self.token("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
+        let mail = self.token("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
         let until =
             created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.in_words(at));
         let rights = if created.narrowing.is_read_only { "read only" } else { "read and write" };
-        self.with_caller(letter.fact("Rights", rights).fact("Ends", until), entry).note(
+        self.with_caller(mail.fact("Rights", rights).fact("Ends", until), entry).note(
             "If this was not you, revoke the token now, change your password, and tell an administrator.",
         )
     }
@@ -92,7 +92,7 @@ impl Writer<'_> {
         let user = self.views.accounts.user(person.id);
         let greeting =
             if person.name.is_empty() { String::new() } else { format!(" {}", visible(&person.name)) };
-        let letter = self
+        let mail = self
             .begin("Your Log-in Details", at, format!("Hello{greeting}, you have an account at Palisade."))
             .fact("Console", self.console)
             .fact("E-mail", visible(&person.email))
@@ -100,38 +100,36 @@ impl Writer<'_> {
             .fact("Partitions", partitions(&person.partitions));
         let Some(secret) = link else {
             let note = "Your administrator gives you the password. It is never sent by mail.";
-            return letter.note(note).link("Sign in", self.url("/"));
+            return mail.note(note).link("Sign in", self.url("/"));
         };
         let until = user.and_then(|user| user.link.as_ref()).map(|link| self.calendar.in_words(link.until));
         let until = until.map(|until| format!(", until {until}")).unwrap_or_default();
-        letter
-            .note(format!("The link works once{until}. Do not pass it on."))
+        mail.note(format!("The link works once{until}. Do not pass it on."))
             .link("Set your password", self.url(&format!("/set-password#{secret}")))
     }
 
     /// Adds who asked for an entry's change, from where, and at which host.
-    fn with_caller(&self, mut letter: RenderedMail, entry: &Envelope) -> RenderedMail {
+    fn with_caller(&self, mut mail: RenderedMail, entry: &Envelope) -> RenderedMail {
         for recorded in &entry.events {
             if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {
                 if let Actor::Administrator(name) = &asked.by {
                     let is_user = name.as_bytes().contains(&b'@');
                     let by = if is_user { name.visible() } else { "an administrator of the host".to_owned() };
-                    letter = letter.fact("By", by);
+                    mail = mail.fact("By", by);
                 }
-                letter = letter.fact("IP Address", asked.credential.address.to_string());
+                mail = mail.fact("IP Address", asked.credential.address.to_string());
             }
         }
-        letter.fact("Host", self.host_of(entry))
+        mail.fact("Host", self.host_of(entry))
     }
 }
 
-fn with_changes(letter: RenderedMail, UserChanged { before, after, .. }: &UserChanged) -> RenderedMail {
+fn with_changes(mail: RenderedMail, UserChanged { before, after, .. }: &UserChanged) -> RenderedMail {
     let changed = |field: fn(&Profile) -> String| match (field(before), field(after)) {
         (old, new) if old == new => String::new(),
         (old, new) => format!("{new} instead of {old}"),
     };
-    letter
-        .fact("E-mail", changed(|profile| visible(&profile.email)))
+    mail.fact("E-mail", changed(|profile| visible(&profile.email)))
         .fact("Status", changed(|profile| profile.status.name().to_owned()))
         .fact("Role", changed(|profile| profile.role.clone()))
         .fact("Partitions", changed(|profile| partitions(&profile.partitions)))

@@ -69,7 +69,7 @@ impl Writer<'_> {
             format!("Palisade{own} running on host {host} has detected an attack from {source} to {target}!");
         let is_sip = !matches!(attack, AttackKind::Tftp | AttackKind::Dns);
         let title = if is_sip { "SIP Attack Notification" } else { "Attack Notification" };
-        let letter = self
+        let mail = self
             .begin(title, entry.accepted_at, lead)
             .about(&format!("{source} to {target}"))
             .fact("Method", method(attack))
@@ -89,7 +89,7 @@ impl Writer<'_> {
             );
         let is_watching = !self.is_dropping || self.views.settings.current().mode == EnforcementMode::Watch;
         let warning = "The cluster only watches: the action is recorded, and no host drops packets.";
-        Some(if is_watching { letter.note(warning) } else { letter })
+        Some(if is_watching { mail.note(warning) } else { mail })
     }
 
     /// The texts "Action" and "Action Note" for a block.

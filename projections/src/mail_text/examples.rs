@@ -45,10 +45,10 @@ impl Writer<'_> {
         let yesterday = self.calendar.day_of(now).before(1);
         let of_account = |event: Event| self.account(&self.entry(&[], now), &event);
         let of_attack = |events: &[Event]| self.attack(&self.entry(events, now), events.last()?);
-        let mut letter = match name {
+        let mut mail = match name {
             "test" => {
-                let letter = self.begin("Test Mail", now, "Mail from Palisade reaches you.".to_owned());
-                return Some(letter.link("Open the console", self.url("/")));
+                let mail = self.begin("Test Mail", now, "Mail from Palisade reaches you.".to_owned());
+                return Some(mail.link("Open the console", self.url("/")));
             }
             "sip-attack" => of_attack(&[
                 attack(AttackKind::Register, Rule::BadRegistrations, Sanction::Block),
@@ -70,8 +70,8 @@ impl Writer<'_> {
             "replication-recovered" => self.replication([&server, &target], None, now),
             _ => return None,
         };
-        letter.subject.insert_str(0, "[Example] ");
-        Some(letter.note("This is an example. Its facts are invented."))
+        mail.subject.insert_str(0, "[Example] ");
+        Some(mail.note("This is an example. Its facts are invented."))
     }
 
     /// A log entry with these events, as if it came from the cluster's first host.

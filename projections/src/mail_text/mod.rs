@@ -64,19 +64,19 @@ impl<'a> Writer<'a> {
     }
 
     /// Renders the mail of a message; `None` if its cause was erased, or it is for the webhook.
-    pub fn letter(&self, message: &Message, enclosures: &RenderContext) -> Option<RenderedMail> {
-        let (entry, at) = (enclosures.entry.as_ref(), message.queued_at);
+    pub fn render(&self, message: &Message, context: &RenderContext) -> Option<RenderedMail> {
+        let (entry, at) = (context.entry.as_ref(), message.queued_at);
         let cause = |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
         match &message.topic {
             Topic::Attack { ordinal, is_last, .. } => {
-                let letter = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
-                Some(if *is_last { letter.note(attack::LAST) } else { letter })
+                let mail = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
+                Some(if *is_last { mail.note(attack::LAST) } else { mail })
             }
-            Topic::Summary { day } => Some(self.summary(Day(*day), enclosures.attacks.as_ref()?, at)),
+            Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
             Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends((*token, name), *until, at)),
             Topic::Login { ordinal, .. } => {
                 let Event::Mail(event) = cause(ordinal)?.1 else { return None };
-                self.login_of(event, enclosures.link.as_deref(), at)
+                self.login_of(event, context.link.as_deref(), at)
             }
             Topic::TokenCreated { ordinal } | Topic::Security { ordinal } => {
                 cause(ordinal).and_then(|(entry, event)| self.account(entry, event))

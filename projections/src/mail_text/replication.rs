@@ -19,13 +19,13 @@ impl Writer<'_> {
         at: Timestamp,
     ) -> RenderedMail {
         let what = format!("The replication of {} to {}", server.visible(), target.visible());
-        let letter = match reason {
+        let mail = match reason {
             Some(reason) => self
                 .begin("Replication Failed", at, format!("{what} has failed, so its copy is getting old."))
                 .fact("Error", reason.visible()),
             None => self.begin("Replication Recovered", at, format!("{what} works again.")),
         };
-        letter.link("Open the console", self.url("/replication"))
+        mail.link("Open the console", self.url("/replication"))
     }
 
     /// The mail about an event of this entry that concerns a link, a check or a lost point.
@@ -48,9 +48,9 @@ impl Writer<'_> {
         PointChecked { subject, point, host, keeper, problem }: &PointChecked,
         at: Timestamp,
     ) -> RenderedMail {
-        let (title, what, page) = kind_of(keeper);
+        let (title, what, page) = words_for(keeper);
         let what = format!("A {what} of {} on {}", visible(&subject.name), self.host_name(*host));
-        let letter = match problem {
+        let mail = match problem {
             Some(problem) => self
                 .begin(
                     &format!("{title} Check Failed"),
@@ -64,11 +64,11 @@ impl Writer<'_> {
                 format!("{what} has passed its check again."),
             ),
         };
-        letter.fact("Point", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
+        mail.fact("Point", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
     }
 
     fn loss(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> RenderedMail {
-        let (title, what, page) = kind_of(&lost.keeper);
+        let (title, what, page) = words_for(&lost.keeper);
         let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
         let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::PointLost).count();
         let lead = format!(
@@ -88,7 +88,7 @@ impl Writer<'_> {
         at: Timestamp,
     ) -> RenderedMail {
         let link = format!("The link to {}", visible(target));
-        let letter = match is_slow {
+        let mail = match is_slow {
             true => self.begin(
                 "Replication Transfer Rate Low",
                 at,
@@ -100,14 +100,13 @@ impl Writer<'_> {
                 self.begin("Replication Transfer Rate Recovered", at, format!("{link} is fast enough again."))
             }
         };
-        let letter =
-            letter.fact("Job", visible(schedule)).fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
-        letter.fact("Data", bytes_in_words(rate.bytes)).link("Open the console", self.url("/replication"))
+        let mail = mail.fact("Job", visible(schedule)).fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
+        mail.fact("Data", bytes_in_words(rate.bytes)).link("Open the console", self.url("/replication"))
     }
 }
 
 /// A point's kind in a title and in a sentence, and its page in the console.
-const fn kind_of(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
+const fn words_for(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
     match keeper {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
         SnapshotPurpose::Replica(_) | SnapshotPurpose::Base(_) | SnapshotPurpose::Diverged => {

@@ -59,7 +59,7 @@ impl Writer<'_> {
     pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> RenderedMail {
         let (title, when) =
             ("Daily Attack Summary", format!("{} ({})", day.in_words(), self.calendar.name()));
-        let letter = if found.attacks == 0 {
+        let mail = if found.attacks == 0 {
             self.begin(title, at, format!("No attacks occurred on {when}."))
                 .about(&format!("no attacks on {day}"))
         } else {
@@ -73,11 +73,11 @@ impl Writer<'_> {
                 .about(&format!("{attacks} on {day}"))
                 .table([headings].into_iter().chain(rows).collect())
         };
-        let letter = match found.rows_left_out {
-            0 => letter,
-            more => letter.note(format!("The attack log has {} more.", counted(more as u64, "row"))),
+        let mail = match found.rows_left_out {
+            0 => mail,
+            more => mail.note(format!("The attack log has {} more.", counted(more as u64, "row"))),
         };
-        letter.link("Open the attack log of this day", self.url_of_day(day))
+        mail.link("Open the attack log of this day", self.url_of_day(day))
     }
 
     /// The URL of the console's attack log for a day. Its times have the zone's offset, so that it

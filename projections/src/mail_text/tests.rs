@@ -40,13 +40,13 @@ fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
         (examples::guessing().into(), ["- Accounts: 1001, 1002, 1003\n", "a proxy or an office"]),
         (forged.into(), ["- Accounts: 1001, 1002, 1003\n", "may be forged"]),
     ] {
-        let letter = writer.abuse(&writer.entry(&[], NOW), &event).unwrap();
-        let text = letter.text();
+        let mail = writer.abuse(&writer.entry(&[], NOW), &event).unwrap();
+        let text = mail.text();
         let common = ["- Telephone system: 192.0.2.10\n- Source: 203.0.113.66\n", "Nothing was blocked"];
         for line in lines.into_iter().chain(common) {
             assert!(text.contains(line), "no {line:?} in {text}");
         }
-        assert!(!letter.subject.contains("1001"), "an attacker chooses the account's name");
+        assert!(!mail.subject.contains("1001"), "an attacker chooses the account's name");
     }
 }
 
@@ -54,15 +54,15 @@ fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
 fn a_hostile_user_agent_adds_no_tag_and_no_line() {
     let views = views();
     let writer = Writer::new(&views, "https://pbx.example.net");
-    let letter = |agent: &[u8]| {
+    let mail = |agent: &[u8]| {
         let attack =
             attack_from([203, 0, 113, 1].into(), AttackKind::Options, Rule::Sweep, Sanction::Observe);
         let events = [Event::from(AttackObserved { user_agent: Text::new(agent), ..attack })];
         writer.attack(&writer.entry(&events, NOW), &events[0]).unwrap()
     };
-    let shape = |letter: &RenderedMail| {
-        let marks: String = letter.html().chars().filter(|mark| "<>\"\n".contains(*mark)).collect();
-        (letter.subject.clone(), marks, letter.text().lines().count())
+    let shape = |mail: &RenderedMail| {
+        let marks: String = mail.html().chars().filter(|mark| "<>\"\n".contains(*mark)).collect();
+        (mail.subject.clone(), marks, mail.text().lines().count())
     };
     for agent in [
         &b"</li><script>alert(1)</script>"[..],
@@ -70,8 +70,8 @@ fn a_hostile_user_agent_adds_no_tag_and_no_line() {
         b"a\r\nBcc: b@c\r\n\r\n.\r\n",
         b"\0\x1b[2J\xff\xe2\x80\xae",
     ] {
-        let hostile = letter(agent);
-        assert_eq!(shape(&hostile), shape(&letter(b"plain")));
+        let hostile = mail(agent);
+        assert_eq!(shape(&hostile), shape(&mail(b"plain")));
         assert!(
             !hostile
                 .text()
@@ -97,13 +97,13 @@ fn a_summary_counts_its_own_day_and_stays_small() {
         views.evolve(views.applied().next(), &entry);
     }
     let found = DayOfAttacks::count(views.attacks.clone(), calendar, day);
-    let letter = Writer::new(&views, "https://pbx.example.net").summary(day, &found, end);
-    assert_eq!(letter.subject, "Daily Attack Summary: 3001 attacks on 2026-10-25");
-    let text = letter.text();
+    let mail = Writer::new(&views, "https://pbx.example.net").summary(day, &found, end);
+    assert_eq!(mail.subject, "Daily Attack Summary: 3001 attacks on 2026-10-25");
+    let text = mail.text();
     let first_row = text.lines().skip_while(|line| !line.starts_with("Attacker IP")).nth(1).unwrap();
     assert_eq!(
         Vec::from_iter(first_row.split_whitespace()).join(" "),
         "2001:db8:0:4:: Australia SIP REGISTER 192.0.2.10 6"
     );
-    assert!(text.contains("The attack log has 2896 rows more.") && letter.html().len() < 100_000, "{text}");
+    assert!(text.contains("The attack log has 2896 rows more.") && mail.html().len() < 100_000, "{text}");
 }

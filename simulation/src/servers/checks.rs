@@ -65,7 +65,7 @@ impl Checks {
                 holds(is_far, || format!("a claimed slot is free again: {reset:?}"))?;
                 self.slots.retain(|(name, slot)| !is_free(name, slot));
             } else if let ComputeEvent::VpsMoved(moved) = event {
-                self.look_at_switch(moved.subject.id, engines)?;
+                self.check_switch(moved.subject.id, engines)?;
             } else if let ComputeEvent::JobStarted(started) = event {
                 let forced = started
                     .subject
@@ -74,7 +74,7 @@ impl Checks {
                 self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
             } else if let ComputeEvent::JobEnded(ended) = event {
                 holds(self.ended.insert(ended.job), || format!("a job ends twice: {ended:?}"))?;
-                self.look_at_end(ended.job, &ended.ending)?;
+                self.check_end(ended.job, &ended.ending)?;
             }
         }
         if events.is_empty() {
@@ -85,14 +85,14 @@ impl Checks {
             state.open_jobs().any(|job| job.vps() == Some(*vps) && job.is_switching())
                 || state.leftovers().any(|(left, _)| (left.vps, left.place.host) == (*vps, *host))
         });
-        look_at_pruned(&before, state, &events)?;
-        look_at_owners(state)?;
-        look_at_data(state, engines)
+        check_pruned(&before, state, &events)?;
+        check_owners(state)?;
+        check_data(state, engines)
     }
 
     /// Checks that a job which ends has its full effect if it completed, and none otherwise.
-    fn look_at_end(&mut self, id: JobId, ending: &JobOutcome) -> Result<(), Violation> {
-        let (state, is_done) = (self.model.compute(), *ending == JobOutcome::Completed);
+    fn check_end(&mut self, id: JobId, outcome: &JobOutcome) -> Result<(), Violation> {
+        let (state, is_done) = (self.model.compute(), *outcome == JobOutcome::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
         let vps = job.vps().and_then(|id| state.vps(id));
         let has_effect = match &job.work {
@@ -114,7 +114,7 @@ impl Checks {
 
     /// Checks that when a move gives a server to its target, or back to its source, the new owner
     /// has every write and the former one does not run it.
-    fn look_at_switch(&self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
+    fn check_switch(&self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
         let state = self.model.compute();
         let job = state.jobs().find(|job| job.vps() == Some(id) && job.is_switching());
         let (Some(Kind::Move { .. }), Some(vps)) = (job.map(|job| &job.work), state.vps(id)) else {
@@ -161,7 +161,7 @@ impl Checks {
         left.or_else(open)
             .or_else(astray)
             .or_else(stray)
-            .or_else(|| Some(look_at_data(state, engines).err()?.detail))
+            .or_else(|| Some(check_data(state, engines).err()?.detail))
     }
 }
 
@@ -185,7 +185,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
 }
 
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
-fn look_at_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
+fn check_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
     let is_kept =
         |point: &&Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
     for old in before.iter().filter(is_kept).filter(|old| state.point(old.vps, old.id, &old.place).is_none())
@@ -203,7 +203,7 @@ fn look_at_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -
     Ok(())
 }
 
-fn look_at_owners(state: &Compute) -> Result<(), Violation> {
+fn check_owners(state: &Compute) -> Result<(), Violation> {
     let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for Vps { profile, .. } in state.servers() {
         let is_own =
@@ -214,7 +214,7 @@ fn look_at_owners(state: &Compute) -> Result<(), Violation> {
 }
 
 /// Checks that every point and every volume that the log names exists on its host.
-fn look_at_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
+fn check_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
     for point in state.points() {
         let is_there =
             engines.get(&point.place.host).is_some_and(|host| host.snapshots.contains_key(&key(point)));

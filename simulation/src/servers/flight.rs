@@ -21,7 +21,7 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub(super) struct Flight {
-    duty: PlannedAction,
+    planned: PlannedAction,
     since: Duration,
     /// When the request next advances: it begins, or it ends.
     due: Duration,
@@ -38,14 +38,14 @@ pub(super) enum Flown {
 
 impl Flight {
     pub(super) fn is_transfer(&self) -> bool {
-        matches!(self.duty.action, Action::Transfer(_))
+        matches!(self.planned.action, Action::Transfer(_))
     }
 }
 
 impl Site {
-    pub(super) fn launch(&mut self, host: HostId, duty: PlannedAction, now: Duration) -> Flight {
+    pub(super) fn launch(&mut self, host: HostId, planned: PlannedAction, now: Duration) -> Flight {
         let life = self.engines.get(&host).map_or(0, |engine| engine.life);
-        Flight { duty, since: now, due: now + self.delay(), life, has_begun: false }
+        Flight { planned, since: now, due: now + self.delay(), life, has_begun: false }
     }
 
     fn delay(&mut self) -> Duration {
@@ -76,29 +76,29 @@ impl Site {
         }
         let is_served =
             self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.life == flight.life);
-        let duty = &flight.duty;
-        let report = match &duty.action {
+        let planned = &flight.planned;
+        let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
-            _ if !is_served => Some(duty.report(Err(problem(ProblemCode::EnginesUnreachable)))),
+            _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
             _ if self.is_rough && self.prng.chance(10) => {
-                Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
+                Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
             // Starts fail often enough for moves to turn back in every seed.
             _ if self.is_rough
-                && matches!(duty.name, ActionKey::Step(_, Step::Start, _))
+                && matches!(planned.name, ActionKey::Step(_, Step::Start, _))
                 && self.prng.chance(150) =>
             {
-                Some(duty.report(Err(problem(ProblemCode::EngineFailed))))
+                Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
-            Action::Transfer(shipment) => match self.is_accepted(host, shipment, flight, around) {
+            Action::Transfer(request) => match self.is_accepted(host, request, flight, around) {
                 None => return Flown::OnItsWay,
-                Some(false) => Some(duty.report(Err(problem(ProblemCode::TargetUnreachable)))),
+                Some(false) => Some(planned.report(Err(problem(ProblemCode::TargetUnreachable)))),
                 Some(true) => {
-                    self.ship(host, shipment, flight).transpose().map(|sent| duty.report_step(sent))
+                    self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
                 }
             },
             Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
-                self.order(host, flight, around.now).transpose().map(|answer| duty.report(answer))
+                self.execute(host, flight, around.now).transpose().map(|answer| planned.report(answer))
             }
         };
         (flight.has_begun, flight.due) = (true, around.now + self.delay());
@@ -106,25 +106,25 @@ impl Site {
     }
 
     /// Begins or finishes an engine request; `None`: it has only begun.
-    fn order(
+    fn execute(
         &mut self,
         host: HostId,
         flight: &Flight,
         now: Duration,
     ) -> Result<Option<EngineResponse>, Problem> {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
-        let order = match &flight.duty.action {
+        let request = match &flight.planned.action {
             Action::Both(first, second) | Action::Probed(first, second) => {
                 let _whatever = engine.finish(first, now);
                 second
             }
-            Action::Request(order, _) | Action::StartLeased(order) => order,
+            Action::Request(request, _) | Action::StartLeased(request) => request,
             Action::Transfer(_) | Action::Report(_) => return Err(problem(ProblemCode::Invalid)),
         };
         if flight.has_begun {
-            engine.finish(order, now).map(Some)
+            engine.finish(request, now).map(Some)
         } else {
-            engine.begin(order).map(|()| None)
+            engine.begin(request).map(|()| None)
         }
     }
 
@@ -150,7 +150,7 @@ impl Site {
     }
 
     /// Begins or finishes a transfer; `None`: it has only begun.
-    fn ship(
+    fn transfer(
         &mut self,
         host: HostId,
         sent: &TransferRequest,

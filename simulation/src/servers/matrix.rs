@@ -97,7 +97,7 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
 fn prepare() -> Result<Plain, Violation> {
     let mut plain = Plain::new(0, None)?;
     plain.settle()?;
-    let wishes = [
+    let commands = [
         ComputeCommand::Create(users::new_vps("pbx")),
         ComputeCommand::AddDataset(users::dataset(VAULT)),
         ComputeCommand::AddSchedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
@@ -108,16 +108,16 @@ fn prepare() -> Result<Plain, Violation> {
         ComputeCommand::Run("geo".to_owned()),
         ComputeCommand::Run("backup".to_owned()),
     ];
-    for wish in users::network().into_iter().chain(wishes) {
-        grant(&mut plain, wish)?;
+    for command in users::network().into_iter().chain(commands) {
+        submit(&mut plain, command)?;
         plain.settle()?;
     }
     Ok(plain)
 }
 
-fn grant(plain: &mut Plain, wish: ComputeCommand) -> Result<(), Violation> {
-    let refused = plain.ask(HOME, wish)?;
-    ensure(refused.is_none(), Checker::Servers, || format!("a wish is refused: {refused:?}"))
+fn submit(plain: &mut Plain, command: ComputeCommand) -> Result<(), Violation> {
+    let refused = plain.ask(HOME, command)?;
+    ensure(refused.is_none(), Checker::Servers, || format!("a command is refused: {refused:?}"))
 }
 
 fn absent(what: &str) -> Violation {
@@ -151,7 +151,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         reason: String::new(),
     };
     let (name, card) = ("new".to_owned(), NicRequest::default());
-    let wish = match kind {
+    let command = match kind {
         Kind::Pool => users::pool(HOME),
         Kind::Create => ComputeCommand::Create(users::new_vps(&name)),
         Kind::Clone => ComputeCommand::Clone {
@@ -167,7 +167,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         Kind::Backup => ComputeCommand::Run("backup".to_owned()),
         Kind::Move => ComputeCommand::Move(vps, Some(VAULT)),
         Kind::Failback => {
-            grant(plain, takeover(false))?;
+            submit(plain, takeover(false))?;
             until(plain, |plain| plain.state().open_jobs().next().is_none().then_some(()))?;
             ComputeCommand::Move(vps, None)
         }
@@ -184,7 +184,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         }
         Kind::Drill => ComputeCommand::Drill(vps, STANDBY),
     };
-    grant(plain, wish)?;
+    submit(plain, command)?;
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
 }
 

@@ -63,7 +63,7 @@ pub(super) struct Plain {
     hosts: BTreeMap<HostId, Follower>,
     /// Requests in flight to the log: the time of arrival, the index of the newest state when the
     /// request was made, its host, and the request.
-    mail: Vec<(Duration, usize, HostId, Request)>,
+    in_flight: Vec<(Duration, usize, HostId, Request)>,
     tail: VecDeque<(Duration, HostId, Rc<Vec<Event>>)>,
 }
 
@@ -86,7 +86,7 @@ impl Plain {
             prng,
             states: vec![Rc::default()],
             hosts: hosts.iter().map(|host| (*host, Follower::default())).collect(),
-            mail: Vec::new(),
+            in_flight: Vec::new(),
             tail: VecDeque::new(),
         };
         for host in hosts {
@@ -136,7 +136,7 @@ impl Plain {
         let replayed = usize::try_from(self.prng.below(MOST_REPLAYED)).unwrap_or(0);
         host.applied = host.applied.saturating_sub(replayed);
         (host.down_until, host.lags_until) = (host.down_until.max(until), until + 6 * STEP);
-        self.mail.retain(|(_, _, from, _)| *from != id);
+        self.in_flight.retain(|(_, _, from, _)| *from != id);
     }
 
     /// Runs the simulation until every host is back and the engines match the log.
@@ -146,7 +146,8 @@ impl Plain {
         let end = self.now.max(back) + SETTLED_WITHIN;
         loop {
             self.step()?;
-            if back < self.now && self.mail.iter().all(|(.., request)| matches!(request, Request::Confirm(_)))
+            if back < self.now
+                && self.in_flight.iter().all(|(.., request)| matches!(request, Request::Confirm(_)))
             {
                 let Some(unrest) = self.site.unrest() else { return Ok(()) };
                 ensure(self.now < end, Checker::Liveness, || unrest)?;
@@ -176,7 +177,7 @@ impl Plain {
             let is_slow = self.site.is_rough && self.prng.chance(200);
             let delay = if is_slow { self.prng.between(STEP, 6 * STEP) } else { STEP };
             if self.hosts.get(&host).is_some_and(|host| host.cut_until <= now) {
-                self.mail.push((now + delay, last, host, request));
+                self.in_flight.push((now + delay, last, host, request));
             }
         }
         Ok(())
@@ -184,10 +185,11 @@ impl Plain {
 
     fn deliver(&mut self) -> Result<(), Violation> {
         let now = self.now;
-        for (_, last, id, request) in self.mail.extract_if(.., |(at, ..)| *at <= now).collect::<Vec<_>>() {
+        for (_, last, id, request) in self.in_flight.extract_if(.., |(at, ..)| *at <= now).collect::<Vec<_>>()
+        {
             let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_until <= now) else { continue };
             match request {
-                Request::Submit(wish) => drop(self.ask(id, *wish)?),
+                Request::Submit(command) => drop(self.ask(id, *command)?),
                 Request::Confirm(asked_at) => {
                     host.applied = host.applied.max(last);
                     if let Some(state) = self.states.get(host.applied) {
@@ -221,13 +223,17 @@ impl Plain {
     }
 
     /// Decides on a command at once. Returns the rejection, if there is one.
-    pub(super) fn ask(&mut self, host: HostId, wish: ComputeCommand) -> Result<Option<Rejection>, Violation> {
-        let id = if let ComputeCommand::Report(_) = wish {
+    pub(super) fn ask(
+        &mut self,
+        host: HostId,
+        command: ComputeCommand,
+    ) -> Result<Option<Rejection>, Violation> {
+        let id = if let ComputeCommand::Report(_) = command {
             HOUSEKEEPING
         } else {
             CommandId::new(self.prng.bytes())
         };
-        self.decide(host, id, CommandBody::compute(wish))
+        self.decide(host, id, CommandBody::compute(command))
     }
 
     fn decide(

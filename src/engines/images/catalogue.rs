@@ -63,18 +63,18 @@ pub(crate) fn templates(engine_lack: Option<&MissingPrerequisite>) -> Vec<Templa
     RECIPES.iter().map(describe).collect()
 }
 
-pub(super) fn build(name: &str, root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Problem> {
+pub(super) fn build(name: &str, root: &Root, cache: &Path, context: &CallContext) -> Result<Launch, Problem> {
     let recipe = RECIPES.iter().find(|recipe| recipe.name == name).ok_or_else(|| {
         let names = RECIPES.map(|recipe| recipe.name).join(", ");
         invalid(format!("{} is not a template; the catalogue has {names}", quoted(name)))
     })?;
-    lack_of(recipe.needs).map_or_else(|| (recipe.build)(root, cache, work), |lack| Err(missing(lack)))
+    lack_of(recipe.needs).map_or_else(|| (recipe.build)(root, cache, context), |lack| Err(missing(lack)))
 }
 
-fn busybox(root: &Root, _: &Path, work: &CallContext) -> Result<Launch, Problem> {
-    let path = program::run(program::command("sh").args(["-c", "command -v busybox"]), work)?;
-    programs::install(root, Path::new(path.trim()), "bin/busybox", work)?;
-    let tools = program::run(program::command("busybox").arg("--list"), work)?;
+fn busybox(root: &Root, _: &Path, context: &CallContext) -> Result<Launch, Problem> {
+    let path = program::run(program::command("sh").args(["-c", "command -v busybox"]), context)?;
+    programs::install(root, Path::new(path.trim()), "bin/busybox", context)?;
+    let tools = program::run(program::command("busybox").arg("--list"), context)?;
     for tool in tools.lines().filter(|tool| *tool != "busybox") {
         let link = Path::new("bin").join(tool);
         root.link(&link, Access::root(0o777), Path::new("busybox")).doing("link the tools of busybox")?;
@@ -91,11 +91,11 @@ fn busybox(root: &Root, _: &Path, work: &CallContext) -> Result<Launch, Problem>
     Ok(Launch::of_init(SIGTERM))
 }
 
-fn registrar(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Problem> {
-    let launch = busybox(root, cache, work)?;
+fn registrar(root: &Root, cache: &Path, context: &CallContext) -> Result<Launch, Problem> {
+    let launch = busybox(root, cache, context)?;
     // This path stays valid when an upgrade replaces the program's file.
     let this_program = PathBuf::from(format!("/proc/{}/exe", std::process::id()));
-    programs::install(root, &this_program, "usr/bin/palisade", work)?;
+    programs::install(root, &this_program, "usr/bin/palisade", context)?;
     root.put(
         "etc/services.d/registrar",
         Access::root(0o755),
@@ -104,25 +104,25 @@ fn registrar(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Pr
     Ok(launch)
 }
 
-fn debian(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Problem> {
+fn debian(root: &Root, cache: &Path, context: &CallContext) -> Result<Launch, Problem> {
     static BUILDING: Mutex<()> = Mutex::new(());
-    let mut turn = None;
+    let mut lock = None;
     wait_for(Duration::MAX, || {
-        turn = Some(BUILDING.try_lock()).filter(|turn| !matches!(turn, Err(TryLockError::WouldBlock)));
-        turn.is_some() || work.check().is_err()
+        lock = Some(BUILDING.try_lock()).filter(|lock| !matches!(lock, Err(TryLockError::WouldBlock)));
+        lock.is_some() || context.check().is_err()
     });
-    work.check()?;
+    context.check()?;
     let path = cache.join("debian.tar");
     let age = fs::metadata(&path).and_then(|found| found.modified()).ok().and_then(|at| at.elapsed().ok());
     if age.is_none_or(|age| age > CACHE_LIFETIME) {
-        match bootstrap(&path, &cache.join("building"), work) {
+        match bootstrap(&path, &cache.join("building"), context) {
             Err(problem) if path.exists() => tracing::warn!("using an old archive of Debian: {problem}"),
             other => other?,
         }
     }
     let archive = File::open(&path).doing("open the archive of Debian")?;
-    drop(turn);
-    layer::apply(BufReader::new(archive), root, work)?;
+    drop(lock);
+    layer::apply(BufReader::new(archive), root, context)?;
     // A container may not mount these file systems. Their units are masked, or systemd would report
     // itself as degraded.
     for name in ["config", "debug", "tracing"] {
@@ -132,16 +132,17 @@ fn debian(root: &Root, cache: &Path, work: &CallContext) -> Result<Launch, Probl
     Ok(Launch::of_init(SYSTEMD_HALT))
 }
 
-fn bootstrap(archive: &Path, scratch: &Path, work: &CallContext) -> Result<(), Problem> {
+fn bootstrap(archive: &Path, scratch: &Path, context: &CallContext) -> Result<(), Problem> {
     records::remove(scratch).and_then(|()| fs::create_dir(scratch)).doing("make room for Debian")?;
     let draft = scratch.join("debian.tar");
     // The build has its own namespaces, so that its mounts and processes end with it.
     let mut command = program::command("unshare");
     command.args(["--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", MMDEBSTRAP, "build"]);
-    let built = program::run(command.env("TMPDIR", scratch).arg(suite()).arg(&draft), work).and_then(|_| {
-        File::open(&draft).and_then(|file| file.sync_all()).doing("keep the archive of Debian")?;
-        fs::rename(&draft, archive).doing("keep the archive of Debian")
-    });
+    let built =
+        program::run(command.env("TMPDIR", scratch).arg(suite()).arg(&draft), context).and_then(|_| {
+            File::open(&draft).and_then(|file| file.sync_all()).doing("keep the archive of Debian")?;
+            fs::rename(&draft, archive).doing("keep the archive of Debian")
+        });
     built.and(records::remove(scratch).doing("remove what built Debian"))
 }
 

@@ -31,7 +31,7 @@ const OPAQUE: &[u8] = b".wh..opq";
 struct Allowed<'a, R> {
     source: R,
     bytes: &'a Cell<u64>,
-    work: &'a CallContext,
+    context: &'a CallContext,
 }
 
 struct Layer<'a> {
@@ -41,9 +41,9 @@ struct Layer<'a> {
     own_bytes: usize,
 }
 
-pub(super) fn apply(source: impl Read, root: &Root, work: &CallContext) -> Result<(), Problem> {
+pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<(), Problem> {
     let allowance = Cell::new(MAX_HEADERS);
-    let mut archive = Archive::new(Allowed { source, bytes: &allowance, work });
+    let mut archive = Archive::new(Allowed { source, bytes: &allowance, context });
     let mut layer = Layer { root, own: BTreeSet::new(), own_bytes: 0 };
     let unreadable = |error| invalid(format!("a layer of the image is not a tar archive: {error}"));
     for entry in archive.entries().map_err(unreadable)? {
@@ -156,7 +156,7 @@ fn refused(why: &str) -> io::Error {
 
 impl<R: Read> Read for Allowed<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.work.check().map_err(io::Error::other)?;
+        self.context.check().map_err(io::Error::other)?;
         let length = self.source.read(buffer)?;
         let left = self.bytes.get().checked_sub(length as u64);
         self.bytes.set(left.ok_or_else(|| refused("an entry has more than 1 MiB of headers"))?);

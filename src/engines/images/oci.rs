@@ -68,7 +68,7 @@ struct Config {
 struct Layout<'a> {
     path: &'a Path,
     reader: User,
-    work: &'a CallContext,
+    context: &'a CallContext,
 }
 
 /// A blob, hashed as it is read. Its file could change between a check and a second reading.
@@ -82,8 +82,13 @@ struct Blob<'a> {
 }
 
 /// Unpacks the layout's image for this machine. After an error the files are of no use.
-pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &CallContext) -> Result<Launch, Problem> {
-    let layout = Layout { path, reader, work };
+pub(super) fn unpack(
+    path: &Path,
+    reader: User,
+    root: &Root,
+    context: &CallContext,
+) -> Result<Launch, Problem> {
+    let layout = Layout { path, reader, context };
     let (config, layers) = layout.manifest()?;
     let image: Image = layout.document(&config)?;
     if !image.platform.is_ours() {
@@ -97,12 +102,12 @@ pub(super) fn unpack(path: &Path, reader: User, root: &Root, work: &CallContext)
     let mut before = 0;
     for descriptor in &layers {
         let watch = |bytes| {
-            work.report(before + bytes, Some(total));
-            work.check()
+            context.report(before + bytes, Some(total));
+            context.check()
         };
         let mut blob = layout.blob(descriptor, &watch)?;
         let applied =
-            decompressed(&mut blob).doing("read a layer").and_then(|tar| layer::apply(tar, root, work));
+            decompressed(&mut blob).doing("read a layer").and_then(|tar| layer::apply(tar, root, context));
         // A wrong digest is reported first, since it explains any error in unpacking.
         blob.verify().and(applied)?;
         before += descriptor.size;
@@ -135,7 +140,7 @@ impl Layout<'_> {
     }
 
     fn document<T: DeserializeOwned>(&self, descriptor: &Descriptor) -> Result<T, Problem> {
-        let watch = |_| self.work.check();
+        let watch = |_| self.context.check();
         let mut blob = self.blob(descriptor, &watch)?;
         let bytes = records::contents(&mut blob).doing(format_args!("read {}", descriptor.digest))?;
         blob.verify()?;

@@ -21,24 +21,24 @@ const MAX_BYTES: usize = 256;
 const CRYPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
 
 /// Whether this is root's password already.
-pub(super) fn is_current(root: &Root, password: &Password, work: &CallContext) -> Result<bool, Problem> {
+pub(super) fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result<bool, Problem> {
     for file in ["etc/shadow", "etc/passwd"] {
         let table = root.text(file)?.map(|(table, _)| table).unwrap_or_default();
         let hash = table.lines().find_map(|line| line.strip_prefix("root:")?.split(':').next());
         // A locked password is still a public one.
         let hash = hash.unwrap_or_default().trim_start_matches('!');
-        if hash.len() > 2 && crypt(password, hash, work)? == hash {
+        if hash.len() > 2 && crypt(password, hash, context)? == hash {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-pub(super) fn set(root: &Root, password: &Password, work: &CallContext) -> Result<(), Problem> {
+pub(super) fn set(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
     let mut salt = [0; 8];
     getrandom::fill(&mut salt).map_err(|error| failed(format!("cannot draw a salt: {error}")))?;
     // SHA-512 is the strongest scheme that glibc, musl and busybox all know.
-    let hash = crypt(password, &format!("$6$rounds=100000${}$", HEXLOWER.encode(&salt)), work)?;
+    let hash = crypt(password, &format!("$6$rounds=100000${}$", HEXLOWER.encode(&salt)), context)?;
     if !hash.starts_with("$6$") {
         return Err(failed("this host's crypt(3) does not know SHA-512"));
     }
@@ -57,7 +57,7 @@ fn with_root(table: &str, second: &str, usual_rest: &str) -> String {
     format!("root:{second}:{}\n{others}", rest.unwrap_or(usual_rest))
 }
 
-fn crypt(Password(password): &Password, salt: &str, work: &CallContext) -> Result<String, Problem> {
+fn crypt(Password(password): &Password, salt: &str, context: &CallContext) -> Result<String, Problem> {
     if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
         return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
     }
@@ -68,5 +68,5 @@ fn crypt(Password(password): &Password, salt: &str, work: &CallContext) -> Resul
     let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).doing("hash the password")?);
     writeln!(input, "{salt}\n{password}").and_then(|()| input.rewind()).doing("hash the password")?;
     let path = format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::AsRawFd::as_raw_fd(&input));
-    program::run(program::command("sh").args(["-c", CRYPT, &path]), work)
+    program::run(program::command("sh").args(["-c", CRYPT, &path]), context)
 }

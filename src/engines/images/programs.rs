@@ -14,11 +14,11 @@ use crate::stores::{CallContext, program};
 /// `\x7fELF`, 64 bits, little-endian.
 const ELF64: &[u8] = b"\x7fELF\x02\x01";
 
-pub(super) fn install(root: &Root, from: &Path, to: &str, work: &CallContext) -> Result<(), Problem> {
+pub(super) fn install(root: &Root, from: &Path, to: &str, context: &CallContext) -> Result<(), Problem> {
     copy(root, from, Path::new(to))?;
     // For a static program `ldd` fails.
-    let listed = program::run(program::command("ldd").arg(from), work).unwrap_or_default();
-    work.check()?;
+    let listed = program::run(program::command("ldd").arg(from), context).unwrap_or_default();
+    context.check()?;
     let mut libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new);
     libraries.try_for_each(|library| copy(root, library, library))
 }

@@ -18,7 +18,7 @@ use crate::stores::CallContext;
 pub(super) struct Fences {
     folder: PathBuf,
     /// One lock for each server, so that a write to a busy disk delays no other server.
-    turns: ServerLocks,
+    locks: ServerLocks,
 }
 
 /// The fence of one server. It is kept after a wipe, so that a late request cannot bring the server
@@ -33,7 +33,7 @@ pub(super) struct Record {
 
 impl Fences {
     pub(super) fn new(folder: PathBuf) -> Self {
-        Self { folder, turns: ServerLocks::default() }
+        Self { folder, locks: ServerLocks::default() }
     }
 
     /// Refuses a request of an earlier epoch, or of the epoch in which the server was wiped. A
@@ -74,7 +74,7 @@ impl Fences {
         fence: Fence,
         edit: impl FnOnce(&mut Record) -> Result<(), Problem>,
     ) -> Result<Record, Problem> {
-        let _turn = self.turns.take(fence.vps, LockKind::Volume, &CallContext::default())?;
+        let _guard = self.locks.take(fence.vps, LockKind::Volume, &CallContext::default())?;
         let path = self.path(fence.vps);
         let before: Record = records::read(&path)?.unwrap_or_default();
         if fence.epoch < before.epoch {

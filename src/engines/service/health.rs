@@ -19,8 +19,8 @@ use crate::stores::SPARE_BYTES;
 /// start. A server that an earlier version started has no such file.
 const BRIDGE: &str = "bridge";
 
-pub(super) fn note_bridge(place: &InstanceDir, card: Option<&NicConfig>) -> Result<(), Problem> {
-    let bridge = card.and_then(|card| card.bridge.as_deref());
+pub(super) fn note_bridge(place: &InstanceDir, nic: Option<&NicConfig>) -> Result<(), Problem> {
+    let bridge = nic.and_then(|nic| nic.bridge.as_deref());
     records::provide(&place.folder.join(BRIDGE), bridge.unwrap_or_default().as_bytes())
 }
 
@@ -104,17 +104,17 @@ impl Service {
     }
 }
 
-fn plug_in(place: &InstanceDir, guest: &dyn Guest, card: Option<&NicConfig>) -> Result<(), Problem> {
+fn plug_in(place: &InstanceDir, guest: &dyn Guest, nic: Option<&NicConfig>) -> Result<(), Problem> {
     let links = || netlink::links().doing("list the host's interfaces");
     let before = links()?;
     if !is_unplugged(place, guest, &before) {
         return Ok(());
     }
-    let no_card = || failed("the server has lost its network card; stop it and start it again");
-    let Some(card @ NicConfig { bridge: Some(bridge), .. }) = card else { return Err(no_card()) };
-    let port = guest.port(&before)?.ok_or_else(no_card)?;
-    bridges::provide(bridge, card)?;
+    let no_nic = || failed("the server has lost its network card; stop it and start it again");
+    let Some(nic @ NicConfig { bridge: Some(bridge), .. }) = nic else { return Err(no_nic()) };
+    let port = guest.port(&before)?.ok_or_else(no_nic)?;
+    bridges::provide(bridge, nic)?;
     ports::plug(&links()?, port, bridge)?;
     tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
-    note_bridge(place, Some(card))
+    note_bridge(place, Some(nic))
 }

@@ -30,7 +30,7 @@ pub(super) struct ServerLocks {
 }
 
 pub(super) struct ServerLock<'a> {
-    turns: &'a ServerLocks,
+    locks: &'a ServerLocks,
     key: (VpsId, LockKind),
 }
 
@@ -38,14 +38,14 @@ impl ServerLocks {
     pub(super) fn take(
         &self,
         vps: VpsId,
-        lane: LockKind,
-        work: &CallContext,
+        kind: LockKind,
+        context: &CallContext,
     ) -> Result<ServerLock<'_>, Problem> {
         let mut taken = held(&self.taken);
         loop {
-            work.check()?;
-            if taken.insert((vps, lane)) {
-                return Ok(ServerLock { turns: self, key: (vps, lane) });
+            context.check()?;
+            if taken.insert((vps, kind)) {
+                return Ok(ServerLock { locks: self, key: (vps, kind) });
             }
             taken = self.freed.wait_timeout(taken, LOOK).unwrap_or_else(PoisonError::into_inner).0;
         }
@@ -54,7 +54,7 @@ impl ServerLocks {
 
 impl Drop for ServerLock<'_> {
     fn drop(&mut self) {
-        held(&self.turns.taken).remove(&self.key);
-        self.turns.freed.notify_all();
+        held(&self.locks.taken).remove(&self.key);
+        self.locks.freed.notify_all();
     }
 }

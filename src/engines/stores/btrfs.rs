@@ -55,13 +55,13 @@ impl Btrfs {
         Ok(Self { tree: Tree::open(home, records, delete)? })
     }
 
-    fn send_command(&self, cargo: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
+    fn send_command(&self, header: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
         let mut send = command("btrfs");
         send.args(["send", "-q"]).args(options);
-        if let Some(base) = cargo.base {
-            send.arg("-p").arg(self.tree.existing_point((cargo.vps, base.point))?);
+        if let Some(base) = header.base {
+            send.arg("-p").arg(self.tree.existing_point((header.vps, base.point))?);
         }
-        send.arg(self.tree.existing_point((cargo.vps, cargo.snapshot.point))?);
+        send.arg(self.tree.existing_point((header.vps, header.snapshot.point))?);
         Ok(send)
     }
 
@@ -69,13 +69,13 @@ impl Btrfs {
     /// and the base can be dropped meanwhile. Returns the copy's UUID.
     fn copy_base(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         folder: &Path,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<Option<Guid>, Problem> {
-        let Some(base) = cargo.base else { return Ok(None) };
+        let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
-        freeze(&self.tree.existing_point((cargo.vps, base.point))?, &copy, work)?;
+        freeze(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
         Ok(Some(show(&copy)?.own))
     }
 }
@@ -97,12 +97,12 @@ impl VolumeStore for Btrfs {
         &self,
         vps: VpsId,
         from: Option<(VpsId, PointId)>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
         match from {
-            Some(key) => run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), work)?,
-            None => run(subvolume("create").arg(&draft), work)?,
+            Some(key) => run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), context)?,
+            None => run(subvolume("create").arg(&draft), context)?,
         };
         Ok(draft)
     }
@@ -123,9 +123,9 @@ impl VolumeStore for Btrfs {
         vps: VpsId,
         point: PointId,
         _: Option<CopyDisk<'_>>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        self.snapshot_paused(vps, point, &|instant| instant(), work)
+        self.snapshot_paused(vps, point, &|instant| instant(), context)
     }
 
     fn snapshot_paused(
@@ -133,9 +133,9 @@ impl VolumeStore for Btrfs {
         vps: VpsId,
         point: PointId,
         pause: Pause<'_>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let _turn = self.inbox().reserve(vps, point, work)?;
+        let _guard = self.inbox().reserve(vps, point, context)?;
         let path = self.tree.point((vps, point));
         if path.exists() {
             return Ok(());
@@ -144,26 +144,26 @@ impl VolumeStore for Btrfs {
         self.tree.quarantine((vps, point), |folder| {
             // A running guest can make this walk fail. It is then repeated while the guest is
             // paused.
-            let (mut survey, mut parts) = (Survey::of(&volume, work).unwrap_or_default(), Vec::new());
+            let (mut survey, mut parts) = (Survey::of(&volume, context).unwrap_or_default(), Vec::new());
             pause(&mut || {
-                let paths = std::mem::take(&mut survey).confirm(&volume, work)?;
+                let paths = std::mem::take(&mut survey).confirm(&volume, context)?;
                 if paths.is_empty() {
-                    return freeze(&volume, &path, work);
+                    return freeze(&volume, &path, context);
                 }
-                nested::capture(&volume, paths, folder, work).map(|captured| parts = captured)
+                nested::capture(&volume, paths, folder, context).map(|captured| parts = captured)
             })?;
             if parts.is_empty() {
                 return Ok(());
             }
-            nested::graft(&volume, folder, &parts, work)?;
-            freeze(&folder.join(nested::WHOLE), &path, work)
+            nested::graft(&volume, folder, &parts, context)?;
+            freeze(&folder.join(nested::WHOLE), &path, context)
         })
     }
 
-    fn size(&self, vps: VpsId, work: &CallContext) -> Result<VolumeSize, Problem> {
+    fn size(&self, vps: VpsId, context: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         // Counting fails when a file vanishes under it, which is no fault of the volume.
-        let table = run(command("btrfs").args(["filesystem", "du", "-s", "--raw"]).arg(volume), work);
+        let table = run(command("btrfs").args(["filesystem", "du", "-s", "--raw"]).arg(volume), context);
         let table = table.unwrap_or_default();
         let mut figures =
             table.lines().nth(1).unwrap_or_default().split_whitespace().map(|word| word.parse().ok());
@@ -188,19 +188,19 @@ impl VolumeStore for Btrfs {
         Ok(found.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
-    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem> {
-        let mut send = self.send_command(cargo, &["--no-data"])?;
+    fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
+        let mut send = self.send_command(header, &["--no-data"])?;
         let result =
-            program::read_from(&mut send, work, |pipe| stream::weigh(&mut BufReader::new(pipe), work));
+            program::read_from(&mut send, context, |pipe| stream::weigh(&mut BufReader::new(pipe), context));
         self.tree.collect();
         result
     }
 
-    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
-        let mut send = self.send_command(cargo, &[])?;
-        let point = File::open(self.tree.point((cargo.vps, cargo.snapshot.point)));
+    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+        let mut send = self.send_command(header, &[])?;
+        let point = File::open(self.tree.point((header.vps, header.snapshot.point)));
         let result = cache::beside(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
-            program::pour(&mut send, &mut stream::Watched::new(out, |chunk| advisor.note(chunk)), work)
+            program::pour(&mut send, &mut stream::Watched::new(out, |chunk| advisor.note(chunk)), context)
         });
         self.tree.collect();
         result
@@ -208,28 +208,28 @@ impl VolumeStore for Btrfs {
 
     fn receive(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         input: &mut dyn Incoming,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let key = (cargo.vps, cargo.snapshot.point);
+        let key = (header.vps, header.snapshot.point);
         self.tree.quarantine(key, |folder| {
-            run(subvolume("create").arg(folder), work)?;
-            let base_copy = self.copy_base(cargo, folder, work)?;
+            run(subvolume("create").arg(folder), context)?;
+            let base_copy = self.copy_base(header, folder, context)?;
             let mut receive = command("unshare");
             receive.args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED, "sh"]).arg(folder);
-            program::write_to("btrfs receive", &mut receive, work, |pipe| {
+            program::write_to("btrfs receive", &mut receive, context, |pipe| {
                 cache::beside(&File::open(folder)?, stream::NAME, |advisor| {
-                    stream::pass(input, pipe, cargo, base_copy, |chunk| advisor.note(chunk))
+                    stream::pass(input, pipe, header, base_copy, |chunk| advisor.note(chunk))
                 })
             })?;
             let arrived = folder.join(stream::NAME);
-            if show(&arrived)?.received != Some(cargo.snapshot.guid) {
+            if show(&arrived)?.received != Some(header.snapshot.guid) {
                 return Err(bad_stream("it holds another snapshot than was announced"));
             }
             input.approve()?;
             // A read-only subvolume cannot be moved. Its snapshot has the same identity.
-            freeze(&arrived, &self.tree.point(key), work)
+            freeze(&arrived, &self.tree.point(key), context)
         })
     }
 
@@ -253,24 +253,24 @@ fn subvolume(verb: &str) -> Command {
 }
 
 /// Takes a read-only snapshot. It is on the disk when this returns.
-fn freeze(from: &Path, to: &Path, work: &CallContext) -> Result<(), Problem> {
-    run(subvolume("snapshot").arg("-r").arg(from).arg(to), work).map(drop)
+fn freeze(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
+    run(subvolume("snapshot").arg("-r").arg(from).arg(to), context).map(drop)
 }
 
 /// Deletes a subvolume, and those in it: a container can make its own.
 fn delete(path: &Path) -> Result<(), Problem> {
-    let work = CallContext::default();
-    if !path.exists() || run(subvolume("delete").arg(path), &work).is_ok() {
+    let context = CallContext::default();
+    if !path.exists() || run(subvolume("delete").arg(path), &context).is_ok() {
         return Ok(());
     }
     files::refuse_mounts(path)?;
     // The store's own subvolumes are direct children, so try without a walk through all files.
-    if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE), &work).is_ok() {
+    if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE), &context).is_ok() {
         return Ok(());
     }
     // Nothing can be deleted in a read-only subvolume, so all are made writable first.
-    run(find_subvolumes(path, &[]).args(UNLOCK), &work)?;
-    run(find_subvolumes(path, &[]).args(DELETE), &work).map(drop)
+    run(find_subvolumes(path, &[]).args(UNLOCK), &context)?;
+    run(find_subvolumes(path, &[]).args(DELETE), &context).map(drop)
 }
 
 /// `find` for the subvolumes at and below a path, the innermost first. It follows no link.

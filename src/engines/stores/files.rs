@@ -35,11 +35,11 @@ pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
 pub(super) fn patient<T>(
     descriptor: impl AsFd,
     wanted: PollFlags,
-    work: &CallContext,
+    context: &CallContext,
     mut call: impl FnMut() -> io::Result<T>,
 ) -> io::Result<T> {
     loop {
-        work.check().map_err(io::Error::other)?;
+        context.check().map_err(io::Error::other)?;
         match call() {
             Err(error) if error.kind() == ErrorKind::WouldBlock => drop(glance(&descriptor, wanted)),
             result => return result,

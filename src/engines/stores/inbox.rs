@@ -10,7 +10,7 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
-use super::locks::{Locks, Turn};
+use super::locks::{Guard, Locks};
 use super::{CallContext, files};
 use crate::records::held;
 
@@ -43,7 +43,7 @@ pub struct Inbox {
     /// full.
     dropped: Mutex<PathBuf>,
     refused: Mutex<VecDeque<Key>>,
-    turns: Locks<Key>,
+    locks: Locks<Key>,
 }
 
 impl Inbox {
@@ -54,7 +54,7 @@ impl Inbox {
             spools,
             dropped: Mutex::new(records.join("dropped")),
             refused: Mutex::default(),
-            turns: Locks::new(),
+            locks: Locks::new(),
         })
     }
 
@@ -64,10 +64,10 @@ impl Inbox {
         &self,
         vps: VpsId,
         point: PointId,
-        work: &CallContext,
-    ) -> Result<Turn<'_, Key>, Problem> {
-        let turn = self.turns.seize((vps, point), work)?;
-        self.refuse_dropped(vps, point).map(|()| turn)
+        context: &CallContext,
+    ) -> Result<Guard<'_, Key>, Problem> {
+        let guard = self.locks.seize((vps, point), context)?;
+        self.refuse_dropped(vps, point).map(|()| guard)
     }
 
     /// Takes the lock for making a snapshot. A dropped one is refused, so that a late request
@@ -76,10 +76,10 @@ impl Inbox {
         &self,
         vps: VpsId,
         point: PointId,
-        work: &CallContext,
-    ) -> Result<Turn<'_, Key>, Problem> {
-        let turn = self.turns.wait((vps, point), work)?;
-        self.refuse_dropped(vps, point).map(|()| turn)
+        context: &CallContext,
+    ) -> Result<Guard<'_, Key>, Problem> {
+        let guard = self.locks.wait((vps, point), context)?;
+        self.refuse_dropped(vps, point).map(|()| guard)
     }
 
     fn refuse_dropped(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
@@ -111,18 +111,18 @@ impl Inbox {
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
     pub(super) fn close(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.remember(mark((vps, point)))?;
-        let _turn = self.turns.seize((vps, point), &CallContext::default())?;
+        let _guard = self.locks.seize((vps, point), &CallContext::default())?;
         files::remove(&self.spool(vps, point))
     }
 
-    pub(super) const fn turns(&self) -> &Locks<Key> {
-        &self.turns
+    pub(super) const fn locks(&self) -> &Locks<Key> {
+        &self.locks
     }
 
     /// Removes the spools that no attempt has touched for [`SPOOL_LIFE`].
     pub(super) fn sweep(&self) -> Result<(), Problem> {
         for name in files::names(&self.spools)? {
-            let Some(_turn) = key_of(&name).and_then(|key| self.turns.if_free(key)) else { continue };
+            let Some(_guard) = key_of(&name).and_then(|key| self.locks.if_free(key)) else { continue };
             let path = self.spools.join(name);
             let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
             if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| SPOOL_LIFE < age) {

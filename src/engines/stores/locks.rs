@@ -18,8 +18,8 @@ pub(super) struct Locks<K> {
 }
 
 /// A lock that is held. Dropping it releases the lock.
-pub(crate) struct Turn<'a, K: Ord> {
-    turns: &'a Locks<K>,
+pub(crate) struct Guard<'a, K: Ord> {
+    locks: &'a Locks<K>,
     key: K,
 }
 
@@ -29,33 +29,38 @@ impl<K: Ord + Copy> Locks<K> {
     }
 
     /// Takes the lock, after waiting for its holder.
-    pub(super) fn wait(&self, key: K, work: &CallContext) -> Result<Turn<'_, K>, Problem> {
-        self.take(key, work, |_| {})
+    pub(super) fn wait(&self, key: K, context: &CallContext) -> Result<Guard<'_, K>, Problem> {
+        self.take(key, context, |_| {})
     }
 
     /// Takes the lock, after cancelling its holder and waiting for it.
-    pub(super) fn seize(&self, key: K, work: &CallContext) -> Result<Turn<'_, K>, Problem> {
-        self.take(key, work, CallContext::cancel)
+    pub(super) fn seize(&self, key: K, context: &CallContext) -> Result<Guard<'_, K>, Problem> {
+        self.take(key, context, CallContext::cancel)
     }
 
     /// Takes the lock if it is free.
-    pub(super) fn if_free(&self, key: K) -> Option<Turn<'_, K>> {
+    pub(super) fn if_free(&self, key: K) -> Option<Guard<'_, K>> {
         let mut taken = self.lock();
         (!taken.contains_key(&key)).then(|| {
             taken.insert(key, CallContext::default());
-            Turn { turns: self, key }
+            Guard { locks: self, key }
         })
     }
 
-    fn take(&self, key: K, work: &CallContext, ask: impl Fn(&CallContext)) -> Result<Turn<'_, K>, Problem> {
+    fn take(
+        &self,
+        key: K,
+        context: &CallContext,
+        ask: impl Fn(&CallContext),
+    ) -> Result<Guard<'_, K>, Problem> {
         let mut taken = self.lock();
         while let Some(holder) = taken.get(&key) {
-            work.check()?;
+            context.check()?;
             ask(holder);
             taken = self.released.wait_timeout(taken, GLANCE).unwrap_or_else(PoisonError::into_inner).0;
         }
-        taken.insert(key, work.clone());
-        Ok(Turn { turns: self, key })
+        taken.insert(key, context.clone());
+        Ok(Guard { locks: self, key })
     }
 }
 
@@ -65,9 +70,9 @@ impl<K> Locks<K> {
     }
 }
 
-impl<K: Ord> Drop for Turn<'_, K> {
+impl<K: Ord> Drop for Guard<'_, K> {
     fn drop(&mut self) {
-        self.turns.lock().remove(&self.key);
-        self.turns.released.notify_all();
+        self.locks.lock().remove(&self.key);
+        self.locks.released.notify_all();
     }
 }

@@ -71,7 +71,7 @@ impl Pools {
         name: &str,
         kind: StoreKind,
         site: &PoolSite,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         let record = Record { name: name.to_owned(), kind, site: site.clone(), is_made: false };
@@ -98,7 +98,7 @@ impl Pools {
             site.check_vacant()?;
         }
         self.save([others.as_slice(), std::slice::from_ref(&record)].concat())?;
-        match site.prepare(work).and_then(|()| site.open()) {
+        match site.prepare(context).and_then(|()| site.open()) {
             Ok(store) => {
                 held(&self.opened).insert(name.to_owned(), store);
                 self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())?;

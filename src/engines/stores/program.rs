@@ -54,32 +54,32 @@ pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
 }
 
 /// Runs a program to its end, and returns its output.
-pub(crate) fn run(command: &mut Command, work: &CallContext) -> Result<String, Problem> {
-    run_watched(command, work, || {})
+pub(crate) fn run(command: &mut Command, context: &CallContext) -> Result<String, Problem> {
+    run_watched(command, context, || {})
 }
 
 /// Like [`run`], but calls `watch` many times a second while the program runs.
 pub(super) fn run_watched(
     command: &mut Command,
-    work: &CallContext,
+    context: &CallContext,
     watch: impl FnMut(),
 ) -> Result<String, Problem> {
-    output(command, work, watch).map(|output| text_of(&output))
+    output(command, context, watch).map(|output| text_of(&output))
 }
 
 /// The same as [`run`], for output that need not be text.
-pub(super) fn run_raw(command: &mut Command, work: &CallContext) -> Result<Vec<u8>, Problem> {
-    output(command, work, || {}).map(|output| bytes_of(&output))
+pub(super) fn run_raw(command: &mut Command, context: &CallContext) -> Result<Vec<u8>, Problem> {
+    output(command, context, || {}).map(|output| bytes_of(&output))
 }
 
-fn output(command: &mut Command, work: &CallContext, watch: impl FnMut()) -> Result<File, Problem> {
+fn output(command: &mut Command, context: &CallContext, watch: impl FnMut()) -> Result<File, Problem> {
     let (output, theirs) = scratch().map_err(failed("make room for a program's output"))?;
-    Running::start(command.stdout(theirs))?.finish(work, watch).map(|()| output)
+    Running::start(command.stdout(theirs))?.finish(context, watch).map(|()| output)
 }
 
 /// Runs a program and passes its output on.
-pub(super) fn pour(command: &mut Command, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
-    read_from(command, work, |pipe| {
+pub(super) fn pour(command: &mut Command, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+    read_from(command, context, |pipe| {
         let mut piece = vec![0; PIECE_BYTES];
         loop {
             let (mut length, started) = (0, Instant::now());
@@ -101,13 +101,13 @@ pub(super) fn pour(command: &mut Command, out: &mut dyn Write, work: &CallContex
 /// Runs a program while `read` takes all of its output.
 pub(super) fn read_from<T>(
     command: &mut Command,
-    work: &CallContext,
+    context: &CallContext,
     read: impl FnOnce(&mut Pipe<'_>) -> io::Result<T>,
 ) -> Result<T, Problem> {
     let mut running = Running::start(command.stdout(Stdio::piped()))?;
-    let mut pipe = Pipe::new(running.child.stdout.take().map(OwnedFd::from), work)?;
+    let mut pipe = Pipe::new(running.child.stdout.take().map(OwnedFd::from), context)?;
     let found = read(&mut pipe).map_err(failed(format_args!("read from `{}`", running.name)))?;
-    running.finish(work, || {})?;
+    running.finish(context, || {})?;
     Ok(found)
 }
 
@@ -115,15 +115,15 @@ pub(super) fn read_from<T>(
 pub(super) fn write_to(
     name: &str,
     command: &mut Command,
-    work: &CallContext,
+    context: &CallContext,
     write: impl FnOnce(&mut Pipe<'_>) -> io::Result<()>,
 ) -> Result<(), Problem> {
     let mut running = Running::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
     running.name = name.to_owned();
-    let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), work)?);
+    let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), context)?);
     // If the program stopped reading, its own error explains more than the broken pipe.
     if written.as_ref().err().is_none_or(|error| error.kind() == ErrorKind::BrokenPipe) {
-        running.finish(work, || {})?;
+        running.finish(context, || {})?;
     }
     written.map_err(failed(format_args!("write to `{}`", running.name)))
 }
@@ -131,30 +131,30 @@ pub(super) fn write_to(
 /// The service's end of a pipe. A read or write stops waiting when the call is cancelled.
 pub(super) struct Pipe<'a> {
     end: File,
-    work: &'a CallContext,
+    context: &'a CallContext,
 }
 
 impl<'a> Pipe<'a> {
-    fn new(end: Option<OwnedFd>, work: &'a CallContext) -> Result<Self, Problem> {
+    fn new(end: Option<OwnedFd>, context: &'a CallContext) -> Result<Self, Problem> {
         let end = end.ok_or_else(|| Problem::new(ProblemCode::EngineFailed, "a program has no pipe"))?;
         // A small pipe works as well, only slower.
         let _ = rustix::pipe::fcntl_setpipe_size(&end, PIPE_BYTES);
         rustix::fs::fcntl_setfl(&end, OFlags::NONBLOCK)
             .map_err(io::Error::from)
             .map_err(failed("set up a pipe"))?;
-        Ok(Self { end: end.into(), work })
+        Ok(Self { end: end.into(), context })
     }
 }
 
 impl Read for Pipe<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        patient(&self.end, PollFlags::IN, self.work, || (&self.end).read(buffer))
+        patient(&self.end, PollFlags::IN, self.context, || (&self.end).read(buffer))
     }
 }
 
 impl Write for Pipe<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        patient(&self.end, PollFlags::OUT, self.work, || (&self.end).write(bytes))
+        patient(&self.end, PollFlags::OUT, self.context, || (&self.end).write(bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -179,12 +179,12 @@ impl Running {
         Ok(Self { child, name, errors })
     }
 
-    fn finish(&mut self, work: &CallContext, mut watch: impl FnMut()) -> Result<(), Problem> {
+    fn finish(&mut self, context: &CallContext, mut watch: impl FnMut()) -> Result<(), Problem> {
         let waiting = || failed(format!("wait for `{}`", self.name));
         let end = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
         let end = end.map_err(io::Error::from).map_err(waiting())?;
         while !glance(end.as_fd(), PollFlags::IN) {
-            work.check()?;
+            context.check()?;
             watch();
         }
         let status = self.child.wait().map_err(waiting())?;

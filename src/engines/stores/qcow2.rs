@@ -45,8 +45,8 @@ impl Qcow2 {
         Ok(self.tree.existing_point((vps, snapshot.point))?.join(FILES))
     }
 
-    fn base(&self, cargo: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
-        cargo.base.map(|base| self.files(cargo.vps, base)).transpose()
+    fn base(&self, header: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
+        header.base.map(|base| self.files(header.vps, base)).transpose()
     }
 
     fn numbered(&self, vps: VpsId) -> Result<Vec<(u128, Snapshot)>, Problem> {
@@ -62,11 +62,11 @@ impl Qcow2 {
     }
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
-    fn check_room(&self, disk: &Path, copies: u64, work: &CallContext) -> Result<(), Problem> {
+    fn check_room(&self, disk: &Path, copies: u64, context: &CallContext) -> Result<(), Problem> {
         // The file's size says little, since a disk may be compressed or preallocated.
         let mut measure = command("qemu-img");
         measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
-        let said = program::run(&mut measure, work).unwrap_or_default();
+        let said = program::run(&mut measure, context).unwrap_or_default();
         let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
         let need =
             data.unwrap_or_else(|| files::allocated(disk)).saturating_mul(copies).saturating_add(SPARE_BYTES);
@@ -107,15 +107,15 @@ impl VolumeStore for Qcow2 {
         &self,
         vps: VpsId,
         from: Option<(VpsId, PointId)>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
         let point = from.map(|key| self.tree.existing_point(key)).transpose()?;
         files::make_folder(&draft)?;
         if let Some(source) = point.map(|point| point.join(FILES)) {
-            copy_small_files(&source, &draft, work)?;
+            copy_small_files(&source, &draft, context)?;
             if source.join(RAW).exists() {
-                convert(("raw", &source.join(RAW)), ("qcow2", &draft.join(DISK)), work)?;
+                convert(("raw", &source.join(RAW)), ("qcow2", &draft.join(DISK)), context)?;
             }
             // Files may be missing if the snapshot was dropped meanwhile.
             from.map(|key| self.tree.existing_point(key)).transpose()?;
@@ -136,9 +136,9 @@ impl VolumeStore for Qcow2 {
         vps: VpsId,
         point: PointId,
         running: Option<CopyDisk<'_>>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let _turn = self.inbox().reserve(vps, point, work)?;
+        let _guard = self.inbox().reserve(vps, point, context)?;
         if self.tree.point((vps, point)).exists() {
             return Ok(());
         }
@@ -146,14 +146,14 @@ impl VolumeStore for Qcow2 {
         self.tree.quarantine((vps, point), |folder| {
             let (target, copy) = (folder.join(FILES), folder.join(DISK));
             files::make_folder(&target)?;
-            copy_small_files(&volume, &target, work)?;
+            copy_small_files(&volume, &target, context)?;
             if volume.join(DISK).exists() {
-                self.check_room(&volume.join(DISK), if running.is_some() { 2 } else { 1 }, work)?;
+                self.check_room(&volume.join(DISK), if running.is_some() { 2 } else { 1 }, context)?;
                 let disk = match running {
                     Some(copy_disk) => copy_disk(&copy).map(|()| copy.clone())?,
                     None => volume.join(DISK),
                 };
-                convert(("qcow2", &disk), ("raw", &target.join(RAW)), work)?;
+                convert(("qcow2", &disk), ("raw", &target.join(RAW)), context)?;
                 files::remove(&copy)?;
             }
             self.commit(folder, (vps, point), files::random()?)
@@ -175,41 +175,41 @@ impl VolumeStore for Qcow2 {
         Ok(self.numbered(vps)?.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
-    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem> {
-        if cargo.base.is_none() {
-            return allocated(&self.files(cargo.vps, cargo.snapshot)?);
+    fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
+        if header.base.is_none() {
+            return allocated(&self.files(header.vps, header.snapshot)?);
         }
         let mut scale = Scale(0);
-        self.send(cargo, &mut scale, work).map(|()| scale.0)
+        self.send(header, &mut scale, context).map(|()| scale.0)
     }
 
     /// An incremental snapshot starts as a copy of its base, so it needs the base's size too.
-    fn overhead(&self, cargo: &StreamHeader) -> Result<u64, Problem> {
-        self.base(cargo)?.map_or(Ok(0), |base| allocated(&base))
+    fn overhead(&self, header: &StreamHeader) -> Result<u64, Problem> {
+        self.base(header)?.map_or(Ok(0), |base| allocated(&base))
     }
 
-    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
-        let (folder, base) = (self.files(cargo.vps, cargo.snapshot)?, self.base(cargo)?);
+    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+        let (folder, base) = (self.files(header.vps, header.snapshot)?, self.base(header)?);
         let mut out = BufWriter::with_capacity(PIECE_BYTES, out);
-        stream::write(&folder, base.as_deref(), &mut out, work).map_err(failed("read the snapshot"))
+        stream::write(&folder, base.as_deref(), &mut out, context).map_err(failed("read the snapshot"))
     }
 
     fn receive(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         input: &mut dyn Incoming,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let (key, base) = ((cargo.vps, cargo.snapshot.point), self.base(cargo)?);
+        let (key, base) = ((header.vps, header.snapshot.point), self.base(header)?);
         self.tree.quarantine(key, |folder| {
             let target = folder.join(FILES);
             files::make_folder(&target)?;
-            stream::read(input, &target, base.as_deref(), work).map_err(failed("write the snapshot"))?;
+            stream::read(input, &target, base.as_deref(), context).map_err(failed("write the snapshot"))?;
             if target.join(DISK).exists() {
                 return Err(bad_stream("it holds a disk image"));
             }
             input.approve()?;
-            self.commit(folder, key, cargo.snapshot.guid)
+            self.commit(folder, key, header.snapshot.guid)
         })
     }
 
@@ -227,19 +227,21 @@ impl VolumeStore for Qcow2 {
 }
 
 /// Converts a disk; each side is a format and a path.
-fn convert(from: (&str, &Path), to: (&str, &Path), work: &CallContext) -> Result<(), Problem> {
+fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallContext) -> Result<(), Problem> {
     let total = files::allocated(from.1);
     let mut convert = command("qemu-img");
     convert.args(["convert", "-f", from.0, "-O", to.0]).arg(from.1).arg(to.1);
-    program::run_watched(&mut convert, work, || work.report(files::allocated(to.1).min(total), Some(total)))
-        .map(drop)
+    program::run_watched(&mut convert, context, || {
+        context.report(files::allocated(to.1).min(total), Some(total))
+    })
+    .map(drop)
 }
 
 /// Copies the plain files beside the disk.
-fn copy_small_files(from: &Path, to: &Path, work: &CallContext) -> Result<(), Problem> {
+fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
     for name in files::names(from)?.iter().filter(|name| ![DISK, RAW].contains(&name.as_str())) {
         let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
-            true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, work),
+            true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, context),
             false => Ok(()),
         };
         copy().map_err(failed(format_args!("copy {name}")))?;

@@ -111,7 +111,7 @@ impl Tree {
     }
 
     pub(super) fn remove_point(&self, key: Key) -> Result<(), Problem> {
-        let _turn = self.inbox.turns().seize(key, &super::CallContext::default())?;
+        let _guard = self.inbox.locks().seize(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
         let (point, gone) = (self.point(key), self.point(key).with_extension(GONE));
         if point.exists() {
@@ -137,7 +137,7 @@ impl Tree {
         self.collect();
         let folder = self.home.join("incoming");
         for name in files::names(&folder)? {
-            if let Some(_turn) = key_of(&name).and_then(|key| self.inbox.turns().if_free(key)) {
+            if let Some(_guard) = key_of(&name).and_then(|key| self.inbox.locks().if_free(key)) {
                 (self.remove)(&folder.join(name))?;
             }
         }

@@ -137,7 +137,7 @@ impl Zfs {
 
     /// Calls `change` with the datasets of a virtual server, which no other call changes meanwhile.
     fn with<T>(&self, vps: VpsId, change: impl FnOnce(&Family) -> Result<T, Problem>) -> Result<T, Problem> {
-        let _turn = self.changing.wait(vps, &CallContext::default())?;
+        let _guard = self.changing.wait(vps, &CallContext::default())?;
         change(&self.family(vps)?)
     }
 
@@ -184,13 +184,13 @@ impl Zfs {
     }
 
     /// The arguments of `zfs send` that name the snapshots.
-    fn names_of(&self, cargo: &StreamHeader) -> Result<Vec<String>, Problem> {
-        self.with(cargo.vps, |family| {
+    fn names_of(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
+        self.with(header.vps, |family| {
             let name =
                 |point| family.mark(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point));
-            Ok(match cargo.base {
-                Some(base) => vec!["-i".to_owned(), name(base.point)?, name(cargo.snapshot.point)?],
-                None => vec![name(cargo.snapshot.point)?],
+            Ok(match header.base {
+                Some(base) => vec!["-i".to_owned(), name(base.point)?, name(header.snapshot.point)?],
+                None => vec![name(header.snapshot.point)?],
             })
         })
     }
@@ -199,21 +199,21 @@ impl Zfs {
     /// unless ZFS has refused that one, or else a new line.
     fn line_for(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         family: &Family,
         refused: Option<&str>,
     ) -> Result<String, Problem> {
-        let Some(base) = cargo.base else { return self.new_line(cargo.vps, family) };
+        let Some(base) = header.base else { return self.new_line(header.vps, family) };
         let mark = family.mark(base.point).ok_or_else(|| no_snapshot(base.point))?;
         if family.may_continue(mark) && refused != Some(&mark.line) {
             return Ok(mark.line.clone());
         }
-        if self.is_sending(cargo.vps) {
+        if self.is_sending(header.vps) {
             let detail =
                 "the target is sending a recovery point of the same server; try again when it is done";
             return Err(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        let line = self.new_line(cargo.vps, family)?;
+        let line = self.new_line(header.vps, family)?;
         zfs(&["clone", &mark.name, &line])?;
         zfs(&["promote", &line])?;
         Ok(line)
@@ -222,27 +222,27 @@ impl Zfs {
     /// Feeds a stream to `zfs receive`, and returns the line that received it.
     fn feed(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         input: &mut dyn Incoming,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<String, Problem> {
         let (mut start, mut tries, mut refused) = (Vec::new(), 0, None);
         loop {
-            self.collect_in_turn(cargo.vps);
+            self.collect_locked(header.vps);
             let (mut can_repeat, mut offered) = (true, None);
-            let line = self.with(cargo.vps, |family| self.line_for(cargo, family, refused.as_deref()));
+            let line = self.with(header.vps, |family| self.line_for(header, family, refused.as_deref()));
             let result = line.and_then(|line| {
                 if start.is_empty() {
                     input
                         .take(START_BYTES)
                         .read_to_end(&mut start)
                         .map_err(files::failed("read the stream"))?;
-                    check_start(&start, cargo)?;
+                    check_start(&start, header)?;
                 }
                 offered = Some(line.clone());
                 let mut receive = command("zfs");
-                receive.args(["receive", "-u"]).arg(part_name(&line, cargo));
-                let fed = program::write_to("zfs receive", &mut receive, work, |pipe| {
+                receive.args(["receive", "-u"]).arg(part_name(&line, header));
+                let fed = program::write_to("zfs receive", &mut receive, context, |pipe| {
                     pipe.write_all(&start)?;
                     while let piece @ [_, ..] = input.fill_buf()? {
                         can_repeat = false;
@@ -260,41 +260,46 @@ impl Zfs {
             } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
                 // After a service was killed, ZFS stays busy with its stream for a moment.
                 std::thread::sleep(BUSY_PAUSE);
-                work.check()?;
+                context.check()?;
             } else {
                 return result;
             }
         }
     }
 
-    fn receive_in_turn(
+    fn receive_locked(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         input: &mut dyn Incoming,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let line = self.feed(cargo, input, work)?;
-        let part = part_name(&line, cargo);
+        let line = self.feed(header, input, context)?;
+        let part = part_name(&line, header);
         input.approve()?;
-        self.with(cargo.vps, |_| {
-            zfs(&["rename", &part, &format!("{line}@{}", cargo.snapshot.point)]).map(drop)
+        self.with(header.vps, |_| {
+            zfs(&["rename", &part, &format!("{line}@{}", header.snapshot.point)]).map(drop)
         })
     }
 
     /// Copies a snapshot of another virtual server into a new line.
-    fn copy(&self, vps: VpsId, (of, point): (VpsId, PointId), work: &CallContext) -> Result<String, Problem> {
+    fn copy(
+        &self,
+        vps: VpsId,
+        (of, point): (VpsId, PointId),
+        context: &CallContext,
+    ) -> Result<String, Problem> {
         let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
-        let cargo =
+        let header =
             StreamHeader { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
-        let total = self.estimate(&cargo, work)?;
+        let total = self.estimate(&header, context)?;
         let line = self.with(vps, |family| self.new_line(vps, family))?;
         program::write_to(
             "zfs receive",
             command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
-            work,
+            context,
             |pipe| {
-                let mut out = Counted { pipe, done: 0, total, work, is_broken: false };
-                let sent = self.send(&cargo, &mut out, work);
+                let mut out = Counted { pipe, done: 0, total, context, is_broken: false };
+                let sent = self.send(&header, &mut out, context);
                 if out.is_broken {
                     Err(io::ErrorKind::BrokenPipe.into())
                 } else {
@@ -305,19 +310,19 @@ impl Zfs {
         Ok(line)
     }
 
-    fn draft_in_turn(
+    fn draft_line(
         &self,
         vps: VpsId,
         from: Option<(VpsId, PointId)>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
         let (role, mountpoint) =
             (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(vps).display()));
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
         let options = properties.map(|property| ["-o", property]);
         if let Some(key) = from.filter(|(of, _)| *of != vps) {
-            let _turn = self.receiving.wait(vps, work)?;
-            let line = self.copy(vps, key, work)?;
+            let _guard = self.receiving.wait(vps, context)?;
+            let line = self.copy(vps, key, context)?;
             for property in properties {
                 zfs(&["set", property, &line])?;
             }
@@ -330,7 +335,7 @@ impl Zfs {
             let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
             make.extend(options.as_flattened());
             make.extend(origin.map(|mark| mark.name.as_str()).into_iter().chain([line.as_str()]));
-            call("zfs", &make, work)?;
+            call("zfs", &make, context)?;
             mount(&line, &self.folder(vps))
         })
     }
@@ -357,13 +362,13 @@ impl VolumeStore for Zfs {
         &self,
         vps: VpsId,
         from: Option<(VpsId, PointId)>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         self.with(vps, |family| match family.line(Role::Volume) {
             Some(_) => Err(has_volume(vps)),
             None => self.retire(vps, family),
         })?;
-        let result = self.draft_in_turn(vps, from, work);
+        let result = self.draft_line(vps, from, context);
         self.collect(vps);
         result.map(|()| self.folder(vps))
     }
@@ -389,9 +394,9 @@ impl VolumeStore for Zfs {
         vps: VpsId,
         point: PointId,
         _: Option<CopyDisk<'_>>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        self.snapshot_paused(vps, point, &|instant| instant(), work)
+        self.snapshot_paused(vps, point, &|instant| instant(), context)
     }
 
     fn snapshot_paused(
@@ -399,15 +404,15 @@ impl VolumeStore for Zfs {
         vps: VpsId,
         point: PointId,
         pause: Pause<'_>,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let _turn = self.inbox().reserve(vps, point, work)?;
+        let _guard = self.inbox().reserve(vps, point, context)?;
         self.with(vps, |family| {
             if family.mark(point).is_some() {
                 return Ok(());
             }
             let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
-            pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], work).map(drop))
+            pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], context).map(drop))
         })
     }
 
@@ -438,7 +443,7 @@ impl VolumeStore for Zfs {
             let clone = line.filter(|line| line.origin.is_some() && !self.is_sending(vps));
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
-        if let Some(_turn) = self.receiving.if_free(vps) {
+        if let Some(_guard) = self.receiving.if_free(vps) {
             for _ in 0..MAX_CHORES {
                 if !self.with(vps, promote)? {
                     break;
@@ -452,44 +457,44 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn estimate(&self, cargo: &StreamHeader, work: &CallContext) -> Result<u64, Problem> {
-        let names = self.names_of(cargo)?;
+    fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
+        let names = self.names_of(header)?;
         let arguments: Vec<_> =
             ["send", "-nvP"].into_iter().chain(names.iter().map(String::as_str)).collect();
-        let dry_run = call("zfs", &arguments, work).unwrap_or_default();
+        let dry_run = call("zfs", &arguments, context).unwrap_or_default();
         if let Some(size) = dry_run.lines().find_map(|line| line.strip_prefix("size")?.trim().parse().ok()) {
             return Ok(size);
         }
         // zfs-fuse has no dry run. The growth is a lower bound.
-        self.with(cargo.vps, |family| {
+        self.with(header.vps, |family| {
             let size = |of: Snapshot| family.mark(of.point).map_or(0, |mark| mark.referenced_bytes);
-            Ok(size(cargo.snapshot).saturating_sub(cargo.base.map_or(0, size)))
+            Ok(size(header.snapshot).saturating_sub(header.base.map_or(0, size)))
         })
     }
 
-    fn send(&self, cargo: &StreamHeader, out: &mut dyn Write, work: &CallContext) -> Result<(), Problem> {
-        self.sending().push(cargo.vps);
+    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+        self.sending().push(header.vps);
         let result = self
-            .names_of(cargo)
-            .and_then(|names| program::pour(command("zfs").arg("send").args(names), out, work));
+            .names_of(header)
+            .and_then(|names| program::pour(command("zfs").arg("send").args(names), out, context));
         let mut sending = self.sending();
-        if let Some(place) = sending.iter().position(|vps| *vps == cargo.vps) {
+        if let Some(place) = sending.iter().position(|vps| *vps == header.vps) {
             sending.swap_remove(place);
         }
         drop(sending);
-        self.collect(cargo.vps);
+        self.collect(header.vps);
         result
     }
 
     fn receive(
         &self,
-        cargo: &StreamHeader,
+        header: &StreamHeader,
         input: &mut dyn Incoming,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
-        let _turn = self.receiving.wait(cargo.vps, work)?;
-        let result = self.receive_in_turn(cargo, input, work);
-        self.collect_in_turn(cargo.vps);
+        let _guard = self.receiving.wait(header.vps, context)?;
+        let result = self.receive_locked(header, input, context);
+        self.collect_locked(header.vps);
         result
     }
 
@@ -527,13 +532,13 @@ impl VolumeStore for Zfs {
 }
 
 /// The name of a snapshot until it is committed.
-fn part_name(line: &str, cargo: &StreamHeader) -> String {
-    format!("{line}@part-{}", cargo.snapshot.point)
+fn part_name(line: &str, header: &StreamHeader) -> String {
+    format!("{line}@part-{}", header.snapshot.point)
 }
 
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
-fn check_start(start: &[u8], cargo: &StreamHeader) -> Result<(), Problem> {
+fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
     let words: Vec<u64> = start.as_chunks().0.iter().take(7).map(|word| u64::from_le_bytes(*word)).collect();
     let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
     let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
@@ -544,7 +549,7 @@ fn check_start(start: &[u8], cargo: &StreamHeader) -> Result<(), Problem> {
     if !is_single || !is_file_system || is_clone {
         return Err(bad_stream("it does not hold exactly one snapshot"));
     }
-    if (to, from) != (guid(cargo.snapshot), cargo.base.map_or(0, guid)) {
+    if (to, from) != (guid(header.snapshot), header.base.map_or(0, guid)) {
         return Err(bad_stream("it holds another snapshot than was announced"));
     }
     Ok(())
@@ -555,7 +560,7 @@ struct Counted<'a> {
     pipe: &'a mut dyn Write,
     done: u64,
     total: u64,
-    work: &'a CallContext,
+    context: &'a CallContext,
     is_broken: bool,
 }
 
@@ -566,7 +571,7 @@ impl Write for Counted<'_> {
             .write(bytes)
             .inspect_err(|error| self.is_broken = error.kind() == io::ErrorKind::BrokenPipe)?;
         self.done += count as u64;
-        self.work.report(self.done, Some(self.total.max(self.done)));
+        self.context.report(self.done, Some(self.total.max(self.done)));
         Ok(count)
     }
 

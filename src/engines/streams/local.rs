@@ -44,12 +44,12 @@ fn plain(error: &io::Error) -> String {
 pub(super) async fn open(
     client: &Client,
     side: Side,
-    shipment: &TransferRequest,
+    request: &TransferRequest,
 ) -> Result<UnixStream, Problem> {
     let opening = async {
         let mut stream = client.connect().await?;
         rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;
-        let mut line = serde_json::to_vec(&Request::Stream(side, shipment.clone()))?;
+        let mut line = serde_json::to_vec(&Request::Stream(side, request.clone()))?;
         line.push(b'\n');
         stream.write_all(&line).await?;
         line.clear();

@@ -30,13 +30,13 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     let (mut input, mut output) = tokio::io::split(stream);
     let watchdog = Watchdog::default();
     let transfer = async {
-        let shipment = match frame::read(&mut input, &mut Vec::new()).await.map_err(lost)? {
-            Some(Message::Ship(shipment)) => shipment,
+        let request = match frame::read(&mut input, &mut Vec::new()).await.map_err(lost)? {
+            Some(Message::Ship(request)) => request,
             Some(Message::Measure) => return noise::absorb(&mut input, &mut output).await.map_err(lost),
             Some(_) | None => return Err(lost(frame::out_of_turn())),
         };
-        admit(&shipment).await?;
-        let mut service = local::open(client, Side::Target, &shipment).await?;
+        admit(&request).await?;
+        let mut service = local::open(client, Side::Target, &request).await?;
         let (from_service, to_service) = service.split();
         tokio::select! {
             biased;

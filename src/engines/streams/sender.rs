@@ -29,7 +29,7 @@ const BURST_BYTES: usize = 16 << 10;
 const CREDIT: Duration = Duration::from_millis(50);
 
 struct Sender<'a> {
-    shipment: &'a TransferRequest,
+    request: &'a TransferRequest,
     /// Forces a full stream, by hiding the target's bases from the source's service.
     is_full: bool,
     meter: Meter,
@@ -50,15 +50,15 @@ struct Failure {
 pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = Result<S, Problem>>>(
     client: &Client,
     mut connect: impl FnMut() -> F,
-    shipment: &TransferRequest,
+    request: &TransferRequest,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    let first = match attempt(client, connect().await?, shipment, false, &mut report).await {
+    let first = match attempt(client, connect().await?, request, false, &mut report).await {
         Err(Failure { problem, was_incremental: true }) if retreat::is_of_store(&problem) => problem,
         result => return result.map_err(|failure| failure.problem),
     };
-    tracing::warn!(vps = %shipment.fence.vps, problem = %first, "an incremental copy failed; a full one follows");
-    match attempt(client, connect().await?, shipment, true, report).await {
+    tracing::warn!(vps = %request.fence.vps, problem = %first, "an incremental copy failed; a full one follows");
+    match attempt(client, connect().await?, request, true, report).await {
         Ok(transfer) => Ok(Transfer { fallback: Some(retreat::reason(&first)), ..transfer }),
         Err(failure) => Err(retreat::both(&failure.problem, &first)),
     }
@@ -68,22 +68,22 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
 pub async fn send(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
-    shipment: &TransferRequest,
+    request: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    attempt(client, stream, shipment, false, report).await.map_err(|failure| failure.problem)
+    attempt(client, stream, request, false, report).await.map_err(|failure| failure.problem)
 }
 
 async fn attempt(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
-    shipment: &TransferRequest,
+    request: &TransferRequest,
     is_full: bool,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Failure> {
     let meter = Meter::new(Probe::of(&stream));
     let sender = Sender {
-        shipment,
+        request,
         is_full,
         meter,
         watchdog: Watchdog::default(),
@@ -91,10 +91,10 @@ async fn attempt(
         acked: Notify::new(),
     };
     let transfer = async {
-        let mut service = local::open(client, Side::Source, shipment).await?;
+        let mut service = local::open(client, Side::Source, request).await?;
         let (from_service, to_service) = service.split();
         let (from_target, mut to_target) = tokio::io::split(stream);
-        Message::Ship(shipment.clone()).write(&mut to_target).await.map_err(lost)?;
+        Message::Ship(request.clone()).write(&mut to_target).await.map_err(lost)?;
         tokio::select! {
             biased;
             result = sender.listen(from_target, to_service) => result,
@@ -123,7 +123,7 @@ fn lost(error: io::Error) -> Problem {
 impl Sender<'_> {
     /// A target of an earlier version names itself by its number in an error; this rewords that.
     fn without_number(&self, problem: Problem) -> Problem {
-        match problem.detail.strip_prefix(&format!("target {}:", self.shipment.to_host)) {
+        match problem.detail.strip_prefix(&format!("target {}:", self.request.to_host)) {
             Some(room) => Problem::new(problem.code, format!("the target has{room}")),
             None => problem,
         }
@@ -145,7 +145,7 @@ impl Sender<'_> {
                 (Some(Message::Busy), _) => {}
                 // Errors of writes to the service are ignored here: `carry` reads its reason.
                 (Some(Message::Inventory(kind, mut points)), _) if self.is_full => {
-                    points.retain(|(point, _)| *point == self.shipment.point);
+                    points.retain(|(point, _)| *point == self.request.point);
                     drop(Message::Inventory(kind, points).write(&mut service).await);
                 }
                 (Some(Message::Inventory(..) | Message::Resume(..)), _) => {
@@ -202,7 +202,7 @@ impl Sender<'_> {
         bytes: &[u8],
         due: &mut Instant,
     ) -> io::Result<()> {
-        let Some(mbps) = self.shipment.limit_mbps else {
+        let Some(mbps) = self.request.limit_mbps else {
             // The header is written apart, so that the data fills whole TLS records. That also
             // avoids a copy to an offset of 5 bytes in a page, which is 15 times slower on some AMD
             // processors.

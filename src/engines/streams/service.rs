@@ -25,9 +25,9 @@ const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 /// One side of one transfer.
 pub(super) struct Part<'a> {
     pub(super) line: &'a Line,
-    pub(super) shipment: &'a TransferRequest,
+    pub(super) request: &'a TransferRequest,
     pub(super) store: &'a dyn VolumeStore,
-    pub(super) work: &'a CallContext,
+    pub(super) context: &'a CallContext,
     check_epoch: &'a dyn Fn(Fence) -> Result<(), Problem>,
 }
 
@@ -35,7 +35,7 @@ impl Part<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.work.check().and_then(|()| (self.check_epoch)(self.shipment.fence))
+        self.context.check().and_then(|()| (self.check_epoch)(self.request.fence))
     }
 }
 
@@ -48,26 +48,26 @@ pub(super) struct Line {
 /// former owner of the server can neither send nor store a snapshot of it.
 pub(crate) fn serve(
     socket: UnixStream,
-    (side, shipment): (Side, &TransferRequest),
+    (side, request): (Side, &TransferRequest),
     pools: &Pools,
     check_epoch: &dyn Fn(Fence) -> Result<(), Problem>,
 ) {
-    let pool = if side == Side::Source { &shipment.from_pool } else { &shipment.to_pool };
-    let store = pools.get(pool).and_then(|store| check_epoch(shipment.fence).map(|()| store));
+    let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
+    let store = pools.get(pool).and_then(|store| check_epoch(request.fence).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (answer(&socket, verdict), store) else { return };
     let line = Arc::new(Line { socket, last_sent: Mutex::new(Instant::now()) });
     let reporter = Arc::clone(&line);
-    let work = CallContext::new(move |_| reporter.say_busy());
+    let context = CallContext::new(move |_| reporter.say_busy());
     std::thread::scope(|scope| {
-        scope.spawn(|| line.watch(&work));
+        scope.spawn(|| line.watch(&context));
         // Closes the socket even after a panic, or the scope would wait for the watching thread for
         // ever.
         let _closing = Closing(&line.socket);
-        let part = Part { line: &line, shipment, store: &*store, work: &work, check_epoch };
+        let part = Part { line: &line, request, store: &*store, context: &context, check_epoch };
         let result = if side == Side::Source { source::run(&part) } else { target::run(&part) };
         if let Err(problem) = result.map_err(failed("copy the snapshot")) {
-            tracing::info!(vps = %shipment.fence.vps, ?side, %problem, "a transfer failed");
+            tracing::info!(vps = %request.fence.vps, ?side, %problem, "a transfer failed");
             let _ = line.say(&Message::Failed(problem));
         }
     });
@@ -132,11 +132,11 @@ impl Line {
     }
 
     /// Cancels the call when the connection closes, and ends reading when the call is cancelled.
-    fn watch(&self, work: &CallContext) {
-        while work.check().is_ok() {
+    fn watch(&self, context: &CallContext) {
+        while context.check().is_ok() {
             if rustix::event::poll(&mut [PollFd::new(&self.socket, PollFlags::RDHUP)], Some(&GLANCE)) == Ok(1)
             {
-                work.cancel();
+                context.cancel();
             }
         }
         let _ = self.socket.shutdown(Shutdown::Read);

@@ -10,28 +10,28 @@ use super::{base, retreat};
 use crate::stores::{StreamHeader, no_snapshot};
 
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
-    let (cargo, plan) = plan(part)?;
+    let (header, plan) = plan(part)?;
     part.line.say(&Message::Plan(plan))?;
-    if cargo.base == Some(cargo.snapshot) {
+    if header.base == Some(header.snapshot) {
         return Ok(());
     }
     let Message::Resume(offset, hash) = part.line.listen()? else { return Err(frame::out_of_turn()) };
-    if offset == 0 || !pour(part, &cargo, Some((offset, hash)))? {
+    if offset == 0 || !pour(part, &header, Some((offset, hash)))? {
         part.line.say(&Message::Start(0))?;
-        pour(part, &cargo, None)?;
+        pour(part, &header, None)?;
     }
     Ok(())
 }
 
 fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
-    let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
+    let (vps, point) = (part.request.fence.vps, part.request.point);
     let snapshot =
         part.store.snapshots(vps).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
     let Message::Inventory(kind, inventory) = part.line.listen()? else { return Err(frame::out_of_turn()) };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
     if kind != part.store.kind() {
-        let (own, pool) = (part.store.kind().name(), &part.shipment.to_pool);
+        let (own, pool) = (part.store.kind().name(), &part.request.to_pool);
         return refuse(format!(
             "a snapshot of {own} cannot go into pool {pool}, which is of {}",
             kind.name()
@@ -48,31 +48,31 @@ fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
         }
         None => {
             let candidates = part.store.bases(vps, point).map_err(io::Error::other)?;
-            base::choose(&candidates, &inventory, part.shipment.expected_base)
+            base::choose(&candidates, &inventory, part.request.expected_base)
         }
     };
-    let mut cargo = StreamHeader { vps, snapshot, base };
+    let mut header = StreamHeader { vps, snapshot, base };
     let estimate = match base == Some(snapshot) {
         true => Ok(0),
-        false => part.store.estimate(&cargo, part.work),
+        false => part.store.estimate(&header, part.context),
     };
     let estimate = estimate.or_else(|problem| {
         if base.is_none() || !retreat::is_of_store(&problem) {
             return Err(problem);
         }
-        (cargo.base, fallback) = (None, Some(retreat::reason(&problem)));
-        part.store.estimate(&cargo, part.work)
+        (header.base, fallback) = (None, Some(retreat::reason(&problem)));
+        part.store.estimate(&header, part.context)
     });
     let (base, estimate) =
-        (cargo.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
-    Ok((cargo, Plan { guid: snapshot.guid, base, fallback, estimate }))
+        (header.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
+    Ok((header, Plan { guid: snapshot.guid, base, fallback, estimate }))
 }
 
 /// Makes the stream, and sends what follows the prefix. Returns false, with nothing sent, if the
 /// stream does not begin with that prefix.
-fn pour(part: &Part<'_>, cargo: &StreamHeader, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
+fn pour(part: &Part<'_>, header: &StreamHeader, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
     let mut out = Outflow { part, hasher: blake3::Hasher::new(), prefix, differs: false };
-    let result = part.store.send(cargo, &mut out, part.work);
+    let result = part.store.send(header, &mut out, part.context);
     if out.differs || (result.is_ok() && out.prefix.is_some()) {
         return Ok(false);
     }
@@ -100,7 +100,7 @@ impl Write for Outflow<'_> {
         match self.prefix {
             None => self.part.line.send_data(piece, self.hasher.finalize().into())?,
             Some((length, _)) if self.hasher.count() < length => {
-                self.part.work.report(self.hasher.count(), None)
+                self.part.context.report(self.hasher.count(), None)
             }
             Some((length, hash)) if self.hasher.finalize() == hash => {
                 self.prefix = None;

@@ -26,8 +26,8 @@ const SAMPLE_BYTES: u64 = 32 << 20;
 const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 
 pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
-    let (vps, point) = (part.shipment.fence.vps, part.shipment.point);
-    let _turn = part.store.inbox().admit(vps, point, part.work).map_err(io::Error::other)?;
+    let (vps, point) = (part.request.fence.vps, part.request.point);
+    let _guard = part.store.inbox().admit(vps, point, part.context).map_err(io::Error::other)?;
     let mut own = part.store.snapshots(vps).map_err(io::Error::other)?;
     if part.store.inbox().wants_full(vps, point) {
         own.retain(|own| own.point == point);
@@ -36,18 +36,18 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
         .say(&Message::Inventory(part.store.kind(), own.iter().map(|own| (own.point, own.guid)).collect()))?;
     let Message::Plan(plan) = part.line.listen()? else { return Err(frame::out_of_turn()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
-    let cargo = StreamHeader { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
+    let header = StreamHeader { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
     let spool = part.store.inbox().spool(vps, point);
     let mut result = Ok(());
-    if !own.contains(&cargo.snapshot) {
+    if !own.contains(&header.snapshot) {
         if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|own| own.point == point) {
             return Err(frame::out_of_turn());
         }
-        result = take(part, &cargo, &plan, &spool);
+        result = take(part, &header, &plan, &spool);
     }
     match result {
         // Only an interrupted transfer keeps its spool for the next attempt.
-        Err(_) if part.work.check().is_err() => {
+        Err(_) if part.context.check().is_err() => {
             let detail = format!("{GIVEN_UP}: its recovery point was removed, or is sent again");
             Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
         }
@@ -61,14 +61,14 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
     }
 }
 
-fn take(part: &Part<'_>, cargo: &StreamHeader, plan: &Plan, path: &Path) -> io::Result<()> {
-    let spare = spare_bytes(part, cargo, plan.estimate).map_err(io::Error::other)?;
+fn take(part: &Part<'_>, header: &StreamHeader, plan: &Plan, path: &Path) -> io::Result<()> {
+    let spare = spare_bytes(part, header, plan.estimate).map_err(io::Error::other)?;
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
     while let count @ 1.. = spool.read(&mut piece)? {
         hasher.update(piece.split_at(count).0);
-        part.work.check().map_err(io::Error::other)?;
-        part.work.report(hasher.count(), None);
+        part.context.check().map_err(io::Error::other)?;
+        part.context.report(hasher.count(), None);
     }
     part.line.say(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
     let start = part.line.listen().inspect_err(|error| note_cut(part, error))?;
@@ -92,30 +92,30 @@ fn take(part: &Part<'_>, cargo: &StreamHeader, plan: &Plan, path: &Path) -> io::
         acked: None,
         has_ended: false,
     };
-    part.store.receive(cargo, &mut inflow, part.work).map_err(|problem| refusal(part, cargo, problem))
+    part.store.receive(header, &mut inflow, part.context).map_err(|problem| refusal(part, header, problem))
 }
 
 /// The error for a stream that the store failed at. A source of an earlier version does not fall
 /// back to a full stream by itself, but it retries after a corrupt stream, and is then offered no
 /// base.
-fn refusal(part: &Part<'_>, cargo: &StreamHeader, problem: Problem) -> io::Error {
-    if cargo.base.is_none() || part.work.check().is_err() || !retreat::is_of_store(&problem) {
+fn refusal(part: &Part<'_>, header: &StreamHeader, problem: Problem) -> io::Error {
+    if header.base.is_none() || part.context.check().is_err() || !retreat::is_of_store(&problem) {
         return io::Error::other(problem);
     }
-    part.store.inbox().note_refusal(cargo.vps, cargo.snapshot.point);
+    part.store.inbox().note_refusal(header.vps, header.snapshot.point);
     io::Error::other(if problem.code == ProblemCode::CorruptStream { problem } else { bad_stream(problem) })
 }
 
 /// Cancels the call if the error is a closed connection, even before `Line::watch` has seen that.
 fn note_cut(part: &Part<'_>, error: &io::Error) {
     if error.get_ref().is_none_or(|inner| !inner.is::<Problem>()) {
-        part.work.cancel();
+        part.context.cancel();
     }
 }
 
 /// The bytes that stay free after the snapshot is received. Fails if it does not fit.
-fn spare_bytes(part: &Part<'_>, cargo: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
-    let estimate = estimate.saturating_add(part.store.overhead(cargo)?);
+fn spare_bytes(part: &Part<'_>, header: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
+    let estimate = estimate.saturating_add(part.store.overhead(header)?);
     let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {
         let (free, need) = (bytes_in_words(free), bytes_in_words(need));
@@ -152,7 +152,7 @@ impl Inflow<'_> {
         self.piece.resize(self.to_replay.min(PIECE_BYTES as u64) as usize, 0);
         self.spool.read_exact(&mut self.piece)?;
         self.to_replay -= self.piece.len() as u64;
-        self.part.work.report(self.hasher.count() - self.to_replay, None);
+        self.part.context.report(self.hasher.count() - self.to_replay, None);
         Ok(())
     }
 

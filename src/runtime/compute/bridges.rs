@@ -34,7 +34,7 @@ impl BackgroundTask for BridgeTask {
 impl EngineHost {
     /// Brings the log up to date with this host's bridges.
     pub(super) async fn observe_bridges(&self) -> Result<(), String> {
-        let _turn = self.reporting_bridges.lock().await;
+        let _guard = self.reporting_bridges.lock().await;
         let networks: Vec<VpsNetwork> = {
             let compute = &self.host.views().compute;
             compute.networks().filter(|_| compute.has_level_5()).cloned().collect()

@@ -17,22 +17,22 @@ pub(super) struct Released {
 
 impl Released {
     /// The state after the service has confirmed this request.
-    pub(super) fn after(self, order: &EngineRequest) -> Self {
-        only_released(order).map_or_else(Self::default, |servers| Self {
+    pub(super) fn after(self, request: &EngineRequest) -> Self {
+        only_released(request).map_or_else(Self::default, |servers| Self {
             times: if servers == self.servers { self.times.saturating_add(1) } else { 1 },
             servers: servers.to_vec(),
         })
     }
 
     /// Whether this request would change nothing, so that it need not be sent.
-    pub(super) fn covers(&self, order: &EngineRequest) -> bool {
-        RELEASES <= self.times && only_released(order) == Some(&self.servers)
+    pub(super) fn covers(&self, request: &EngineRequest) -> bool {
+        RELEASES <= self.times && only_released(request) == Some(&self.servers)
     }
 }
 
 /// The servers that a request releases, if it renews no lease.
-fn only_released(order: &EngineRequest) -> Option<&[VpsId]> {
-    let EngineRequest::Lease { renewed, released, .. } = order else { return None };
+fn only_released(request: &EngineRequest) -> Option<&[VpsId]> {
+    let EngineRequest::Lease { renewed, released, .. } = request else { return None };
     renewed.is_empty().then_some(released)
 }
 
@@ -41,13 +41,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_same_release_confirmed_three_times_in_a_row_ends_the_orders() {
+    fn only_the_same_release_confirmed_three_times_in_a_row_ends_the_requests() {
         let [one, two] = [1, 2].map(|byte| VpsId::new([byte; 16]));
-        let order = |renewed, released| EngineRequest::Lease { millis: 15_000, renewed, released };
-        let (release, other) = (&order(vec![], vec![one]), &order(vec![], vec![one, two]));
-        let renewal = &order(vec![(two, 60)], vec![one]);
-        let after = |orders: &[&EngineRequest]| {
-            orders.iter().fold(Released::default(), |known, order| known.after(order))
+        let request = |renewed, released| EngineRequest::Lease { millis: 15_000, renewed, released };
+        let (release, other) = (&request(vec![], vec![one]), &request(vec![], vec![one, two]));
+        let renewal = &request(vec![(two, 60)], vec![one]);
+        let after = |requests: &[&EngineRequest]| {
+            requests.iter().fold(Released::default(), |known, request| known.after(request))
         };
         assert_eq!(
             [release, other, renewal].map(|next| after(&[release; 3]).covers(next)),

@@ -17,7 +17,7 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 /// How often the service is asked what it can do.
 const SURVEY_EVERY: Duration = Duration::from_secs(10);
 /// How often the service is asked while it does not answer.
-const KNOCK_EVERY: Duration = Duration::from_secs(2);
+const RETRY_EVERY: Duration = Duration::from_secs(2);
 /// How many surveys may go unanswered before the log records that, so that a restart is not
 /// reported.
 const MISSES: u32 = 5;
@@ -71,12 +71,12 @@ impl BackgroundTask for SurveyTask {
         let mut surveyed = self.engines.survey().await;
         self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
         if MISSES <= self.misses && self.engines.host.views().compute.host(self.engines.this()).is_some() {
-            let told = self.engines.report_capabilities(None).await;
-            surveyed = told.and(Err("the engine service does not answer".to_owned()));
+            let reported = self.engines.report_capabilities(None).await;
+            surveyed = reported.and(Err("the engine service does not answer".to_owned()));
         }
         match surveyed {
-            Ok(answers) => TaskOutcome::ok(Next::After(if answers { SURVEY_EVERY } else { KNOCK_EVERY })),
-            Err(problem) => TaskOutcome::failed(Next::After(KNOCK_EVERY), problem),
+            Ok(answers) => TaskOutcome::ok(Next::After(if answers { SURVEY_EVERY } else { RETRY_EVERY })),
+            Err(problem) => TaskOutcome::failed(Next::After(RETRY_EVERY), problem),
         }
     }
 }

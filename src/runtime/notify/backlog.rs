@@ -31,70 +31,77 @@ const FILE: &str = "webhook-told";
 const SAVE_AFTER: u64 = 1_000;
 
 pub(super) struct Backlog {
-    office: Arc<Notifier>,
+    notifier: Arc<Notifier>,
     data: DataDirectory,
     /// The last entry whose incidents were delivered; `None` before the first run, and without a
     /// webhook.
-    told: Option<LogIndex>,
+    delivered: Option<LogIndex>,
     saved: LogIndex,
     /// The ids of the incidents about failing firewalls that were delivered.
     failing: BTreeSet<String>,
     /// While the server fails: the monotonic times of its first failure and of the next attempt.
-    setback: Option<(Duration, Duration)>,
+    outage: Option<(Duration, Duration)>,
 }
 
 impl Backlog {
-    pub(super) fn new(office: Arc<Notifier>) -> Self {
-        let data = DataDirectory::open(&office.host.data);
-        Self { office, data, told: None, saved: LogIndex::default(), failing: BTreeSet::new(), setback: None }
+    pub(super) fn new(notifier: Arc<Notifier>) -> Self {
+        let data = DataDirectory::open(&notifier.host.data);
+        Self {
+            notifier,
+            data,
+            delivered: None,
+            saved: LogIndex::default(),
+            failing: BTreeSet::new(),
+            outage: None,
+        }
     }
 
     /// Delivers what is due; `None`: this host has nothing left to deliver from before the outbox.
     pub(super) async fn run(&mut self, failures: &[Topic]) -> Option<TaskOutcome> {
-        let host = Arc::clone(&self.office.host);
+        let host = Arc::clone(&self.notifier.host);
         if host.views().settings.current().webhook.is_empty() {
-            if self.told.take().is_some() {
+            if self.delivered.take().is_some() {
                 self.data.remove(FILE);
                 host.state.told.store(0, Ordering::Relaxed);
             }
             return None;
         }
         let heard = host.picture().iter().flat_map(|all| &all.hosts).map(|host| host.status.notified).max();
-        let told = self.told.unwrap_or_else(|| self.begin()).max(heard.unwrap_or_default());
-        self.advance(told, SAVE_AFTER);
+        let delivered = self.delivered.unwrap_or_else(|| self.begin()).max(heard.unwrap_or_default());
+        self.advance(delivered, SAVE_AFTER);
         let end = host.views().mail.outbox_since();
-        if !host.is_leader() || end.is_some_and(|end| end <= told) {
+        if !host.is_leader() || end.is_some_and(|end| end <= delivered) {
             return None;
         }
         if end.is_none() {
             self.deliver_failures(failures).await;
         }
-        self.deliver_log(told, end).await;
+        self.deliver_log(delivered, end).await;
         Some(TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY)))
     }
 
     /// Where delivery starts: at the saved position, or else at the last change of the settings.
     fn begin(&self) -> LogIndex {
         let saved = self.data.text(FILE).ok().and_then(|text| text.trim().parse().ok()).map(LogIndex::new);
-        let named = self.office.host.views().settings.last_change().map(|change| change.log_index);
+        let named = self.notifier.host.views().settings.last_change().map(|change| change.log_index);
         saved.or(named).unwrap_or_default()
     }
 
     /// Publishes the position, and saves it if it has moved by `step` or was never saved.
-    fn advance(&mut self, told: LogIndex, step: u64) {
-        self.told = Some(told);
-        self.office.host.state.told.store(told.get(), Ordering::Relaxed);
-        if self.saved != LogIndex::default() && told.get() < self.saved.get() + step {
+    fn advance(&mut self, delivered: LogIndex, step: u64) {
+        self.delivered = Some(delivered);
+        self.notifier.host.state.told.store(delivered.get(), Ordering::Relaxed);
+        if self.saved != LogIndex::default() && delivered.get() < self.saved.get() + step {
             return;
         }
-        self.saved = told;
-        if let Err(error) = self.data.replace(FILE, &format!("{told}\n")) {
+        self.saved = delivered;
+        if let Err(error) = self.data.replace(FILE, &format!("{delivered}\n")) {
             tracing::warn!(%error, "cannot save the webhook's position; incidents may be sent again after a restart");
         }
     }
 
     async fn deliver_failures(&mut self, failures: &[Topic]) {
-        let (cluster, now) = (self.office.host.cluster(), self.office.host.clocks.now().wall);
+        let (cluster, now) = (self.notifier.host.cluster(), self.notifier.host.clocks.now().wall);
         let all: Vec<Incident> =
             failures.iter().filter_map(|topic| incidents::of_failure(topic, now, &cluster)).collect();
         self.failing.retain(|id| all.iter().any(|incident| incident.id == *id));
@@ -105,13 +112,13 @@ impl Backlog {
         }
     }
 
-    async fn deliver_log(&mut self, mut told: LogIndex, end: Option<LogIndex>) {
-        let host = Arc::clone(&self.office.host);
+    async fn deliver_log(&mut self, mut delivered: LogIndex, end: Option<LogIndex>) {
+        let host = Arc::clone(&self.notifier.host);
         while host.is_leader() {
-            let (entries, upto) = match host.events_after(told, PIECE) {
+            let (entries, upto) = match host.events_after(delivered, PIECE) {
                 Tail::Entries { entries, upto } => (entries, upto),
                 Tail::TooOld => {
-                    tracing::error!(from = %told, "webhook backlog too long; skipping these incidents");
+                    tracing::error!(from = %delivered, "webhook backlog too long; skipping these incidents");
                     (Vec::new(), host.cluster().applied)
                 }
             };
@@ -126,26 +133,26 @@ impl Backlog {
                 }
                 self.advance(index, if incidents.is_empty() { SAVE_AFTER } else { 1 });
             }
-            if upto.min(end) <= told {
+            if upto.min(end) <= delivered {
                 return;
             }
-            told = upto.min(end);
-            self.advance(told, if end < upto { 1 } else { SAVE_AFTER });
+            delivered = upto.min(end);
+            self.advance(delivered, if end < upto { 1 } else { SAVE_AFTER });
         }
     }
 
     /// Posts an incident, unless a pause after a failure still lasts. An incident that is given up
     /// counts as delivered.
     async fn is_delivered(&mut self, incident: &Incident) -> bool {
-        let now = self.office.host.clocks.now().monotonic;
-        if self.setback.is_some_and(|(_, again)| now < again) {
+        let now = self.notifier.host.clocks.now().monotonic;
+        if self.outage.is_some_and(|(_, again)| now < again) {
             return false;
         }
-        let since = self.setback.take().map_or(now, |(since, _)| since);
-        let Err(failed) = self.office.post(incident).await else { return true };
+        let since = self.outage.take().map_or(now, |(since, _)| since);
+        let Err(failed) = self.notifier.post(incident).await else { return true };
         tracing::warn!(incident = incident.id, error = failed.reason, "webhook did not accept an incident");
         let failing_for = now.saturating_sub(since);
-        self.setback = (failing_for < GIVE_UP).then(|| (since, now + failing_for.min(LONGEST_PAUSE)));
-        self.setback.is_none()
+        self.outage = (failing_for < GIVE_UP).then(|| (since, now + failing_for.min(LONGEST_PAUSE)));
+        self.outage.is_none()
     }
 }

@@ -61,19 +61,24 @@ impl Delivery for Notifier {
 
     fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>> {
         async move {
-            let mut enclosures = self.enclosures(&message).await.map_err(|failed| failed.reason)?;
-            enclosures.link = sealed_link(&enclosures).map(|_| "hidden".to_owned());
-            self.write(&message, &enclosures).map_err(|failed| failed.reason)
+            let mut context = self.render_context(&message).await.map_err(|failed| failed.reason)?;
+            context.link = sealed_link(&context).map(|_| "hidden".to_owned());
+            self.write(&message, &context).map_err(|failed| failed.reason)
         }
         .boxed()
     }
 
-    fn try_mail(&self, server: MailServer, to: String, letter: RenderedMail) -> BoxFuture<'_, DeliveryTest> {
+    fn try_mail(
+        &self,
+        server: MailServer,
+        to: String,
+        rendered: RenderedMail,
+    ) -> BoxFuture<'_, DeliveryTest> {
         async move {
-            let _turn = self.tests.acquire().await;
+            let _permit = self.tests.acquire().await;
             let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
             let dispatch = Dispatch { to: &to, id: self.message_id(at, "test"), at, within: TEST_TIME };
-            let sent = self.mail(&server, dispatch, &letter, &mut dialogue).await;
+            let sent = self.mail(&server, dispatch, &rendered, &mut dialogue).await;
             DeliveryTest { dialogue, error: sent.err().map(|failed| failed.reason) }
         }
         .boxed()
@@ -81,7 +86,7 @@ impl Delivery for Notifier {
 
     fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest> {
         async move {
-            let _turn = self.tests.acquire().await;
+            let _permit = self.tests.acquire().await;
             let test = incidents::test(&self.host.cluster(), self.host.clocks.system());
             DeliveryTest {
                 dialogue: Vec::new(),
@@ -100,22 +105,22 @@ impl Notifier {
 
     /// Makes one attempt to deliver a message.
     pub(super) async fn deliver(&self, message: &Message) -> Result<(), Undelivered> {
-        let mut enclosures = self.enclosures(message).await?;
+        let mut context = self.render_context(message).await?;
         let Some(to) = &message.to else {
-            let incident = incidents::of_message(message, enclosures.entry.as_ref(), &self.host.cluster());
+            let incident = incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
             return self.post(&incident.ok_or_else(|| Undelivered::for_good(ERASED))?).await;
         };
-        if let Some(sealed) = sealed_link(&enclosures) {
-            enclosures.link = Some(self.open(sealed, MAILED_LINK).await.map_err(for_now)?);
+        if let Some(sealed) = sealed_link(&context) {
+            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(for_now)?);
         }
-        let letter = self.write(message, &enclosures)?;
+        let rendered = self.write(message, &context)?;
         let server = self.host.views().mail.server.clone();
         let server = server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))?;
         let id = self.message_id(message.queued_at, &message.number.to_string());
         self.mail(
             &server,
             Dispatch { to, id, at: message.queued_at, within: MAIL_TIME },
-            &letter,
+            &rendered,
             &mut Vec::new(),
         )
         .await
@@ -144,7 +149,7 @@ impl Notifier {
         &self,
         server: &MailServer,
         Dispatch { to, id, at, within }: Dispatch<'_>,
-        letter: &RenderedMail,
+        rendered: &RenderedMail,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         let mut password = None;
@@ -152,7 +157,7 @@ impl Notifier {
             password = Some(self.open(sealed, MAIL_PASSWORD).await.map_err(Undelivered::by_server)?);
         }
         self.fetcher()
-            .send_mail(OutgoingMail { server, password, to, letter, id: &id, at }, within, dialogue)
+            .send_mail(OutgoingMail { server, password, to, letter: rendered, id: &id, at }, within, dialogue)
             .await
     }
 
@@ -171,7 +176,7 @@ impl Notifier {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    fn write(&self, message: &Message, enclosures: &RenderContext) -> Result<RenderedMail, Undelivered> {
+    fn write(&self, message: &Message, context: &RenderContext) -> Result<RenderedMail, Undelivered> {
         let cluster = self.host.cluster();
         let modes: Vec<_> =
             cluster.hosts.iter().filter_map(|host| Some(host.status.as_ref()?.firewall.mode)).collect();
@@ -180,10 +185,10 @@ impl Notifier {
         if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
             writer = writer.only_watching();
         }
-        writer.letter(message, enclosures).ok_or_else(|| Undelivered::for_good(ERASED))
+        writer.render(message, context).ok_or_else(|| Undelivered::for_good(ERASED))
     }
 
-    async fn enclosures(&self, message: &Message) -> Result<RenderContext, Undelivered> {
+    async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
         let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
         let read = spawn_blocking(move || {
             let Topic::Summary { day } = topic else {
@@ -208,8 +213,8 @@ fn entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
     read().with_context(|| format!("read entry {index} of the log"))
 }
 
-fn sealed_link(enclosures: &RenderContext) -> Option<Sealed> {
-    let Event::Mail(event) = &enclosures.entry.as_ref()?.events.first()?.event else { return None };
+fn sealed_link(context: &RenderContext) -> Option<Sealed> {
+    let Event::Mail(event) = &context.entry.as_ref()?.events.first()?.event else { return None };
     if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
 }
 

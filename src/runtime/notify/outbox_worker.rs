@@ -22,15 +22,15 @@ const MAX_IN_A_RUN: usize = 200;
 const INTERRUPTED: &[u8] = b"the host stopped during an attempt, so the message may arrive twice";
 
 pub(super) struct OutboxWorker {
-    pub(super) office: Arc<Notifier>,
+    pub(super) notifier: Arc<Notifier>,
     channel: Channel,
     /// A result that the log lacks yet. It is kept, so that the message is not sent again.
     unrecorded: Option<MailEvent>,
 }
 
 impl OutboxWorker {
-    pub(super) const fn new(office: Arc<Notifier>, channel: Channel) -> Self {
-        Self { office, channel, unrecorded: None }
+    pub(super) const fn new(notifier: Arc<Notifier>, channel: Channel) -> Self {
+        Self { notifier, channel, unrecorded: None }
     }
 
     /// Sends what is due if this host leads. Every host records the results of its own attempts.
@@ -39,7 +39,7 @@ impl OutboxWorker {
         if let Err(error) = self.send_all().await {
             return TaskOutcome::failed(next, format!("the log does not take the outbox's records: {error}"));
         }
-        let error = self.office.host.views().mail.outbox.queue(self.channel).error().map(Text::visible);
+        let error = self.notifier.host.views().mail.outbox.queue(self.channel).error().map(Text::visible);
         error.map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
     }
 
@@ -56,7 +56,7 @@ impl OutboxWorker {
         for _ in 0..MAX_IN_A_RUN {
             let Some(message) = self.claim_next().await? else { break };
             let Some(attempt) = message.attempt() else { break };
-            self.unrecorded = Some(match self.office.deliver(&message).await {
+            self.unrecorded = Some(match self.notifier.deliver(&message).await {
                 Ok(()) => MessageSent { attempt }.into(),
                 Err(Undelivered { setback, reason }) => {
                     let (channel, number) = (self.channel.name(), message.number);
@@ -72,7 +72,7 @@ impl OutboxWorker {
     /// The event that fails a claim which this host holds without a running attempt, as after a
     /// crash.
     fn interrupted(&self) -> Option<MailEvent> {
-        let (views, this) = (self.office.host.views(), self.office.host.identity.host);
+        let (views, this) = (self.notifier.host.views(), self.notifier.host.identity.host);
         let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
         let attempt = attempts.find(|attempt| attempt.host == this)?;
         Some(MessageFailed { attempt, setback: FailureScope::Message, reason: Text::new(INTERRUPTED) }.into())
@@ -90,7 +90,7 @@ impl OutboxWorker {
     async fn claim_next(&self) -> Result<Option<Message>, SubmitError> {
         let Some(attempt) = self.next_attempt() else { return Ok(None) };
         self.submit(MessageClaimed { attempt }.into()).await?;
-        let views = self.office.host.views();
+        let views = self.notifier.host.views();
         Ok(views
             .mail
             .outbox
@@ -100,7 +100,7 @@ impl OutboxWorker {
     }
 
     fn next_attempt(&self) -> Option<Attempt> {
-        let host = Some(&self.office.host).filter(|host| host.is_leader())?;
+        let host = Some(&self.notifier.host).filter(|host| host.is_leader())?;
         let views = Some(host.views())
             .filter(|views| self.channel == Channel::Webhook || views.mail.server.is_some())?;
         let is_active =
@@ -115,6 +115,6 @@ impl OutboxWorker {
     }
 
     async fn submit(&self, event: MailEvent) -> Result<(), SubmitError> {
-        self.office.host.submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::mail(event)).await.map(drop)
+        self.notifier.host.submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::mail(event)).await.map(drop)
     }
 }

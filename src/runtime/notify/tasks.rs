@@ -23,14 +23,14 @@ const MAX_QUEUED: usize = 100;
 const FAILING_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct MailTask {
-    courier: OutboxWorker,
+    worker: OutboxWorker,
     /// When summaries and tokens are next checked, by the monotonic clock.
     next_look: Duration,
 }
 
 impl MailTask {
-    pub(crate) const fn new(office: Arc<Notifier>) -> Self {
-        Self { courier: OutboxWorker::new(office, Channel::Mail), next_look: Duration::ZERO }
+    pub(crate) const fn new(notifier: Arc<Notifier>) -> Self {
+        Self { worker: OutboxWorker::new(notifier, Channel::Mail), next_look: Duration::ZERO }
     }
 }
 
@@ -39,7 +39,7 @@ impl BackgroundTask for MailTask {
     const PAUSE: Duration = Duration::from_millis(250);
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let host = &self.courier.office.host;
+        let host = &self.worker.notifier.host;
         let now = host.clocks.now().monotonic;
         if host.is_leader() && self.next_look <= now && host.views().mail.server.is_some() {
             self.next_look = now + CALENDAR_EVERY;
@@ -48,15 +48,15 @@ impl BackgroundTask for MailTask {
                 views.mail.due(&views.accounts, host.clocks.system())
             };
             for topic in due.into_iter().take(MAX_QUEUED) {
-                self.courier.queue(topic).await;
+                self.worker.queue(topic).await;
             }
         }
-        self.courier.run().await
+        self.worker.run().await
     }
 }
 
 pub(crate) struct WebhookTask {
-    courier: OutboxWorker,
+    worker: OutboxWorker,
     backlog: Backlog,
     /// Since when each failure of a firewall is seen, by the monotonic clock.
     failing: BTreeMap<(HostId, LogIndex), Duration>,
@@ -71,21 +71,21 @@ impl BackgroundTask for WebhookTask {
             return ran;
         }
         for topic in failures {
-            self.courier.queue(topic).await;
+            self.worker.queue(topic).await;
         }
-        self.courier.run().await
+        self.worker.run().await
     }
 }
 
 impl WebhookTask {
-    pub(crate) fn new(office: Arc<Notifier>) -> Self {
-        let backlog = Backlog::new(Arc::clone(&office));
-        Self { courier: OutboxWorker::new(office, Channel::Webhook), backlog, failing: BTreeMap::new() }
+    pub(crate) fn new(notifier: Arc<Notifier>) -> Self {
+        let backlog = Backlog::new(Arc::clone(&notifier));
+        Self { worker: OutboxWorker::new(notifier, Channel::Webhook), backlog, failing: BTreeMap::new() }
     }
 
     /// The failing firewalls that the leader has to report.
     fn lasting_failures(&mut self) -> Vec<Topic> {
-        let host = &self.courier.office.host;
+        let host = &self.worker.notifier.host;
         let before = std::mem::take(&mut self.failing);
         if !host.is_leader() || host.views().settings.current().webhook.is_empty() {
             return Vec::new();

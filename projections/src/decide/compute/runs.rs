@@ -102,7 +102,7 @@ impl Rules<'_> {
         skip: Option<Skip>,
     ) -> Vec<Event> {
         let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
-        let keeper = keeper_of(plan, &plan.schedule.destination);
+        let keeper = purpose_of(plan, &plan.schedule.destination);
         let newest = |vps: &&Vps| {
             self.compute
                 .points_of(vps.id)
@@ -139,7 +139,7 @@ impl Rules<'_> {
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.inactive(host)));
         let work =
-            JobKind::Copy { run: run.id, to, keeper: keeper_of(plan, destination), limit_mbps: *limit_mbps };
+            JobKind::Copy { run: run.id, to, keeper: purpose_of(plan, destination), limit_mbps: *limit_mbps };
         let started = self.started(Some(vps.subject()), vps.place.clone(), work);
         let job = self.compute.job_of(&started, self.command.id, self.now.log);
         let end = problem.map(|problem| self.end(&job, JobOutcome::Failed(problem)));
@@ -172,7 +172,7 @@ impl Rules<'_> {
 
     /// Adds the mails about a copy: its first failure, its recovery, and a change in its link's
     /// speed.
-    pub(super) fn tell_of_copy(&self, job: &Job, ending: &JobOutcome, events: &mut Vec<Event>) {
+    pub(super) fn tell_of_copy(&self, job: &Job, outcome: &JobOutcome, events: &mut Vec<Event>) {
         let (Some((plan, run)), Some(subject)) =
             (job.run().and_then(|run| self.compute.run(run)), &job.subject)
         else {
@@ -184,7 +184,7 @@ impl Rules<'_> {
         };
         let text = |text: &str| Text::new(text.as_bytes());
         let (server, to) = (text(&subject.name), text(&target));
-        let mut topics: Vec<Topic> = match (ending, plan.failing.contains(&subject.id)) {
+        let mut topics: Vec<Topic> = match (outcome, plan.failing.contains(&subject.id)) {
             (JobOutcome::Failed(problem), false) => {
                 vec![Topic::ReplicationFailed { server, target: to, reason: text(&problem.detail) }]
             }
@@ -209,7 +209,7 @@ impl Rules<'_> {
     }
 }
 
-fn keeper_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
+fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
     match destination {
         Destination::Host(..) => SnapshotPurpose::Replica(plan.schedule.name.clone()),
         Destination::Dataset(name) => SnapshotPurpose::Backup(name.clone()),

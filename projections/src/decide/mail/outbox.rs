@@ -168,7 +168,7 @@ impl Queue {
         }
     }
 
-    fn set_back(&mut self, failed: &MessageFailed, patience: Duration, at: Timestamp) {
+    fn record_failure(&mut self, failed: &MessageFailed, patience: Duration, at: Timestamp) {
         let MessageFailed { attempt, setback, reason } = failed;
         let Some(message) = self.waiting.get_mut(&attempt.message) else { return };
         (message.claim, message.error) = (None, Some(reason.clone()));
@@ -290,9 +290,9 @@ impl Outbox {
         }
     }
 
-    pub(super) fn set_back(&mut self, failed: &MessageFailed, at: Timestamp) {
+    pub(super) fn record_failure(&mut self, failed: &MessageFailed, at: Timestamp) {
         let channel = self.channel_of(failed.attempt.message);
-        self.queue_mut(channel).set_back(failed, channel.patience(), at);
+        self.queue_mut(channel).record_failure(failed, channel.patience(), at);
     }
 
     pub(super) fn wake(&mut self, channel: Channel, at: Timestamp) {

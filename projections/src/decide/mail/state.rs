@@ -19,7 +19,7 @@ use crate::decide::{Accounts, ApiToken, User};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The rate limits for mails about attacks: the most mails, and the time in which they count.
-const RATIONS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, DAY)];
+const RATE_LIMITS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, DAY)];
 const ATTACKS_A_DAY: usize = 100;
 /// How long after a mail about an address no second one about it is sent.
 const INCIDENT_LASTS: Duration = Duration::from_secs(3_600);
@@ -113,7 +113,7 @@ impl Mail {
 
     /// How many more attacks may be mailed now.
     pub(super) fn attacks_left(&self, now: Timestamp) -> usize {
-        let left = RATIONS.map(|(most, within)| {
+        let left = RATE_LIMITS.map(|(most, within)| {
             most.saturating_sub(
                 self.attacks.iter().rev().take_while(|(at, _)| now.since(*at) < within).count(),
             )
@@ -182,7 +182,7 @@ impl Mail {
             }
             MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
             MailEvent::Sent(sent) => self.outbox.finish(sent.attempt.message, at),
-            MailEvent::Failed(failed) => self.outbox.set_back(failed, at),
+            MailEvent::Failed(failed) => self.outbox.record_failure(failed, at),
             MailEvent::Retried(_) => self.outbox.retry(at),
         }
         let has_summaries = self.is_notifying() && self.notifications.daily_summary;

@@ -50,7 +50,7 @@ impl Cluster {
         let new = views.mail.outbox.queue(Channel::Mail).waiting().filter(|message| message.index == *index);
         new.map(|message| {
             assert_eq!(message.to.as_deref(), Some("noc@example.net"));
-            Writer::new(views, "https://console").letter(message, &enclosures).unwrap().text()
+            Writer::new(views, "https://console").render(message, &enclosures).unwrap().text()
         })
         .collect()
     }

@@ -44,7 +44,7 @@ pub(super) fn capture(
     volume: &Path,
     paths: Vec<PathBuf>,
     folder: &Path,
-    work: &CallContext,
+    context: &CallContext,
 ) -> Result<Vec<Part>, Problem> {
     let parts: Vec<_> = paths.into_iter().enumerate().map(|(number, path)| Part { number, path }).collect();
     if let Some(part) = parts.get(MAX_NESTED) {
@@ -52,14 +52,14 @@ pub(super) fn capture(
             part.blame(&problem::invalid(format!("the server has more than {MAX_NESTED} subvolumes")))
         );
     }
-    run(subvolume("create").arg(folder), work)?;
+    run(subvolume("create").arg(folder), context)?;
     files::make_folder(&folder.join(PARTS))?;
-    run(subvolume("snapshot").arg(volume).arg(folder.join(WHOLE)), work)?;
+    run(subvolume("snapshot").arg(volume).arg(folder.join(WHOLE)), context)?;
     let top = &File::open(volume).map_err(failed("open the volume"))?;
     for batch in parts.chunks(AT_ONCE) {
         thread::scope(|scope| {
             let threads: Vec<_> =
-                batch.iter().map(|part| scope.spawn(|| part.capture(top, folder, work))).collect();
+                batch.iter().map(|part| scope.spawn(|| part.capture(top, folder, context))).collect();
             batch.iter().zip(threads).try_for_each(|(part, thread)| {
                 let taken = thread.join().unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
                 taken.map_err(|problem| part.blame(&problem))
@@ -71,28 +71,35 @@ pub(super) fn capture(
 
 /// Copies the subvolumes' snapshots as plain folders into the snapshot [`WHOLE`] in `folder`. The
 /// guest runs meanwhile.
-pub(super) fn graft(volume: &Path, folder: &Path, parts: &[Part], work: &CallContext) -> Result<(), Problem> {
+pub(super) fn graft(
+    volume: &Path,
+    folder: &Path,
+    parts: &[Part],
+    context: &CallContext,
+) -> Result<(), Problem> {
     let whole = File::open(folder.join(WHOLE)).map_err(failed("open the snapshot"))?;
     let mut count = command("du");
     count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(PARTS));
-    let count = run(&mut count, work)?.split_whitespace().next().and_then(|word| word.parse().ok());
+    let count = run(&mut count, context)?.split_whitespace().next().and_then(|word| word.parse().ok());
     let count = count.ok_or_else(|| problem::failed("`du` gives no number of files"))?;
-    pass_inodes(volume, &whole, count, work).map_err(failed("prepare the copies of subvolumes"))?;
-    parts.iter().try_for_each(|part| part.graft(&whole, folder, work).map_err(|problem| part.blame(&problem)))
+    pass_inodes(volume, &whole, count, context).map_err(failed("prepare the copies of subvolumes"))?;
+    parts
+        .iter()
+        .try_for_each(|part| part.graft(&whole, folder, context).map_err(|problem| part.blame(&problem)))
 }
 
 /// `btrfs send` takes two files for the same if they have one inode number and were made in one
 /// transaction. The snapshot goes on with the same numbers as the volume, so a copy could pass for
 /// a file that the guest makes at that moment. Therefore the volume first uses up the next `count`
 /// numbers, and its transaction is ended.
-fn pass_inodes(volume: &Path, whole: &File, count: u64, work: &CallContext) -> io::Result<()> {
+fn pass_inodes(volume: &Path, whole: &File, count: u64, context: &CallContext) -> io::Result<()> {
     let next = |folder: &File| {
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?).metadata().map(|file| file.ino())
     };
     let (volume, last) = (File::open(volume)?, next(whole)?.saturating_add(count));
     while next(&volume)? < last {
-        work.check().map_err(io::Error::other)?;
+        context.check().map_err(io::Error::other)?;
     }
     Ok(rustix::fs::syncfs(volume)?)
 }
@@ -102,18 +109,19 @@ impl Part {
         folder.join(PARTS).join(self.number.to_string())
     }
 
-    fn capture(&self, volume: &File, folder: &Path, work: &CallContext) -> Result<(), Problem> {
+    fn capture(&self, volume: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
         let open = beneath(volume, &self.path).map_err(failed("open it"))?;
-        run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), work).map(drop)
+        run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), context)
+            .map(drop)
     }
 
-    fn graft(&self, whole: &File, folder: &Path, work: &CallContext) -> Result<(), Problem> {
+    fn graft(&self, whole: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
         let source = self.snapshot(folder);
         let place = self.replace_stub(whole, &source).map_err(failed("make its folder"))?;
         let mut copy = command("cp");
         // Unless they are named, attributes that cannot be copied are left out without an error.
         copy.args(["--archive", "--preserve=xattr", "--reflink=auto", "--no-target-directory"]);
-        run(copy.arg(source).arg(format!("{INPUT}/.")).stdin(place), work).map(drop)
+        run(copy.arg(source).arg(format!("{INPUT}/.")).stdin(place), context).map(drop)
     }
 
     /// Replaces the subvolume's stub with an empty folder.

@@ -62,7 +62,7 @@ pub(super) struct Watched<'a, F> {
 }
 
 /// The size of a stream, from one that was made with `--no-data`.
-pub(super) fn weigh(input: &mut dyn BufRead, work: &CallContext) -> io::Result<u64> {
+pub(super) fn weigh(input: &mut dyn BufRead, context: &CallContext) -> io::Result<u64> {
     // A program that failed has written nothing, and its own error says more.
     if input.fill_buf()?.is_empty() {
         return Ok(0);
@@ -76,7 +76,7 @@ pub(super) fn weigh(input: &mut dyn BufRead, work: &CallContext) -> io::Result<u
         let data =
             size.and_then(|(_, value)| value.first_chunk()).map_or(0, |size| u64::from_le_bytes(*size));
         bytes += HEAD_BYTES + u64::from(head.length) + data;
-        work.report(0, Some(bytes));
+        context.report(0, Some(bytes));
     }
     Ok(bytes)
 }
@@ -86,14 +86,14 @@ pub(super) fn weigh(input: &mut dyn BufRead, work: &CallContext) -> io::Result<u
 pub(super) fn pass(
     input: &mut dyn BufRead,
     out: &mut dyn Write,
-    cargo: &StreamHeader,
+    announced: &StreamHeader,
     base_copy: Option<Guid>,
     mut seen: impl FnMut(Chunk<'_>),
 ) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(GATHERED_BYTES, out);
     start(input)?;
     out.write_all(START)?;
-    let mut expected = Some(if cargo.base.is_some() { SNAPSHOT } else { SUBVOLUME });
+    let mut expected = Some(if announced.base.is_some() { SNAPSHOT } else { SUBVOLUME });
     loop {
         if expected.is_none() {
             let run = plain_run(input.fill_buf()?, &mut seen);
@@ -109,10 +109,10 @@ pub(super) fn pass(
         if is_opening || head.number == CLONE {
             let mut attributes = attributes(input, &head)?;
             for (number, value) in &mut attributes {
-                adapt((head.number, *number), value, cargo, base_copy)?;
+                adapt((head.number, *number), value, announced, base_copy)?;
             }
             if head.number == CLONE {
-                redirect(&mut attributes, cargo.snapshot.guid);
+                redirect(&mut attributes, announced.snapshot.guid);
             }
             out.write_all(&encode(head.number, &attributes))?;
         } else {
@@ -189,10 +189,10 @@ impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
 fn adapt(
     place: (u16, u16),
     value: &mut Vec<u8>,
-    cargo: &StreamHeader,
+    announced: &StreamHeader,
     base_copy: Option<Guid>,
 ) -> io::Result<()> {
-    let is_own = *value == cargo.snapshot.guid;
+    let is_own = *value == announced.snapshot.guid;
     match place {
         (SUBVOLUME | SNAPSHOT, PATH) => *value = NAME.into(),
         (SUBVOLUME | SNAPSHOT, UUID) if !is_own => {
@@ -200,7 +200,7 @@ fn adapt(
         }
         (CLONE, CLONE_UUID) if is_own => {}
         (_, CLONE_UUID) => {
-            let copy = base_copy.filter(|_| cargo.base.is_some_and(|base| *value == base.guid));
+            let copy = base_copy.filter(|_| announced.base.is_some_and(|base| *value == base.guid));
             *value = copy.ok_or_else(|| refuse("it builds on another snapshot than was announced"))?.into();
         }
         (_, CLONE_PATH) => {
@@ -312,14 +312,14 @@ mod tests {
         [START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
     }
 
-    fn cargo() -> StreamHeader {
+    fn announced() -> StreamHeader {
         let snapshot = |guid| Snapshot { point: PointId::new(guid), guid };
         StreamHeader { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
     }
 
     fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
-        pass(&mut &*stream, &mut out, &cargo(), Some(COPY), |_| {}).map(|()| out)
+        pass(&mut &*stream, &mut out, &announced(), Some(COPY), |_| {}).map(|()| out)
     }
 
     #[test]
@@ -349,7 +349,7 @@ mod tests {
             let mut watched = Watched::new(&mut at_source, &mut note);
             sent.chunks(size).for_each(|piece| watched.write_all(piece).unwrap());
             assert_eq!((watched.to_skip, watched.head.len()), (0, 0), "{size}");
-            pass(&mut input, &mut at_target, &cargo(), Some(COPY), note).unwrap();
+            pass(&mut input, &mut at_target, &announced(), Some(COPY), note).unwrap();
             assert!(at_source == sent && at_target == stream(NAME, COPY), "{size}");
             assert!(size < sent.len() || paths == b"acac");
         }

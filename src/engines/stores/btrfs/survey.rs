@@ -35,36 +35,36 @@ struct Line {
 }
 
 impl Survey {
-    pub(super) fn of(volume: &Path, work: &CallContext) -> Result<Self, Problem> {
-        if run(subvolume("list").arg("-o").arg(volume), work).is_ok_and(|children| children.is_empty()) {
+    pub(super) fn of(volume: &Path, context: &CallContext) -> Result<Self, Problem> {
+        if run(subvolume("list").arg("-o").arg(volume), context).is_ok_and(|children| children.is_empty()) {
             return Ok(Self::default());
         }
         if let Some(place) = files::mount_in(volume)? {
             let place = quoted(place);
             return Err(invalid(format!("what is mounted on {place} may hide a subvolume; unmount it")));
         }
-        let lines = lines(volume, work);
+        let lines = lines(volume, context);
         let mut find = find_subvolumes(volume, &["-mindepth", "1", "-ignore_readdir_race"]);
-        let found = run_raw(find.args(["-printf", r"%P\0"]), work)?;
+        let found = run_raw(find.args(["-printf", r"%P\0"]), context)?;
         let paths = found.rsplit(|byte| *byte == 0).filter(|path| !path.is_empty());
         Ok(Self { paths: paths.map(|path| OsStr::from_bytes(path).into()).collect(), lines })
     }
 
     /// The subvolumes' paths now that the guest is paused. The walk is repeated if the list
     /// changed.
-    pub(super) fn confirm(self, volume: &Path, work: &CallContext) -> Result<Vec<PathBuf>, Problem> {
+    pub(super) fn confirm(self, volume: &Path, context: &CallContext) -> Result<Vec<PathBuf>, Problem> {
         let is_whole = self.lines.as_ref().is_some_and(|lines| lines.len() == self.paths.len());
-        if is_whole && self.lines == lines(volume, work) {
+        if is_whole && self.lines == lines(volume, context) {
             return Ok(self.paths);
         }
-        Self::of(volume, work).map(|survey| survey.paths)
+        Self::of(volume, context).map(|survey| survey.paths)
     }
 }
 
 /// The lines of all subvolumes below this one.
-fn lines(volume: &Path, work: &CallContext) -> Option<Vec<Line>> {
-    let own = run(command("btrfs").args(["inspect-internal", "rootid"]).arg(volume), work).ok()?;
-    let list = run(subvolume("list").arg(volume), work).ok()?;
+fn lines(volume: &Path, context: &CallContext) -> Option<Vec<Line>> {
+    let own = run(command("btrfs").args(["inspect-internal", "rootid"]).arg(volume), context).ok()?;
+    let list = run(subvolume("list").arg(volume), context).ok()?;
     let (mut others, mut found): (Vec<_>, _) = (list.lines().filter_map(Line::parse).collect(), Vec::new());
     let mut parents = BTreeSet::from([own.trim().parse().ok()?]);
     while !parents.is_empty() {

@@ -108,7 +108,7 @@ impl Site<'_> {
     }
 
     /// Prepares the place. It holds nothing yet but what an earlier attempt left.
-    pub(super) fn prepare(&self, work: &CallContext) -> Result<(), Problem> {
+    pub(super) fn prepare(&self, context: &CallContext) -> Result<(), Problem> {
         if let PoolSite::Loop(_) = self.record.site {
             self.clear()?;
         }
@@ -126,7 +126,7 @@ impl Site<'_> {
                 StoreKind::Qcow2 => ("mkfs.ext4", vec!["-q", "-m", "0"]),
                 StoreKind::Zfs => ("zpool", vec!["create", "-o", "cachefile=none", "-m", "none", &zpool]),
             };
-            run(command(program).args(arguments).arg(image), work)?;
+            run(command(program).args(arguments).arg(image), context)?;
             self.attach()?;
         }
         match self.record.kind {
@@ -140,12 +140,12 @@ impl Site<'_> {
         if !self.is_unfinished() {
             return self.check_vacant();
         }
-        let (work, mount) = (CallContext::default(), self.records.join("mount"));
+        let (context, mount) = (CallContext::default(), self.records.join("mount"));
         if files::is_mounted(&mount) {
-            run(command("umount").arg(mount), &work)?;
+            run(command("umount").arg(mount), &context)?;
         }
         if self.has_zpool()? {
-            zfs::call("zpool", &["destroy", &self.zpool()], &work)?;
+            zfs::call("zpool", &["destroy", &self.zpool()], &context)?;
         }
         // The marker goes last, so that an interrupted removal can be repeated.
         ["mount", IMAGE, HOME, UNFINISHED].iter().try_for_each(|name| files::remove(&self.records.join(name)))
@@ -177,11 +177,15 @@ impl Site<'_> {
     /// has one, as it does while containers of an earlier service run. A device that it makes is
     /// released with its last mount.
     fn attach(&self) -> Result<(), Problem> {
-        let (work, mount) = (CallContext::default(), self.records.join("mount"));
+        let (context, mount) = (CallContext::default(), self.records.join("mount"));
         if self.record.kind == StoreKind::Zfs {
             if !zfs::exists(&self.zpool())? {
                 let folder = self.records.display().to_string();
-                zfs::call("zpool", &["import", "-o", "cachefile=none", "-d", &folder, &self.zpool()], &work)?;
+                zfs::call(
+                    "zpool",
+                    &["import", "-o", "cachefile=none", "-d", &folder, &self.zpool()],
+                    &context,
+                )?;
             }
             zfs::tune_zpool(&self.zpool());
         } else if !files::is_mounted(&mount) {
@@ -193,9 +197,9 @@ impl Site<'_> {
                     .args(["-o", "loop,noatime", "-o", discard])
                     .arg(self.records.join(IMAGE))
                     .arg(mount),
-                &work,
+                &context,
             )?;
-            if let Err(problem) = self.cache_once(&work) {
+            if let Err(problem) = self.cache_once(&context) {
                 tracing::info!(%problem, "the file of a pool has no direct IO, so its data is cached twice");
             }
         }
@@ -203,11 +207,11 @@ impl Site<'_> {
     }
 
     /// Makes the loop device bypass the page cache, since the file system in it has its own.
-    fn cache_once(&self, work: &CallContext) -> Result<(), Problem> {
+    fn cache_once(&self, context: &CallContext) -> Result<(), Problem> {
         let mut list = command("losetup");
         list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(IMAGE));
-        let switch = |device| run(command("losetup").args(["--direct-io=on", device]), work).map(drop);
-        run(&mut list, work)?.split_whitespace().try_for_each(switch)
+        let switch = |device| run(command("losetup").args(["--direct-io=on", device]), context).map(drop);
+        run(&mut list, context)?.split_whitespace().try_for_each(switch)
     }
 
     fn home(&self) -> PathBuf {

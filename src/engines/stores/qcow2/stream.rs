@@ -74,7 +74,7 @@ pub(super) fn write(
     folder: &Path,
     base: Option<&Path>,
     out: &mut dyn Write,
-    work: &CallContext,
+    context: &CallContext,
 ) -> io::Result<()> {
     let (mut new, mut old) = (Vec::new(), Vec::new());
     let base = open_all(base)?;
@@ -100,8 +100,8 @@ pub(super) fn write(
                 out.write_all(if has_data { &new } else { &[] })?;
             }
             offset += count;
-            work.check().map_err(io::Error::other)?;
-            work.report(offset, Some(length));
+            context.check().map_err(io::Error::other)?;
+            context.report(offset, Some(length));
         }
     }
     out.flush()
@@ -112,7 +112,7 @@ pub(super) fn read(
     input: &mut dyn BufRead,
     folder: &Path,
     base: Option<&Path>,
-    work: &CallContext,
+    context: &CallContext,
 ) -> io::Result<()> {
     let (mut made, mut block) = (Vec::new(), Vec::new());
     let base = open_all(base)?;
@@ -127,7 +127,7 @@ pub(super) fn read(
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
                 let file = File::create_new(folder.join(&name))?;
                 if let Some(before) = base.get(&name) {
-                    copy(before, &file, work)?;
+                    copy(before, &file, context)?;
                 }
                 file.set_len(first)?;
                 made.push((file, first));
@@ -157,15 +157,15 @@ fn is_plain(name: &str) -> bool {
 }
 
 /// Copies a file and keeps its holes. A file system that can share blocks does so.
-pub(super) fn copy(mut from: &File, mut to: &File, work: &CallContext) -> io::Result<()> {
+pub(super) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
     let (length, mut offset) = (from.metadata()?.len(), 0);
     while let Some(start) = next_data(from, offset)? {
         offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + PIECE);
         from.seek(io::SeekFrom::Start(start))?;
         to.seek(io::SeekFrom::Start(start))?;
         io::copy(&mut from.take(offset - start), &mut to)?;
-        work.check().map_err(io::Error::other)?;
-        work.report(offset, Some(length));
+        context.check().map_err(io::Error::other)?;
+        context.report(offset, Some(length));
     }
     to.set_len(length)
 }

@@ -35,10 +35,10 @@ pub(super) fn zfs(arguments: &[&str]) -> Result<String, Problem> {
 pub(in crate::stores) fn call(
     program: &str,
     arguments: &[&str],
-    work: &CallContext,
+    context: &CallContext,
 ) -> Result<String, Problem> {
     let zpool = zpool_of(arguments.last().unwrap_or(&""));
-    call_within(TIME_LIMIT, zpool, program, arguments, work)
+    call_within(TIME_LIMIT, zpool, program, arguments, context)
 }
 
 /// Runs any program that uses this dataset.
@@ -62,7 +62,7 @@ fn call_within(
     zpool: &str,
     program: &str,
     arguments: &[&str],
-    work: &CallContext,
+    context: &CallContext,
 ) -> Result<String, Problem> {
     refuse_suspended(zpool)?;
     refuse_overdue(zpool)?;
@@ -81,7 +81,7 @@ fn call_within(
         if let Err(problem) = refuse_suspended(zpool) {
             break problem;
         }
-        if work.check().is_err() {
+        if context.check().is_err() {
             own.cancel();
         }
     };
@@ -118,8 +118,8 @@ mod tests {
 
     #[test]
     fn a_call_that_never_ends_is_given_up_and_other_zpools_are_still_served() {
-        let work = CallContext::default();
-        let problem = call_within(Duration::ZERO, "stuck", "sleep", &["infinity"], &work).unwrap_err();
+        let context = CallContext::default();
+        let problem = call_within(Duration::ZERO, "stuck", "sleep", &["infinity"], &context).unwrap_err();
         assert!(problem.detail.contains("`zpool status stuck`"), "{problem}");
         assert_eq!(call_on("sound/vps", "echo", &["here"]).unwrap(), "here\n");
     }

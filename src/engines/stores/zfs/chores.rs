@@ -22,14 +22,14 @@ impl Zfs {
     /// Destroys what is not needed. During a transfer it does nothing, as the transfer's end calls
     /// it.
     pub(super) fn collect(&self, vps: VpsId) {
-        if let Some(_turn) = self.receiving.if_free(vps) {
-            self.collect_in_turn(vps);
+        if let Some(_guard) = self.receiving.if_free(vps) {
+            self.collect_locked(vps);
         }
     }
 
     /// Does the cleanup while the caller holds the lock `receiving`. A step that fails is skipped
     /// until the next call.
-    pub(super) fn collect_in_turn(&self, vps: VpsId) {
+    pub(super) fn collect_locked(&self, vps: VpsId) {
         let mut skipped = BTreeSet::new();
         for _ in 0..MAX_CHORES {
             match self.with(vps, |family| Ok(self.step(vps, family, &mut skipped))) {

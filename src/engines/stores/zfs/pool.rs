@@ -43,11 +43,11 @@ pub(in crate::stores) fn tune_zpool(zpool: &str) {
 /// Sets those properties that have no local value, so that an administrator's choice stays. The
 /// pool works without them: zfs-fuse lacks two, and a full pool accepts no change.
 fn tune(program: &str, name: &str, properties: &[(&str, &str)]) {
-    let work = CallContext::default();
+    let context = CallContext::default();
     for (property, value) in properties {
-        let Ok(table) = call(program, &["get", property, name], &work) else { continue };
+        let Ok(table) = call(program, &["get", property, name], &context) else { continue };
         if table.split_whitespace().next_back() != Some("local")
-            && let Err(problem) = call(program, &["set", &format!("{property}={value}"), name], &work)
+            && let Err(problem) = call(program, &["set", &format!("{property}={value}"), name], &context)
         {
             tracing::warn!(%problem, %name, %property, "cannot set a property of ZFS");
         }
