@@ -45,7 +45,7 @@ test('a MAC conflict names the other server', async ({ watch }) => {
   await expect(page.getByRole('definition').filter({ hasText: generated })).toBeVisible();
 });
 
-test('edit VPS lacks storage info', async ({ watch }) => {
+test('the edit dialog shows the pool of a server and its sizes', async ({ watch }) => {
   const page = await watch.open('/vps/pbx1');
   const { pool } = await read(page, '/vps/pbx1');
   await press(page, 'Edit pbx1');
@@ -53,7 +53,7 @@ test('edit VPS lacks storage info', async ({ watch }) => {
   await expect(dialog(page).getByRole('definition')).toContainText([pool, /\d\s[KMGT]iB/, /\d\s[KMGT]iB/]);
 });
 
-test('VPS list breaks during rename/move', async ({ watch }) => {
+test('a server keeps its row in the list through a rename and a move', async ({ watch }) => {
   const page = await watch.open('/vps');
   await expect(servers(page)).toContainText(['pbx1', 'pbx2']);
   await loaded(page);
@@ -107,7 +107,7 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+INCR/]);
 });
 
-test('backups list not refreshed when switching datasets', async ({ watch }) => {
+test('the list of backups follows the chosen dataset, even if an earlier answer comes late', async ({ watch }) => {
   const page = await watch.open('/backups');
   for (const name of ['full', 'empty']) await write(page, 'POST', '/datasets', { name, host: 'host1' });
   await write(page, 'POST', '/schedules', { name: 'nightly', dataset: 'full', every_minutes: 1440, enabled: false });

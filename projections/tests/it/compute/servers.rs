@@ -271,7 +271,7 @@ impl Cluster {
 }
 
 #[test]
-fn each_wish_needs_its_privilege() {
+fn each_command_needs_its_privilege() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     let (pbx, point) = (cluster.pbx, cluster.job().point());

@@ -34,7 +34,7 @@ fn a_container_has_its_name_address_and_memory_and_no_root() {
 }
 
 #[test]
-fn stop_15_s_to_60_s_a_process_gets_4_s_to_flush_and_the_file_is_whole() {
+fn a_process_can_finish_its_writes_within_the_grace_period() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
@@ -108,7 +108,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
 }
 
 #[test]
-fn top_5_processes_at_high_cpu_are_listed() {
+fn the_five_busiest_processes_are_listed() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let spin = "(printf 'b) \\377usy' >/proc/self/comm; while :; do :; done) &";
@@ -123,7 +123,7 @@ fn top_5_processes_at_high_cpu_are_listed() {
 }
 
 #[test]
-fn clone_timed_out_under_heavy_io_it_finishes_while_the_disk_is_saturated() {
+fn a_clone_finishes_while_the_disk_is_saturated() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let write = "while :; do dd if=/dev/zero of=/load bs=1M count=32 conv=fsync; echo >/busy; done";
@@ -137,7 +137,7 @@ fn clone_timed_out_under_heavy_io_it_finishes_while_the_disk_is_saturated() {
 }
 
 #[test]
-fn a_trial_has_no_network_and_says_whether_sip_is_answered() {
+fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let trial = |number| EngineRequest::TestBoot(fence(number), host.definition(number));

@@ -23,7 +23,7 @@ fn hash(password: &str, salt: &str) -> String {
 }
 
 #[test]
-fn oci_creation_resets_the_default_password() {
+fn a_server_from_an_oci_image_needs_a_new_root_password() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let shadow = format!("daemon:*:1::::::\nroot:{}:1:2:3:4:::\n", hash("changeme", "salt"));

@@ -69,7 +69,7 @@ fn wait_until_it_counts(host: &Host, number: u8) {
 }
 
 #[test]
-fn only_root_and_the_hosts_user_give_orders() {
+fn only_root_and_the_hosts_user_may_send_requests() {
     need_root!();
     let scratch = Scratch::new();
     let client = Client::beside(&scratch.0.join("data"));
@@ -263,7 +263,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
 }
 
 #[test]
-fn top_5_processes_come_in_time_and_late_figures_are_marked_stale() {
+fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.make_script(1, "exec sleep 1000", "");

@@ -14,7 +14,7 @@ const EACCES: i32 = 13;
 const EBUSY: i32 = 16;
 
 #[test]
-fn virtualization_check_is_active_only_with_hardware_and_names_each_reason() {
+fn virtualization_is_active_only_with_hardware_and_names_each_reason() {
     let machines = [
         (INTEL, "kvm kvm_intel", Ok(()), Some(Ok(())), "active"),
         (INTEL, "kvm kvm_intel kvmgt", Ok(()), None, "active"),
