@@ -21,6 +21,8 @@ class Guesser:
         self.port = int(self.form["port"]) if self.form["port"].isdigit() else 0
         self.lines, self.line, self.own_line, self.phone = {}, None, None, None
         self.sent, self.registrations, self.challenges = 0, 0, []
+        # Answered guesses that a blind forger could have sent in his name.
+        self.forgeable = 0
         self.realm_is_host = False
 
     def close(self):

@@ -8,7 +8,8 @@ first answer. A guesser whose budget is used up waits until the kernel drops his
 `--patience` seconds at most, and then goes on in either case. So a slow machine fails no case.
 
 One kind cannot be dropped: guesses of a source with standing that a blind forger could send in its
-name. Those must be reported as an attack instead.
+name. Those must be reported as an attack instead. A guesser over TCP sends such guesses too, once
+three silences of a busy server have made him try UDP.
 """
 
 import asyncio
@@ -84,7 +85,7 @@ class Guesses:
             outcome.empty = "no guess reached the server"
         elif budget < outcome.count and 60 < took:
             outcome.empty = "the machine was too slow for the budget of a minute"
-        elif budget < outcome.count and not is_forgeable:
+        elif budget < outcome.count - guesser.forgeable and not is_forgeable:
             outcome.fault = f"{outcome.count} passwords checked, {budget} allowed"
         elif budget < outcome.count and not await within(LONG, lambda: self.is_reported(guesser.address), 0.5):
             outcome.fault = f"{outcome.count} passwords checked, and no attack is reported"
@@ -141,6 +142,8 @@ class Guesses:
             chosen = [users[(guesser.sent + place) % len(users)] for place in range(burst)]
             if await guesser.guess(chosen, is_heard=not silences):
                 silences = 0
+                if could_be_forged(form | {"transport": guesser.transport}):
+                    guesser.forgeable += burst
                 if registered_at + interval <= guesser.sent:
                     registered_at = guesser.sent
                     await guesser.register()
