@@ -99,7 +99,7 @@ class Trial:
             return line.startswith("good")
 
         await within(PATIENCE, is_settled, 0.3)
-        self.check("doctor counts the reports", bool(re.match(r"good reports \d+ reports received on .* ago", line)), line)
+        self.check("doctor counts the reports", bool(re.match(r"good reports \d+ reports? received on .* ago", line)), line)
 
     async def register(self, line, account, password=None):
         work = line.register(ACCOUNTS[account], LONG, password)

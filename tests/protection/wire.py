@@ -69,7 +69,7 @@ class Line(asyncio.Protocol):
         self.socket.bind((address, port))
         self.source = self.socket.getsockname()
         self.answers, self.asked = asyncio.Queue(), asyncio.Event()
-        self.stream, self.unread = None, b""
+        self.stream, self.unread, self.is_connected = None, b"", False
         self.loop = asyncio.get_running_loop()
         if transport == "udp":
             self.loop.add_reader(self.socket, lambda: self.take(self.socket.recv(65535)))
@@ -83,7 +83,8 @@ class Line(asyncio.Protocol):
     def close(self):
         if self.stream:
             self.stream.abort()
-        elif self.socket.fileno() >= 0:
+        # During a handshake the socket belongs to asyncio, which closes it when that is cancelled.
+        elif not self.is_connected and self.socket.fileno() >= 0:
             self.loop.remove_reader(self.socket)
             self.loop.remove_writer(self.socket)
             self.socket.close()
@@ -96,6 +97,7 @@ class Line(asyncio.Protocol):
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         await self.loop.sock_connect(self.socket, (self.system, PORTS[self.transport]))
+        self.is_connected = True
         self.stream, _ = await self.loop.create_connection(
             lambda: self, sock=self.socket, ssl=context, server_hostname="" if context else None)
 
