@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package test-systems check advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -17,6 +17,7 @@ help:
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make test-systems  Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot (as root)'
 	@echo 'make check    formatting, linters and advisories, without any test'
+	@echo 'make openapi  writes api/golden/openapi.json and the list of routes in docs/reference/api.md'
 	@echo 'make seeds    2,000 simulated clusters;  make bugs    planted defects, each found;  make kills    60 kills of real hosts;  make latency    50 timed blocks, also beside other programs'
 	@echo 'make chaos    70 pauses, partitions and losses;  make powercuts    20 machines without power, in QEMU;  make diskfull    3 full disks'
 	@echo 'make million  hosts come and go under a million events;  make erasure    erased attacks are in no file'
@@ -93,6 +94,9 @@ check:
 	scripts/lint.sh
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	python3 tests/advisories/check.py
+
+openapi:
+	UPDATE_GOLDEN=1 cargo test --locked -p api --lib -- openapi:: tests::reference::
 
 advisories:
 	python3 tests/advisories/check.py

@@ -27,6 +27,8 @@ mod list_file;
 mod metrics;
 mod notes;
 pub mod offline;
+#[cfg(test)]
+mod openapi;
 pub mod ports;
 mod proofs;
 mod rate_limit;
@@ -48,6 +50,7 @@ pub use app::Config;
 pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
 pub use console::has_console;
+pub use dto::compute;
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError, is_serving_a_connection};
 pub use sign_in_reporter::SignInReporter;

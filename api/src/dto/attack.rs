@@ -3,7 +3,7 @@
 use log_format::ids::HostId;
 use projections::decide::Endpoints;
 use projections::read::{AttackRow, SourceRow};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::endpoint::Named;
 use super::shown;
@@ -42,10 +42,14 @@ pub(crate) struct Attack {
 }
 
 /// A host's id and name.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct HostName {
-    pub(crate) id: String,
-    pub(crate) name: String,
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HostName {
+    /// Its id.
+    pub id: String,
+    /// Its name; empty if it is no longer known.
+    pub name: String,
 }
 
 impl Attack {

@@ -1,21 +1,60 @@
-//! Virtual servers, their tasks and their copies.
+//! The answers about virtual servers, their tasks and their copies. The command line reads them.
+//!
+//! A client may be older or newer than its host. So each struct ignores unknown members and has a
+//! default for missing ones, and a state or a kind is a string. A doc comment is the description
+//! in the OpenAPI document: run `make openapi` after a change.
 
+#![expect(missing_docs, reason = "a member whose name says all has no description")]
+
+mod network;
 mod point;
 mod schedule;
+mod storage;
 mod task;
 mod vps;
 
-pub(crate) use self::task::rate;
+pub use self::network::{MissingBridge, VpsNetwork};
+pub use self::point::{Point, PointCheck, VpsExposure};
+pub use self::schedule::{Dataset, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
+pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
+pub use self::task::{TransferRate, VpsTask, VpsTaskStarted};
+pub use self::vps::{Vps, VpsLoad, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage};
+pub use super::attack::HostName;
 
 use engine_protocol::Progress;
-use log_format::event::{MissingPrerequisite, Problem, Text};
-use log_format::ids::{HostId, JobId};
+use log_format::event::{self, HostRole, Text};
+use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{Compute, HostState};
 use projections::read::ReadModels;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-/// Writes the JSON of one state at one time.
+/// A time: RFC 3339 in UTC.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline, description = "", extend("format" = "date-time")))]
+#[serde(transparent)]
+pub struct Time(pub String);
+
+/// A virtual server's id and name.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsName {
+    pub id: String,
+    pub name: String,
+}
+
+/// Why a server, a task or a check has failed.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsProblem {
+    #[cfg_attr(test, schemars(extend("enum" = event::ProblemCode::ALL.map(event::ProblemCode::name))))]
+    pub code: String,
+    pub detail: String,
+}
+
+/// Makes the answers of one state at one time.
 #[derive(Clone, Copy)]
 pub(crate) struct ComputeView<'a> {
     pub(crate) views: &'a ReadModels,
@@ -34,8 +73,8 @@ impl<'a> ComputeView<'a> {
         self.views.hosts.get(host).map(|row| row.name.visible()).unwrap_or_default()
     }
 
-    pub(crate) fn host(self, host: HostId) -> Value {
-        json!({ "id": host.to_string(), "name": self.host_name(host) })
+    pub(crate) fn host(self, host: HostId) -> HostName {
+        HostName { id: host.to_string(), name: self.host_name(host) }
     }
 
     pub(crate) fn is_active(self, host: HostId) -> bool {
@@ -43,19 +82,32 @@ impl<'a> ComputeView<'a> {
     }
 }
 
-pub(crate) fn lack(lack: Option<&MissingPrerequisite>) -> Value {
-    lack.map(|lack| json!({ "what": visible(&lack.what), "remedy": visible(&lack.remedy) })).into()
+/// The hosts that could run virtual servers.
+pub(crate) fn members(views: &ReadModels) -> impl Iterator<Item = HostId> {
+    let rows =
+        views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
+    rows.map(|row| row.host)
 }
 
-fn problem(problem: Option<&Problem>) -> Value {
-    problem.map(|problem| json!({ "code": problem.code.name(), "detail": visible(&problem.detail) })).into()
+impl From<Timestamp> for Time {
+    fn from(at: Timestamp) -> Self {
+        Self(at.to_string())
+    }
 }
 
-fn time(at: Option<Timestamp>) -> Value {
-    at.map(|at| at.to_string()).into()
+impl VpsName {
+    fn new(id: VpsId, name: &str) -> Self {
+        Self { id: id.to_string(), name: name.to_owned() }
+    }
+}
+
+impl From<&event::Problem> for VpsProblem {
+    fn from(problem: &event::Problem) -> Self {
+        Self { code: problem.code.name().to_owned(), detail: visible(&problem.detail) }
+    }
 }
 
 /// Text of another host or of a virtual server, safe to show.
-pub(crate) fn visible(text: &str) -> String {
+fn visible(text: &str) -> String {
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }

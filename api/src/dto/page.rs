@@ -15,13 +15,15 @@ const MOST_PER_PAGE: usize = 200;
 
 /// One page of a list.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "{T}List"))]
 pub(crate) struct List<T> {
     pub(crate) items: Vec<T>,
     /// Rows on all pages.
     pub(crate) total: usize,
     /// The log index at which this is true.
     pub(crate) as_of: u64,
-    /// This host's clock, for counting down.
+    /// This host's clock, for counting down. RFC 3339 in UTC.
+    #[cfg_attr(test, schemars(extend("format" = "date-time")))]
     pub(crate) now: String,
 }
 

@@ -18,16 +18,35 @@ use http::StatusCode;
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
+#[cfg(test)]
+use schemars::SchemaGenerator;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use warp::reply::Response;
 
 use super::call::Call;
 use super::respond;
 use crate::app::App;
-use crate::dto::compute::ComputeView;
+use crate::dto::compute::{ComputeView, VpsTaskStarted};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
+
+/// The request bodies whose schemas are derived for the OpenAPI document.
+#[cfg(test)]
+pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema] = &[
+    SchemaGenerator::subschema_for::<vps::PostVps>,
+    SchemaGenerator::subschema_for::<vps::PatchVps>,
+    SchemaGenerator::subschema_for::<vps::PutMac>,
+    SchemaGenerator::subschema_for::<vps::PostStop>,
+    SchemaGenerator::subschema_for::<vps::PostClone>,
+    SchemaGenerator::subschema_for::<switch::PostTarget>,
+    SchemaGenerator::subschema_for::<switch::PostTakeover>,
+    SchemaGenerator::subschema_for::<storage::PostPool>,
+    SchemaGenerator::subschema_for::<networks::PostNetwork>,
+    SchemaGenerator::subschema_for::<networks::PatchNetwork>,
+    SchemaGenerator::subschema_for::<schedules::PostMeasure>,
+    SchemaGenerator::subschema_for::<backups::PostDataset>,
+    SchemaGenerator::subschema_for::<backups::PostRestore>,
+];
 
 /// The fewest digits that name a task or a point.
 const SHORTEST_ID: usize = 4;
@@ -44,7 +63,7 @@ fn page_of(call: &Call) -> Result<Page, ApiError> {
     page::parse(page, per)
 }
 
-fn listed<T>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> Value) -> List<Value> {
+fn listed<T, R>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> R) -> List<R> {
     let total = all.len();
     let items = all.into_iter().skip(page.skip).take(page.take).map(row).collect();
     List { total, ..List::whole(items, shown.views.applied(), shown.now) }
@@ -136,7 +155,7 @@ impl Call {
         let job = views.compute.jobs().find(|job| job.command == write.id);
         let (task, vps) =
             (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
-        respond::json(StatusCode::ACCEPTED, &json!({ "log_index": index.get(), "task": task, "vps": vps }))
+        respond::json(StatusCode::ACCEPTED, &VpsTaskStarted { log_index: index.get(), task, vps })
     }
 }
 

@@ -60,7 +60,11 @@ use http::{HeaderMap, Method};
 use warp::Filter;
 use warp::reply::Response;
 
+#[cfg(test)]
+pub(crate) use self::compute::COMPUTE_BODIES;
 use self::dispatch::dispatch;
+#[cfg(test)]
+pub(crate) use self::route::Audit;
 pub(crate) use self::route::Route;
 #[cfg(test)]
 pub(crate) use self::table::{PREFIX, routes};

@@ -1,4 +1,4 @@
-//! The description of this API: kept by hand, compared with the route table by a test.
+//! The description of this API, as `make openapi` wrote it.
 
 use warp::reply::Response;
 

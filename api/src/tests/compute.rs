@@ -11,7 +11,7 @@ use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 
 use super::host::Host;
-use crate::dto::compute::rate;
+use crate::dto::compute::{TransferRate, VpsWithUsage};
 use crate::ports::{Engines, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
@@ -138,12 +138,10 @@ async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
 #[test]
 fn a_small_run_that_ends_at_once_has_no_warning() {
     let warning =
-        |bytes, millis, limiter| rate(&Rate { bytes, millis, busy_millis: 0, limiter })["warning"].clone();
-    assert!(
-        warning(164_270, 90, Limiter::TooLittleData).is_null()
-            && warning(164_270, 130, Limiter::Limit).is_null()
-    );
-    assert_eq!(warning(164_270, 421_000, Limiter::Target), "Replication transfer rate low.");
+        |bytes, millis, limiter| TransferRate::from(Rate { bytes, millis, busy_millis: 0, limiter }).warning;
+    assert_eq!(warning(164_270, 90, Limiter::TooLittleData), None);
+    assert_eq!(warning(164_270, 130, Limiter::Limit), None);
+    assert_eq!(warning(164_270, 421_000, Limiter::Target).unwrap(), "Replication transfer rate low.");
 }
 
 #[tokio::test]
@@ -186,4 +184,19 @@ async fn the_name_of_a_process_stays_text() {
     set_up(&host).await;
     let vps = host.local().get("/api/v1/vps/pbx1").await.ok();
     assert_eq!(vps["load"]["processes"][0]["name"], "\\u001b[2Jinit");
+}
+
+#[tokio::test]
+async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let mut answer = host.local().get("/api/v1/vps/pbx1").await.ok();
+    let read = |answer: &serde_json::Value| serde_json::from_value::<VpsWithUsage>(answer.clone()).unwrap();
+    let mut expected = read(&answer);
+    assert_eq!(json!(expected), answer);
+
+    (answer["colour"], answer["host"]["rack"], answer["state"]) = (json!("red"), json!(7), json!("frozen"));
+    answer.as_object_mut().unwrap().retain(|name, _| name != "backup_jobs" && name != "load");
+    (expected.vps.state, expected.vps.backup_jobs, expected.load) = ("frozen".to_owned(), Vec::new(), None);
+    assert_eq!(read(&answer), expected);
 }

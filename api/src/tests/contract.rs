@@ -7,7 +7,6 @@ use log_format::event::Evidence;
 use serde_json::{Value, json};
 
 use super::host::Host;
-use crate::authorize::Permission;
 use crate::error::Code;
 use crate::routes::routes;
 
@@ -38,25 +37,11 @@ fn document_and_route_table_have_the_same_routes() {
 }
 
 #[test]
-fn the_document_has_the_permission_of_every_route() {
+fn every_operation_documents_its_refusals() {
     let document = document();
     for (method, path, operation) in operations(&document) {
-        let route = routes().find(|row| row.method.as_str() == method && row.path == path).unwrap();
-        let expected = match route.permission {
-            Permission::Public => json!([]),
-            Permission::SignedIn | Permission::Has(_) => {
-                json!([{ "session": [] }, { "local_token": [] }, { "api_token": [] }])
-            }
-            Permission::UseHostShell => json!([{ "local_token": [] }]),
-            Permission::ReadPublishedFeed => {
-                json!([{}, { "session": [] }, { "local_token": [] }, { "api_token": [] }])
-            }
-            Permission::ReadMetrics => panic!("metrics have no route of the API"),
-        };
-        assert_eq!(operation["security"], expected, "{method} {path}");
         let refuses = |status: &str| operation["responses"].get(status).is_some();
-        assert!(refuses("401"), "{method} {path}");
-        assert!(refuses("403"), "{method} {path}");
+        assert!(refuses("401") && refuses("403"), "{method} {path}");
     }
 }
 

@@ -2,61 +2,180 @@
 
 use std::time::Duration;
 
-use log_format::event::{Dataset, Destination, JobKind, Selection, Skip, SnapshotPurpose};
+use log_format::event::{self, Destination, JobKind, Selection, Skip, SnapshotPurpose};
 use log_format::time::Timestamp;
-use projections::decide::{Job, Run, RunState, SHORTEST_WITH_START, ScheduleState};
-use serde_json::{Value, json};
+use projections::decide::{self, Job, RunState, SHORTEST_WITH_START, ScheduleState};
+use serde::{Deserialize, Serialize};
 
-use super::task::rate;
-use super::{ComputeView, time};
+use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsTask};
 
 /// How far ahead slots are listed.
 const AHEAD: Duration = Duration::from_secs(86_400);
 
+/// A replication job or a backup job.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Schedule {
+    pub name: String,
+    #[cfg_attr(test, schemars(extend("enum" = ["replication", "backup"])))]
+    pub kind: String,
+    pub to: Option<HostName>,
+    pub keep: Option<u16>,
+    pub dataset: Option<String>,
+    #[cfg_attr(test, schemars(extend("enum" = ["all", "partition", "listed"])))]
+    pub selection: String,
+    pub partition: Option<String>,
+    pub vps: Vec<VpsName>,
+    pub enabled: bool,
+    pub every_minutes: u16,
+    /// HH:MM of its first run, for cycles of two hours and more.
+    pub at: Option<String>,
+    pub time_zone: String,
+    pub limit_mbps: Option<u32>,
+    pub next_run_at: Option<Time>,
+    /// Empty for cycles under 30 minutes.
+    pub next_24_hours: Vec<Slot>,
+    pub usual_duration_ms: Option<u64>,
+    pub slow_link: bool,
+    /// Two slots in a row found the run before them at work.
+    pub cycle_too_short: bool,
+    /// Whether it has no server to copy.
+    pub without_servers: bool,
+    pub last_run: Option<Run>,
+}
+
+/// A time at which a job will run.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Slot {
+    pub at: Time,
+    /// The jobs that are expected to run at the same time.
+    pub overlaps: Vec<String>,
+}
+
+/// One run of a job.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Run {
+    pub id: String,
+    #[cfg_attr(test, schemars(extend("enum" = [
+        "running", "completed", "completed_with_errors", "failed", "cancelled", "skipped"
+    ])))]
+    pub state: String,
+    /// null: it was asked for.
+    pub scheduled_at: Option<Time>,
+    pub missed: u32,
+    #[cfg_attr(test, schemars(extend("enum" = ["previous_still_running", "too_late"])))]
+    pub skipped_because: Option<String>,
+    pub started_at: Time,
+    pub ended_at: Option<Time>,
+    pub duration_ms: u64,
+    pub bytes: u64,
+    pub rate: Option<TransferRate>,
+    /// Virtual servers.
+    pub completed: usize,
+    /// Virtual servers.
+    pub failed: usize,
+    /// Virtual servers.
+    pub waiting: usize,
+    /// Backups of this run that are being checked.
+    pub checking: usize,
+    /// Points of this run that failed their first check.
+    pub failed_checks: usize,
+}
+
+/// A run with the task of each server that the caller may see.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct RunWithTasks {
+    pub run: Run,
+    pub tasks: Vec<VpsTask>,
+}
+
+/// The run that a request has started.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct RunStarted {
+    pub log_index: u64,
+    pub run: Option<String>,
+}
+
+/// The rate of a link, and an estimate for the first copy over it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct LinkMeasured {
+    pub from: HostName,
+    pub to: HostName,
+    pub rate: TransferRate,
+    pub first_copy_bytes: Option<u64>,
+    pub first_copy_seconds: Option<u64>,
+}
+
+/// A place for backups, and how many of each server it keeps.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Dataset {
+    pub name: String,
+    pub host: HostName,
+    pub pool: String,
+    pub keep_last: u16,
+    pub keep_daily: u16,
+    pub keep_weekly: u16,
+    pub keep_monthly: u16,
+    /// Whether each new backup is started in isolation.
+    pub check: bool,
+    pub backups: usize,
+}
+
 impl ComputeView<'_> {
-    pub(crate) fn schedule(self, plan: &ScheduleState) -> Value {
+    pub(crate) fn schedule(self, plan: &ScheduleState) -> Schedule {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
-            Destination::Host(host, keep) => (Some(*host), Some(keep), None),
+            Destination::Host(host, keep) => (Some(*host), Some(*keep), None),
             Destination::Dataset(name) => {
-                (self.compute.dataset(name).map(|dataset| dataset.place.host), None, Some(name))
+                (self.compute.dataset(name).map(|dataset| dataset.place.host), None, Some(name.clone()))
             }
         };
         let (selection, partition) = match &schedule.selection {
             Selection::All => ("all", None),
-            Selection::Partition(partition) => ("partition", Some(partition)),
+            Selection::Partition(partition) => ("partition", Some(partition.clone())),
             Selection::Listed(_) => ("listed", None),
         };
         let mut servers: Vec<_> = self.compute.servers().filter(|vps| plan.selects(vps)).collect();
         servers.sort_by_key(|vps| &vps.profile.name);
         let skips = plan.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning));
         let took = plan.runs.iter().rfind(|run| run.state() == RunState::Completed).map(|run| self.took(run));
-        let slots = self
-            .slots(plan, took)
-            .map(|(at, overlaps)| json!({ "at": at.to_string(), "overlaps": overlaps }));
-        json!({
-            "name": schedule.name,
-            "kind": if plan.is_replication() { "replication" } else { "backup" },
-            "to": to.map(|host| self.host(host)),
-            "keep": keep,
-            "dataset": dataset,
-            "selection": selection,
-            "partition": partition,
-            "vps": Vec::from_iter(servers.iter().map(|vps| json!({ "id": vps.id.to_string(), "name": vps.profile.name }))),
-            "enabled": schedule.is_enabled,
-            "every_minutes": schedule.cycle_minutes,
-            "at": (SHORTEST_WITH_START <= schedule.cycle_minutes)
+        let slots = self.slots(plan, took).map(|(at, overlaps)| Slot { at: at.into(), overlaps });
+        Schedule {
+            name: schedule.name.clone(),
+            kind: if plan.is_replication() { "replication" } else { "backup" }.to_owned(),
+            to: to.map(|host| self.host(host)),
+            keep,
+            dataset,
+            selection: selection.to_owned(),
+            partition,
+            vps: servers.iter().map(|vps| VpsName::new(vps.id, &vps.profile.name)).collect(),
+            enabled: schedule.is_enabled,
+            every_minutes: schedule.cycle_minutes,
+            at: (SHORTEST_WITH_START <= schedule.cycle_minutes)
                 .then(|| format!("{:02}:{:02}", schedule.start_minute / 60, schedule.start_minute % 60)),
-            "time_zone": schedule.time_zone,
-            "limit_mbps": schedule.limit_mbps,
-            "next_run_at": time(plan.next_slot()),
-            "next_24_hours": Vec::from_iter(slots),
-            "usual_duration_ms": took.map(millis),
-            "slow_link": plan.is_slow,
-            "cycle_too_short": 2 <= skips.count(),
-            "without_servers": self.compute.is_without_servers(plan),
-            "last_run": plan.open_run().or(plan.runs.back()).map(|run| self.run(run)),
-        })
+            time_zone: schedule.time_zone.clone(),
+            limit_mbps: schedule.limit_mbps,
+            next_run_at: plan.next_slot().map(Time::from),
+            next_24_hours: slots.collect(),
+            usual_duration_ms: took.map(millis),
+            slow_link: plan.is_slow,
+            cycle_too_short: 2 <= skips.count(),
+            without_servers: self.compute.is_without_servers(plan),
+            last_run: plan.open_run().or(plan.runs.back()).map(|run| self.run(run)),
+        }
     }
 
     /// The slots of the next day, each with the other jobs that begin while it is expected to run.
@@ -96,48 +215,48 @@ impl ComputeView<'_> {
         })
     }
 
-    fn took(self, run: &Run) -> Duration {
+    fn took(self, run: &decide::Run) -> Duration {
         run.ended_at.unwrap_or(self.now).since(run.started_at)
     }
 
-    pub(crate) fn run(self, run: &Run) -> Value {
+    pub(crate) fn run(self, run: &decide::Run) -> Run {
         let live = self.progress.iter().filter(|(job, _)| run.jobs.last() == Some(job) && !run.is_idle());
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?))).next();
         let bytes =
             run.tally.rate.map_or(0, |rate| rate.bytes).saturating_add(live.map_or(0, |(bytes, _)| bytes));
         let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
-        json!({
-            "id": run.id.to_string(),
-            "state": run.state().name(),
-            "scheduled_at": time(run.slot),
-            "missed": run.missed,
-            "skipped_because": run.skip.map(Skip::name),
-            "started_at": run.started_at.to_string(),
-            "ended_at": time(run.ended_at),
-            "duration_ms": millis(self.took(run)),
-            "bytes": bytes,
-            "rate": live.map(|(_, rate)| rate).or(run.tally.rate).as_ref().map(rate),
-            "completed": run.tally.completed,
-            "failed": run.tally.failed,
-            "waiting": run.waiting.len(),
-            "checking": self.compute.open_jobs().filter(is_check_of_run).count(),
-            "failed_checks": run.tally.failed_checks,
-        })
+        Run {
+            id: run.id.to_string(),
+            state: run.state().name().to_owned(),
+            scheduled_at: run.slot.map(Time::from),
+            missed: run.missed,
+            skipped_because: run.skip.map(|skip| skip.name().to_owned()),
+            started_at: run.started_at.into(),
+            ended_at: run.ended_at.map(Time::from),
+            duration_ms: millis(self.took(run)),
+            bytes,
+            rate: live.map(|(_, rate)| rate).or(run.tally.rate).map(TransferRate::from),
+            completed: run.tally.completed,
+            failed: run.tally.failed,
+            waiting: run.waiting.len(),
+            checking: self.compute.open_jobs().filter(is_check_of_run).count(),
+            failed_checks: run.tally.failed_checks,
+        }
     }
 
-    pub(crate) fn dataset(self, dataset: &Dataset) -> Value {
+    pub(crate) fn dataset(self, dataset: &event::Dataset) -> Dataset {
         let keeper = SnapshotPurpose::Backup(dataset.name.clone());
-        json!({
-            "name": dataset.name,
-            "host": self.host(dataset.place.host),
-            "pool": dataset.place.pool,
-            "keep_last": dataset.retention.last,
-            "keep_daily": dataset.retention.daily,
-            "keep_weekly": dataset.retention.weekly,
-            "keep_monthly": dataset.retention.monthly,
-            "check": dataset.is_checked,
-            "backups": self.compute.points().filter(|point| point.keeper == keeper).count(),
-        })
+        Dataset {
+            name: dataset.name.clone(),
+            host: self.host(dataset.place.host),
+            pool: dataset.place.pool.clone(),
+            keep_last: dataset.retention.last,
+            keep_daily: dataset.retention.daily,
+            keep_weekly: dataset.retention.weekly,
+            keep_monthly: dataset.retention.monthly,
+            check: dataset.is_checked,
+            backups: self.compute.points().filter(|point| point.keeper == keeper).count(),
+        }
     }
 }
 

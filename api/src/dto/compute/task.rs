@@ -1,46 +1,130 @@
 //! A job of the log, which people know as a task.
 
+#[cfg(test)]
+use log_format::event;
 use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
 use projections::decide::{Job, LOW_MBPS, blame, link_mbps, mbps};
 use projections::plan::servers::lapse;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, problem, time, visible, vps};
+use super::{ComputeView, HostName, PointCheck, Time, VpsName, VpsProblem, VpsStop, visible};
 
 /// The warning under a run whose rate is low.
 const LOW_RATE: &str = "Replication transfer rate low.";
 /// A transfer that is over sooner has made no one wait, whatever its average.
 const SHORTEST_JUDGED_MILLIS: u64 = 2_000;
 
-/// A rate. The warning follows the average; `cause` says what is to blame.
-pub(crate) fn rate(rate: &Rate) -> Value {
-    let average = mbps(rate.bytes, rate.millis);
-    // A backup within one pool sends nothing.
-    let is_judged =
-        0 < rate.bytes && SHORTEST_JUDGED_MILLIS <= rate.millis && rate.limiter != Limiter::TooLittleData;
-    let is_low = is_judged && average < LOW_MBPS;
-    json!({
-        "bytes": rate.bytes,
-        "duration_ms": rate.millis,
-        "mbps": average,
-        "link_mbps": link_mbps(rate),
-        "limiter": rate.limiter.name(),
-        "warning": is_low.then_some(LOW_RATE),
-        "cause": is_low.then(|| blame(rate)),
-    })
+/// A task that makes, copies, moves or deletes a virtual server, or makes a pool.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsTask {
+    pub id: String,
+    #[cfg_attr(test, schemars(extend("enum" = [
+        "make_pool", "create", "clone", "restore", "delete", "replicate", "backup", "move", "takeover",
+        "drill"
+    ])))]
+    pub kind: String,
+    /// A task that failed or was cancelled is undone.
+    #[cfg_attr(test, schemars(extend("enum" = ["running", "completed", "failed", "cancelled"])))]
+    pub state: String,
+    /// Whether hosts still remove what it left.
+    pub cleaning_up: bool,
+    pub can_cancel: bool,
+    pub vps: Option<VpsName>,
+    pub address: Option<String>,
+    pub memory_bytes: Option<u64>,
+    pub template: Option<String>,
+    pub host: HostName,
+    pub pool: String,
+    pub to: Option<HostName>,
+    pub run: Option<String>,
+    #[cfg_attr(test, schemars(extend(
+        "items" = { "type": "string", "enum": event::Step::ALL.map(event::Step::name) }
+    )))]
+    pub steps: Vec<String>,
+    pub steps_done: usize,
+    pub attempt: u16,
+    pub waits_for: Option<String>,
+    /// Of the step at work.
+    pub done_bytes: Option<u64>,
+    /// Of the step at work.
+    pub total_bytes: Option<u64>,
+    #[cfg_attr(test, schemars(extend("enum" = ["full", "incremental"])))]
+    pub sync: Option<String>,
+    pub rate: Option<TransferRate>,
+    pub fallback_reason: Option<String>,
+    pub resumed_from: u64,
+    pub stop: Option<VpsStop>,
+    /// Of a drill.
+    pub answers_sip: Option<bool>,
+    /// Of a copy: the check of the point that it made.
+    pub check: Option<PointCheck>,
+    /// Of a takeover: the server that has the MAC address of the recovery point.
+    pub mac_held_by: Option<String>,
+    pub problem: Option<VpsProblem>,
+    pub by: String,
+    pub cancelled_by: Option<String>,
+    pub started_at: Time,
+    pub ended_at: Option<Time>,
+    pub duration_ms: u64,
+}
+
+/// The task that a request has started, and its server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsTaskStarted {
+    pub log_index: u64,
+    pub task: Option<String>,
+    pub vps: Option<String>,
+}
+
+/// The rate of a transfer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TransferRate {
+    pub bytes: u64,
+    pub duration_ms: u64,
+    /// The average.
+    pub mbps: f64,
+    /// While the link had data to carry.
+    pub link_mbps: f64,
+    #[cfg_attr(test, schemars(extend("enum" = event::Limiter::ALL.map(event::Limiter::name))))]
+    pub limiter: String,
+    /// Set if the average is under 25 Mbps, unless the transfer was small and short.
+    pub warning: Option<String>,
+    /// What is to blame for that.
+    pub cause: Option<String>,
+}
+
+impl From<Rate> for TransferRate {
+    fn from(rate: Rate) -> Self {
+        let average = mbps(rate.bytes, rate.millis);
+        // A backup within one pool sends nothing.
+        let is_judged =
+            0 < rate.bytes && SHORTEST_JUDGED_MILLIS <= rate.millis && rate.limiter != Limiter::TooLittleData;
+        let is_low = is_judged && average < LOW_MBPS;
+        Self {
+            bytes: rate.bytes,
+            duration_ms: rate.millis,
+            mbps: average,
+            link_mbps: link_mbps(&rate),
+            limiter: rate.limiter.name().to_owned(),
+            warning: is_low.then(|| LOW_RATE.to_owned()),
+            cause: is_low.then(|| blame(&rate)),
+        }
+    }
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn task(self, job: &Job) -> Value {
-        let progress = self
-            .progress
-            .iter()
-            .find(|(id, _)| *id == job.id && job.end.is_none())
-            .map(|(_, progress)| progress);
+    pub(crate) fn task(self, job: &Job) -> VpsTask {
+        let progress = self.progress.iter().find(|(id, _)| *id == job.id && job.end.is_none());
+        let (progress, profile) = (progress.map(|(_, progress)| progress), job.profile.as_ref());
         let transfer = job.transfers().max_by_key(|transfer| transfer.rate.bytes);
         let live = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
         let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
-        let outputs = || job.done.iter().map(|(_, output)| output);
         let (failure, cancelled_by) = match &job.end {
             None => (job.problem.as_ref(), None),
             Some((_, JobOutcome::Completed)) => (None, None),
@@ -48,45 +132,48 @@ impl ComputeView<'_> {
             Some((_, JobOutcome::Cancelled(by))) => (None, Some(name(by))),
         };
         let made = job.run().and_then(|_| self.compute.point(job.vps()?, job.point(), job.work.target()?));
-        let is_cleaning = self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id));
-        json!({
-            "id": job.id.to_string(),
-            "kind": job.work.name(),
-            "state": job.end.as_ref().map_or("running", |(_, ending)| ending.name()),
-            "cleaning_up": is_cleaning,
-            "can_cancel": job.end.is_none() && !job.has_switched() && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. }),
-            "vps": job.subject.as_ref().map(|subject| {
-                let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
-                json!({ "id": subject.id.to_string(), "name": name })
-            }),
-            "address": job.profile.as_ref().and_then(|profile| Some(profile.nic.as_ref()?.address.to_string())),
-            "memory_bytes": job.profile.as_ref().map(|profile| profile.memory_bytes),
-            "template": job.profile.as_ref().map(|profile| visible(&profile.origin)),
-            "host": self.host(job.at.host),
-            "pool": job.at.pool,
-            "to": job.work.target().map(|place| self.host(place.host)),
-            "run": job.run().map(|run| run.to_string()),
-            "steps": Vec::from_iter(job.steps().iter().map(|step| step.name())),
-            "steps_done": job.done.len(),
-            "attempt": u16::from(job.failures) + 1,
-            "waits_for": self.waits_for(job),
-            "done_bytes": progress.map(|progress| progress.done_bytes),
-            "total_bytes": progress.and_then(|progress| progress.total_bytes),
-            "sync": sent.map(|(is_incremental, _)| if is_incremental { "incremental" } else { "full" }),
-            "rate": sent.map(|(_, sent)| rate(&sent)),
-            "fallback_reason": transfer.and_then(|transfer| transfer.fallback.as_deref().map(visible)),
-            "resumed_from": transfer.map_or(0, |transfer| transfer.resumed_from),
-            "stop": outputs().find_map(|output| if let Output::Stopped(stop) = output { Some(vps::stop(*stop)) } else { None }),
-            "answers_sip": job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
-            "check": made.map(|point| self.check(point)),
-            "mac_held_by": job.mac_held_by,
-            "problem": problem(failure),
-            "by": name(&job.by),
-            "cancelled_by": cancelled_by,
-            "started_at": job.started_at.to_string(),
-            "ended_at": time(job.end.as_ref().map(|(at, _)| *at)),
-            "duration_ms": u64::try_from(job.duration(self.now).as_millis()).unwrap_or(u64::MAX),
-        })
+        VpsTask {
+            id: job.id.to_string(),
+            kind: job.work.name().to_owned(),
+            state: job.end.as_ref().map_or("running", |(_, ending)| ending.name()).to_owned(),
+            cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
+            can_cancel: can_cancel(job),
+            vps: self.subject(job),
+            address: profile.and_then(|profile| Some(profile.nic.as_ref()?.address.to_string())),
+            memory_bytes: profile.map(|profile| profile.memory_bytes),
+            template: profile.map(|profile| visible(&profile.origin)),
+            host: self.host(job.at.host),
+            pool: job.at.pool.clone(),
+            to: job.work.target().map(|place| self.host(place.host)),
+            run: job.run().map(|run| run.to_string()),
+            steps: job.steps().iter().map(|step| step.name().to_owned()).collect(),
+            steps_done: job.done.len(),
+            attempt: u16::from(job.failures) + 1,
+            waits_for: self.waits_for(job),
+            done_bytes: progress.map(|progress| progress.done_bytes),
+            total_bytes: progress.and_then(|progress| progress.total_bytes),
+            sync: sent.map(|(is_incremental, _)| if is_incremental { "incremental" } else { "full" }.into()),
+            rate: sent.map(|(_, rate)| rate.into()),
+            fallback_reason: transfer.and_then(|transfer| transfer.fallback.as_deref().map(visible)),
+            resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
+            stop: job.done.iter().find_map(|(_, output)| stop(output)),
+            answers_sip: job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
+            check: made.and_then(|point| self.check(point)),
+            mac_held_by: job.mac_held_by.clone(),
+            problem: failure.map(VpsProblem::from),
+            by: name(&job.by),
+            cancelled_by,
+            started_at: job.started_at.into(),
+            ended_at: job.end.as_ref().map(|(at, _)| Time::from(*at)),
+            duration_ms: u64::try_from(job.duration(self.now).as_millis()).unwrap_or(u64::MAX),
+        }
+    }
+
+    /// The server of a job, under its present name if it still exists.
+    fn subject(self, job: &Job) -> Option<VpsName> {
+        let subject = job.subject.as_ref()?;
+        let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
+        Some(VpsName::new(subject.id, name))
     }
 
     /// Why an open job makes no progress, if the log knows.
@@ -107,6 +194,16 @@ impl ComputeView<'_> {
             None => format!("host {host} does not answer"),
         })
     }
+}
+
+fn can_cancel(job: &Job) -> bool {
+    job.end.is_none()
+        && !job.has_switched()
+        && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. })
+}
+
+fn stop(output: &Output) -> Option<VpsStop> {
+    if let Output::Stopped(stop) = output { Some(VpsStop::from(*stop)) } else { None }
 }
 
 fn name(actor: &Actor) -> String {

@@ -1,14 +1,151 @@
 //! A virtual server.
 
-use engine_protocol::Usage;
-use log_format::event::{Condition, Stop};
-use projections::decide::{Vps, VpsState};
-use serde_json::{Map, Value, json};
+use std::time::Duration;
 
-use super::{ComputeView, problem, time, visible};
+use engine_protocol::Usage;
+use log_format::event::{self, Condition};
+use projections::decide::{self, VpsState};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::{ComputeView, HostName, Time, VpsExposure, VpsProblem, visible};
+
+/// A virtual server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Vps {
+    /// It stays through renames and moves.
+    pub id: String,
+    pub name: String,
+    pub partition: String,
+    /// unknown: its host or that host's engine service does not answer.
+    #[cfg_attr(test, schemars(extend("enum" = [
+        "creating", "starting", "running", "stopping", "stopped", "failed", "moving", "deleting", "unknown"
+    ])))]
+    pub state: String,
+    pub since: Time,
+    #[cfg_attr(test, schemars(extend("enum" = ["running", "stopped"])))]
+    pub wanted: String,
+    /// Whether its host has answered the last order.
+    pub settled: bool,
+    pub problem: Option<VpsProblem>,
+    pub host: HostName,
+    pub former_host: Option<HostName>,
+    pub epoch: u64,
+    pub pool: String,
+    #[cfg_attr(test, schemars(extend("enum" = event::EngineKind::ALL.map(event::EngineKind::name))))]
+    pub engine: String,
+    /// The template, or the path of the image.
+    pub template: String,
+    pub memory_bytes: u64,
+    pub allow_emulation: bool,
+    pub grace_seconds: u32,
+    pub network: Option<String>,
+    pub address: Option<String>,
+    pub mac: Option<String>,
+    /// As read back from the running server. If it differs, mac applies at the next start.
+    pub running_mac: Option<String>,
+    pub last_stop: Option<VpsStop>,
+    /// Modes that differ from the cluster's, by rule.
+    #[cfg_attr(test, schemars(extend(
+        "additionalProperties" = { "type": "string", "enum": event::RuleMode::ALL.map(event::RuleMode::name) }
+    )))]
+    pub rules: Map<String, Value>,
+    pub bad_registrations_per_minute: Option<u32>,
+    #[cfg_attr(test, schemars(extend(
+        "enum" = event::BackupExclusion::ALL.map(event::BackupExclusion::name)
+    )))]
+    pub exclude_from_backup: String,
+    pub replication_jobs: Vec<String>,
+    pub backup_jobs: Vec<String>,
+    pub recovery: Option<VpsRecovery>,
+    /// What it has lost of its protection.
+    pub exposure: Option<VpsExposure>,
+    pub drilled_at: Option<Time>,
+    /// The newest task that is at work on it.
+    pub task: Option<String>,
+    pub created_at: Time,
+}
+
+/// How a virtual server has stopped.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsStop {
+    /// Whether it ended by itself within its grace period.
+    pub graceful: bool,
+    pub grace_seconds: u32,
+    pub took_ms: u64,
+}
+
+/// The age of a server's newest recovery point beside its goal.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsRecovery {
+    /// Of the newest recovery point on another host.
+    pub taken_at: Option<Time>,
+    /// Of the newest recovery point on another host.
+    pub host: Option<HostName>,
+    /// Of the newest recovery point on another host.
+    pub age_seconds: Option<u64>,
+    /// Two cycles and an hour.
+    pub goal_seconds: Option<u64>,
+    pub late: bool,
+}
+
+/// A virtual server with what its host reports now.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsWithUsage {
+    #[serde(flatten)]
+    pub vps: Vps,
+    pub storage: VpsStorage,
+    pub load: Option<VpsLoad>,
+}
+
+/// A server's volume.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsStorage {
+    pub pool: String,
+    #[cfg_attr(test, schemars(extend("enum" = event::StoreKind::ALL.map(event::StoreKind::name))))]
+    pub kind: Option<String>,
+    /// The size to which it can grow.
+    pub provisioned_bytes: Option<u64>,
+    /// Its data.
+    pub referenced_bytes: Option<u64>,
+    /// The data that no snapshot or clone shares.
+    pub exclusive_bytes: Option<u64>,
+}
+
+/// What a running server uses.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsLoad {
+    pub memory_bytes: Option<u64>,
+    pub processes: Vec<VpsProcess>,
+    /// Set if the host was too busy for a new sample.
+    pub stale_since: Option<Time>,
+}
+
+/// One of the busiest processes of a server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsProcess {
+    pub id: u32,
+    pub name: String,
+    pub cpu_percent: f64,
+    pub memory_bytes: u64,
+}
 
 impl ComputeView<'_> {
-    pub(crate) fn vps(self, vps: &Vps) -> Value {
+    pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
         let (profile, nic, state) = (&vps.profile, vps.profile.nic.as_ref(), self.compute.state_of(vps));
         let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
         // What is not heard is unknown. A job's own state is in the log.
@@ -18,94 +155,96 @@ impl ComputeView<'_> {
             Condition::Stopped(_) => (None, None),
             Condition::Failed(problem) => (None, Some(problem)),
         };
-        let modes =
-            profile.rules.modes.iter().map(|(rule, mode)| (rule.name().to_owned(), mode.name().into()));
-        let jobs = |is_replication: bool| -> Vec<&str> {
+        let modes = profile.rules.modes.iter();
+        let jobs = |is_replication: bool| -> Vec<String> {
             let own = self
                 .compute
                 .plans()
                 .filter(|plan| plan.is_replication() == is_replication && plan.selects(vps));
-            own.map(|plan| plan.schedule.name.as_str()).collect()
+            own.map(|plan| plan.schedule.name.clone()).collect()
         };
-        json!({
-            "id": vps.id.to_string(),
-            "name": profile.name,
-            "partition": profile.partition,
-            "state": if is_known { state.name() } else { "unknown" },
-            "since": vps.condition.1.to_string(),
-            "wanted": if vps.is_on { "running" } else { "stopped" },
-            "settled": vps.is_reconciled,
-            "problem": problem(failure),
-            "host": self.host(vps.place.host),
-            "former_host": vps.former_place.as_ref().map(|place| self.host(place.host)),
-            "epoch": vps.epoch.get(),
-            "pool": vps.place.pool,
-            "engine": profile.engine.name(),
-            "template": visible(&profile.origin),
-            "memory_bytes": profile.memory_bytes,
-            "allow_emulation": profile.may_emulate,
-            "grace_seconds": profile.grace_seconds,
-            "network": nic.map(|nic| &nic.network),
-            "address": nic.map(|nic| nic.address.to_string()),
-            "mac": nic.map(|nic| nic.mac.to_string()),
-            "running_mac": running_mac.map(|mac| mac.to_string()),
-            "last_stop": vps.last_stop.map(stop),
-            "rules": Map::from_iter(modes),
-            "bad_registrations_per_minute": profile.rules.bad_registrations_per_minute,
-            "exclude_from_backup": profile.exclusion.name(),
-            "replication_jobs": jobs(true),
-            "backup_jobs": jobs(false),
-            "recovery": self.recovery(vps),
-            "exposure": self.exposure(vps),
-            "drilled_at": time(vps.drilled_at),
-            "task": self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id)).map(|job| job.id.to_string()),
-            "created_at": vps.created_at.to_string(),
-        })
+        let task = self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id));
+        Vps {
+            id: vps.id.to_string(),
+            name: profile.name.clone(),
+            partition: profile.partition.clone(),
+            state: if is_known { state.name() } else { "unknown" }.to_owned(),
+            since: vps.condition.1.into(),
+            wanted: if vps.is_on { "running" } else { "stopped" }.to_owned(),
+            settled: vps.is_reconciled,
+            problem: failure.map(VpsProblem::from),
+            host: self.host(vps.place.host),
+            former_host: vps.former_place.as_ref().map(|place| self.host(place.host)),
+            epoch: vps.epoch.get(),
+            pool: vps.place.pool.clone(),
+            engine: profile.engine.name().to_owned(),
+            template: visible(&profile.origin),
+            memory_bytes: profile.memory_bytes,
+            allow_emulation: profile.may_emulate,
+            grace_seconds: profile.grace_seconds,
+            network: nic.map(|nic| nic.network.clone()),
+            address: nic.map(|nic| nic.address.to_string()),
+            mac: nic.map(|nic| nic.mac.to_string()),
+            running_mac: running_mac.map(|mac| mac.to_string()),
+            last_stop: vps.last_stop.map(VpsStop::from),
+            rules: modes.map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect(),
+            bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
+            exclude_from_backup: profile.exclusion.name().to_owned(),
+            replication_jobs: jobs(true),
+            backup_jobs: jobs(false),
+            recovery: self.recovery(vps),
+            exposure: self.exposure(vps),
+            drilled_at: vps.drilled_at.map(Time::from),
+            task: task.map(|job| job.id.to_string()),
+            created_at: vps.created_at.into(),
+        }
     }
 
-    /// The age of the newest recovery point beside its goal; null for a server without either.
-    fn recovery(self, vps: &Vps) -> Value {
+    /// `None` for a server with neither a recovery point nor a goal.
+    fn recovery(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans = self.compute.plans().filter(|plan| plan.is_replication() && plan.copies(vps));
         let (goal, newest) =
             (plans.map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
         let age = newest.map(|point| self.now.since(point.taken_at));
-        if goal.is_none() && newest.is_none() {
-            return Value::Null;
-        }
-        json!({
-            "taken_at": time(newest.map(|point| point.taken_at)),
-            "host": newest.map(|point| self.host(point.place.host)),
-            "age_seconds": age.map(|age| age.as_secs()),
-            "goal_seconds": goal.map(|goal| goal.as_secs()),
-            "late": age.zip(goal).is_some_and(|(age, goal)| goal < age || newest.is_some_and(|point| self.is_in_the_future(point))),
+        let is_ahead = newest.is_some_and(|point| self.is_in_the_future(point));
+        (goal.is_some() || newest.is_some()).then(|| VpsRecovery {
+            taken_at: newest.map(|point| point.taken_at.into()),
+            host: newest.map(|point| self.host(point.place.host)),
+            age_seconds: age.map(|age| age.as_secs()),
+            goal_seconds: goal.map(|goal| goal.as_secs()),
+            late: age.zip(goal).is_some_and(|(age, goal)| goal < age || is_ahead),
         })
     }
 
-    /// The same with what its host says now.
-    pub(crate) fn vps_with_usage(self, vps: &Vps, usage: Option<&Usage>) -> Value {
-        let storage = json!({
-            "pool": vps.place.pool,
-            "kind": self.compute.pool(&vps.place).map(|pool| pool.kind.name()),
-            "provisioned_bytes": usage.map(|usage| usage.provisioned_bytes),
-            "referenced_bytes": usage.and_then(|usage| usage.referenced_bytes),
-            "exclusive_bytes": usage.and_then(|usage| usage.exclusive_bytes),
+    pub(crate) fn vps_with_usage(self, vps: &decide::Vps, usage: Option<&Usage>) -> VpsWithUsage {
+        let storage = VpsStorage {
+            pool: vps.place.pool.clone(),
+            kind: self.compute.pool(&vps.place).map(|pool| pool.kind.name().to_owned()),
+            provisioned_bytes: usage.map(|usage| usage.provisioned_bytes),
+            referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),
+            exclusive_bytes: usage.and_then(|usage| usage.exclusive_bytes),
+        };
+        VpsWithUsage { vps: self.vps(vps), storage, load: usage.map(|usage| self.load(usage)) }
+    }
+
+    fn load(self, usage: &Usage) -> VpsLoad {
+        let processes = usage.processes.iter().map(|process| VpsProcess {
+            id: process.id,
+            name: visible(&process.name),
+            cpu_percent: f64::from(process.cpu_permille) / 10.0,
+            memory_bytes: process.memory_bytes,
         });
-        let load = usage.map(|usage| {
-            let processes = usage.processes.iter().map(|process| {
-                let (name, cpu) = (visible(&process.name), f64::from(process.cpu_permille) / 10.0);
-                json!({ "id": process.id, "name": name, "cpu_percent": cpu, "memory_bytes": process.memory_bytes })
-            });
-            let stale = usage.stale_millis.map(|millis| self.now.before(std::time::Duration::from_millis(millis)));
-            json!({ "memory_bytes": usage.memory_bytes, "processes": Vec::from_iter(processes), "stale_since": time(stale) })
-        });
-        let mut shown = self.vps(vps);
-        if let Some(members) = shown.as_object_mut() {
-            members.extend([("storage".to_owned(), storage), ("load".to_owned(), load.into())]);
+        let stale = usage.stale_millis.map(|millis| self.now.before(Duration::from_millis(millis)));
+        VpsLoad {
+            memory_bytes: usage.memory_bytes,
+            processes: processes.collect(),
+            stale_since: stale.map(Time::from),
         }
-        shown
     }
 }
 
-pub(super) fn stop(stop: Stop) -> Value {
-    json!({ "graceful": stop.is_graceful, "grace_seconds": stop.grace_seconds, "took_ms": stop.took_millis })
+impl From<event::Stop> for VpsStop {
+    fn from(stop: event::Stop) -> Self {
+        Self { graceful: stop.is_graceful, grace_seconds: stop.grace_seconds, took_ms: stop.took_millis }
+    }
 }

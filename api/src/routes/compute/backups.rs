@@ -41,8 +41,9 @@ async fn datasets(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-struct PostDataset {
+pub(super) struct PostDataset {
     name: String,
     host: Option<String>,
     pool: Option<String>,
@@ -50,6 +51,7 @@ struct PostDataset {
     keep_daily: Option<u16>,
     keep_weekly: Option<u16>,
     keep_monthly: Option<u16>,
+    /// Whether each new backup is started in isolation.
     #[serde(default)]
     check: bool,
 }
@@ -132,11 +134,13 @@ async fn point(call: &mut Call) -> Result<PointId, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-struct PostRestore {
+pub(super) struct PostRestore {
     name: Option<String>,
     network: Option<String>,
     address: Option<String>,
+    /// Give it no network.
     #[serde(default)]
     isolated: bool,
 }

@@ -5,12 +5,10 @@ use ipnet::IpNet;
 use log_format::event::{Privilege, VpsNetwork};
 use projections::decide::{ComputeCommand, SYSTEM};
 use serde::Deserialize;
-use serde_json::json;
 use warp::reply::Response;
 
-use super::storage::members;
 use super::{ask_for_bridges, listed, page_of, parsed};
-use crate::dto::compute::ComputeView;
+use crate::dto::compute::{ComputeView, members};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
@@ -29,31 +27,14 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let own = views.compute.networks().filter(|network| rights.reaches(&network.partition));
         let shown = ComputeView::new(views, now);
-        listed(shown, own.collect(), page, |network| {
-            let lacking = members(views).filter_map(|host| {
-                let detail = format!("host {} {}", shown.host_name(host), views.compute.bridge_trouble(network, host)?);
-                Some(json!({ "host": shown.host(host), "detail": detail }))
-            });
-            let hosts = views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
-            json!({
-                "name": network.name,
-                "partition": network.partition,
-                "range": network.range.to_string(),
-                "bridge": network.bridge,
-                "own": views.compute.is_own(network),
-                "bridge_missing": Vec::from_iter(lacking),
-                "gateway": network.gateway.to_string(),
-                "decoys": network.has_decoys,
-                "servers": views.compute.addresses().filter(|address| network.range.contains(address)).count(),
-                "next_free_address": views.compute.free_address(network, hosts).map(|address| address.to_string()),
-            })
-        })
+        listed(shown, own.collect(), page, |network| shown.network(network))
     }))
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsNetwork"))]
 #[serde(deny_unknown_fields)]
-struct PostNetwork {
+pub(super) struct PostNetwork {
     name: String,
     range: String,
     bridge: Option<String>,
@@ -87,8 +68,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PatchVpsNetwork"))]
 #[serde(deny_unknown_fields)]
-struct PatchNetwork {
+pub(super) struct PatchNetwork {
     decoys: bool,
 }
 

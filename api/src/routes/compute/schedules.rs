@@ -10,12 +10,11 @@ use projections::decide::{
     Calendar, CommandBody, ComputeCommand, Job, Refused, SHORTEST_WITH_START, ScheduleState, link_mbps,
 };
 use projections::read::ReadModels;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
 use super::{find_by_prefix, find_host, find_vps, listed, page_of, progress, quoted};
-use crate::dto::compute::{ComputeView, rate};
+use crate::dto::compute::{ComputeView, LinkMeasured, RunStarted, RunWithTasks};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -48,9 +47,9 @@ fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, Api
 }
 
 /// Answers with what `read` makes of the state and of the progress of all copies.
-async fn with_progress(
+async fn with_progress<T: Serialize>(
     mut call: Call,
-    read: fn(ComputeView<'_>, &Call) -> Result<Value, ApiError>,
+    read: fn(ComputeView<'_>, &Call) -> Result<T, ApiError>,
 ) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let app = call.app.clone();
@@ -64,7 +63,7 @@ async fn with_progress(
 async fn list(call: Call) -> Result<Response, ApiError> {
     with_progress(call, |shown, _| {
         let items = shown.compute.plans().map(|plan| shown.schedule(plan));
-        Ok(json!(List::whole(items.collect(), shown.views.applied(), shown.now)))
+        Ok(List::whole(items.collect(), shown.views.applied(), shown.now))
     })
     .await
 }
@@ -76,7 +75,7 @@ async fn show(call: Call) -> Result<Response, ApiError> {
 async fn runs(call: Call) -> Result<Response, ApiError> {
     with_progress(call, |shown, call| {
         let runs = find(shown.views, call)?.runs.iter().rev().collect();
-        Ok(json!(listed(shown, runs, page_of(call)?, |run| shown.run(run))))
+        Ok(listed(shown, runs, page_of(call)?, |run| shown.run(run)))
     })
     .await
 }
@@ -90,7 +89,7 @@ async fn run(call: Call) -> Result<Response, ApiError> {
         let is_own =
             |job: &&Job| job.subject.as_ref().is_some_and(|subject| rights.reaches(&subject.partition));
         let tasks = run.jobs.iter().filter_map(|job| shown.compute.job(*job)).filter(is_own);
-        Ok(json!({ "run": shown.run(run), "tasks": Vec::from_iter(tasks.map(|job| shown.task(job))) }))
+        Ok(RunWithTasks { run: shown.run(run), tasks: tasks.map(|job| shown.task(job)).collect() })
     })
     .await
 }
@@ -249,13 +248,14 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
         views.compute.plan(&name).and_then(|plan| plan.runs.iter().rfind(|run| run.command == write.id));
     respond::json(
         StatusCode::ACCEPTED,
-        &json!({ "log_index": index.get(), "run": run.map(|run| run.id.to_string()) }),
+        &RunStarted { log_index: index.get(), run: run.map(|run| run.id.to_string()) },
     )
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostLinkMeasure"))]
 #[serde(deny_unknown_fields)]
-struct PostMeasure {
+pub(super) struct PostMeasure {
     to: String,
     vps: Option<Vec<String>>,
     partition: Option<String>,
@@ -298,6 +298,12 @@ async fn measure(mut call: Call) -> Result<Response, ApiError> {
         bytes.map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
     let views = app.ports.reads.views();
     let [from, to] = [from, to].map(|host| ComputeView::new(&views, views.last_accepted_at()).host(host));
-    let answer = json!({ "from": from, "to": to, "rate": rate(&measured), "first_copy_bytes": bytes, "first_copy_seconds": seconds });
+    let answer = LinkMeasured {
+        from,
+        to,
+        rate: measured.into(),
+        first_copy_bytes: bytes,
+        first_copy_seconds: seconds,
+    };
     respond::json(StatusCode::OK, &answer)
 }

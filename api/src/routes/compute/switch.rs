@@ -32,8 +32,10 @@ async fn points(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsTarget"))]
 #[serde(deny_unknown_fields)]
-struct PostTarget {
+pub(super) struct PostTarget {
+    /// A host, by name or id.
     to: String,
 }
 
@@ -50,10 +52,14 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsTakeover"))]
 #[serde(deny_unknown_fields)]
-struct PostTakeover {
+pub(super) struct PostTakeover {
+    /// The host with the recovery point.
     to: String,
+    /// By default the newest.
     point: Option<String>,
+    /// Do not wait for a silent host. Needs vps.takeover.force.
     #[serde(default)]
     source_is_off: bool,
     #[serde(default)]

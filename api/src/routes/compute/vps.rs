@@ -72,23 +72,33 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-struct PostVps {
+pub(super) struct PostVps {
+    /// Up to 31 of a-z, 0-9 and hyphens.
     name: String,
+    /// busybox by default.
     template: Option<String>,
+    /// A path on the server's host: an OCI layout, or a qcow2 disk. Needs storage.edit.
     image: Option<String>,
+    /// 8 to 256 bytes. An OCI image needs one that is not its own.
     root_password: Option<String>,
     partition: Option<String>,
+    /// Name or id. By default the host that answers, or another one that can.
     host: Option<String>,
     pool: Option<String>,
+    #[cfg_attr(test, schemars(extend("enum" = EngineKind::ALL.map(EngineKind::name))))]
     engine: Option<String>,
     memory_bytes: Option<u64>,
     grace_seconds: Option<u32>,
     #[serde(default)]
     allow_emulation: bool,
+    /// By default the only one.
     network: Option<String>,
+    /// By default the next free one.
     address: Option<String>,
     mac: Option<String>,
+    /// true by default.
     start: Option<bool>,
 }
 
@@ -156,18 +166,26 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-struct PatchVps {
+pub(super) struct PatchVps {
     name: Option<String>,
     memory_bytes: Option<u64>,
     grace_seconds: Option<u32>,
+    #[cfg_attr(test, schemars(extend(
+        "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
+    )))]
     exclude_from_backup: Option<String>,
     protection: Option<Protection>,
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "VpsProtection"))]
 #[serde(deny_unknown_fields)]
 struct Protection {
+    #[cfg_attr(test, schemars(extend(
+        "additionalProperties" = { "type": "string", "enum": RuleMode::ALL.map(RuleMode::name) }
+    )))]
     #[serde(default)]
     rules: BTreeMap<String, String>,
     bad_registrations_per_minute: Option<u32>,
@@ -196,9 +214,11 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PutVpsMac"))]
 #[serde(deny_unknown_fields)]
-struct PutMac {
+pub(super) struct PutMac {
     mac: String,
+    /// Change it in a running container at once.
     #[serde(default)]
     live: bool,
 }
@@ -221,8 +241,10 @@ async fn start(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsStop"))]
 #[serde(deny_unknown_fields)]
-struct PostStop {
+pub(super) struct PostStop {
+    /// 0 to 600; by default the server's own.
     grace_seconds: Option<u32>,
 }
 
@@ -233,13 +255,18 @@ async fn stop(mut call: Call) -> Result<Response, ApiError> {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsClone"))]
 #[serde(deny_unknown_fields)]
-struct PostClone {
+pub(super) struct PostClone {
     name: String,
     network: Option<String>,
     address: Option<String>,
     mac: Option<String>,
+    /// The replication job that includes the clone.
     replicate: Option<String>,
+    #[cfg_attr(test, schemars(extend(
+        "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
+    )))]
     exclude_from_backup: Option<String>,
 }
 

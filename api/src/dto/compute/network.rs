@@ -1,0 +1,57 @@
+//! A network of virtual servers.
+
+use log_format::event;
+use serde::{Deserialize, Serialize};
+
+use super::{ComputeView, HostName, members};
+
+/// A range from which virtual servers get their addresses.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsNetwork {
+    pub name: String,
+    pub partition: String,
+    pub range: String,
+    pub bridge: String,
+    /// Whether hosts make its bridge and are its gateway; null: not all hosts have reported on it.
+    pub own: Option<bool>,
+    /// The hosts that cannot run its servers.
+    pub bridge_missing: Vec<MissingBridge>,
+    pub gateway: String,
+    pub decoys: bool,
+    pub servers: usize,
+    pub next_free_address: Option<String>,
+}
+
+/// A host that lacks a network's bridge.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct MissingBridge {
+    pub host: HostName,
+    pub detail: String,
+}
+
+impl ComputeView<'_> {
+    pub(crate) fn network(self, network: &event::VpsNetwork) -> VpsNetwork {
+        let lacking = members(self.views).filter_map(|host| {
+            let trouble = self.compute.bridge_trouble(network, host)?;
+            let detail = format!("host {} {trouble}", self.host_name(host));
+            Some(MissingBridge { host: self.host(host), detail })
+        });
+        let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
+        VpsNetwork {
+            name: network.name.clone(),
+            partition: network.partition.clone(),
+            range: network.range.to_string(),
+            bridge: network.bridge.clone(),
+            own: self.compute.is_own(network),
+            bridge_missing: lacking.collect(),
+            gateway: network.gateway.to_string(),
+            decoys: network.has_decoys,
+            servers: self.compute.addresses().filter(|address| network.range.contains(address)).count(),
+            next_free_address: self.compute.free_address(network, hosts).map(|address| address.to_string()),
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! What each host can run, its pools, and the catalogue of templates.
+
+use engine_protocol::Space;
+use log_format::event::{self, HostCapabilities, MissingPrerequisite, Virtualization};
+use log_format::ids::HostId;
+use serde::{Deserialize, Serialize};
+
+use super::{ComputeView, HostName, Time, members, visible};
+
+/// What a host can run, and its pools.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HostStorage {
+    pub host: HostName,
+    pub active: bool,
+    /// What it lacks to run a container.
+    pub missing: Option<Lack>,
+    /// active, or the reason why not.
+    pub virtualization: Option<String>,
+    pub virtualization_warning: Option<String>,
+    pub engines: Vec<Ability>,
+    pub stores: Vec<Ability>,
+    pub pools: Vec<Pool>,
+    pub servers: usize,
+}
+
+/// A place on a host for the volumes of virtual servers.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Pool {
+    pub name: String,
+    #[cfg_attr(test, schemars(extend("enum" = event::StoreKind::ALL.map(event::StoreKind::name))))]
+    pub kind: String,
+    pub location: String,
+    pub total_bytes: Option<u64>,
+    pub free_bytes: Option<u64>,
+    pub missing: Option<Lack>,
+}
+
+/// An engine or a kind of pool, and what a host lacks for it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Ability {
+    pub name: String,
+    pub missing: Option<Lack>,
+}
+
+/// A missing prerequisite.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Lack {
+    /// What a host lacks.
+    pub what: String,
+    /// The command that brings it.
+    pub remedy: String,
+}
+
+/// The templates of all hosts.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TemplateList {
+    pub items: Vec<Template>,
+    /// Rows on all pages.
+    pub total: usize,
+    /// The log index at which this is true.
+    pub as_of: u64,
+    /// This host's clock, for counting down. RFC 3339 in UTC.
+    pub now: Time,
+    /// Set if no host is ready: what the host that answers lacks.
+    pub missing: Option<Lack>,
+}
+
+/// A system from which virtual servers are made.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Template {
+    pub name: String,
+    #[cfg_attr(test, schemars(extend("enum" = event::EngineKind::ALL.map(event::EngineKind::name))))]
+    pub engine: String,
+    pub about: String,
+    pub missing: Option<Lack>,
+}
+
+impl ComputeView<'_> {
+    pub(crate) fn storage(self, host: HostId, spaces: &[Space]) -> HostStorage {
+        let survey = self.compute.host(host).map(|known| &known.survey);
+        let pools = survey.into_iter().flat_map(|survey| &survey.pools).map(|pool| {
+            let space = spaces.iter().find(|space| space.pool == pool.name);
+            Pool {
+                name: visible(&pool.name),
+                kind: pool.kind.name().to_owned(),
+                location: visible(&pool.location),
+                total_bytes: space.map(|space| space.total_bytes),
+                free_bytes: space.map(|space| space.free_bytes),
+                missing: pool.lack.as_ref().map(Lack::from),
+            }
+        });
+        let engines = survey.into_iter().flat_map(|survey| &survey.engines);
+        let stores = survey.into_iter().flat_map(|survey| &survey.stores);
+        let ability = |name: &str, lack: &Option<MissingPrerequisite>| Ability {
+            name: name.to_owned(),
+            missing: lack.as_ref().map(Lack::from),
+        };
+        HostStorage {
+            host: self.host(host),
+            active: self.is_active(host),
+            missing: self.compute.lack_of(host).as_ref().map(Lack::from),
+            virtualization: survey.map(|survey| visible(&survey.virtualization.to_string())),
+            virtualization_warning: survey.and_then(|survey| self.virtualization_warning(host, survey)),
+            engines: engines.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
+            stores: stores.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
+            pools: pools.collect(),
+            servers: self.compute.servers().filter(|vps| vps.place.host == host).count(),
+        }
+    }
+
+    fn virtualization_warning(self, host: HostId, survey: &HostCapabilities) -> Option<String> {
+        (survey.virtualization != Virtualization::Active).then(|| {
+            let (name, reason) = (self.host_name(host), visible(&survey.virtualization.to_string()));
+            format!(
+                "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is disabled \
+                 for VPSs on this host."
+            )
+        })
+    }
+
+    /// `this` is the host that answers.
+    pub(crate) fn templates(self, this: HostId) -> TemplateList {
+        let surveys = members(self.views).filter_map(|host| self.compute.survey_of(host).ok());
+        let mut all: Vec<_> = surveys.flat_map(|survey| &survey.templates).collect();
+        // A template lacks something only if it does on every host.
+        all.sort_by_key(|template| (&template.name, template.engine, template.lack.is_some()));
+        all.dedup_by_key(|template| (template.name.clone(), template.engine));
+        let is_ready = members(self.views).any(|host| self.compute.lack_of(host).is_none());
+        TemplateList {
+            total: all.len(),
+            items: all.into_iter().map(Template::from).collect(),
+            as_of: self.views.applied().get(),
+            now: self.now.into(),
+            missing: self.compute.lack_of(this).filter(|_| !is_ready).as_ref().map(Lack::from),
+        }
+    }
+}
+
+impl From<&event::Template> for Template {
+    fn from(template: &event::Template) -> Self {
+        Self {
+            name: visible(&template.name),
+            engine: template.engine.name().to_owned(),
+            about: visible(&template.about),
+            missing: template.lack.as_ref().map(Lack::from),
+        }
+    }
+}
+
+impl From<&MissingPrerequisite> for Lack {
+    fn from(lack: &MissingPrerequisite) -> Self {
+        Self { what: visible(&lack.what), remedy: visible(&lack.remedy) }
+    }
+}

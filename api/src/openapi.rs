@@ -1,0 +1,79 @@
+//! Writes `golden/openapi.json` from the route table, the derived schemas, and the files in
+//! `openapi/`, which are kept by hand. Only tests compile this; a host serves the golden file.
+//!
+//! `make openapi` writes the file again. `docs/internals/console.md` explains the parts.
+
+#![expect(clippy::disallowed_methods, reason = "reads the files kept by hand, and writes the golden one")]
+
+mod derived;
+mod layout;
+mod operation;
+mod released;
+
+use std::fs;
+
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value, json};
+
+use self::operation::{Described, problem};
+use crate::routes::{PREFIX, routes};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+type Object = Map<String, Value>;
+
+/// The OpenAPI document of the code as it is now.
+pub(crate) fn document() -> Value {
+    let mut shared: Value = read("shared.json");
+    let mut components = shared["components"].take();
+    components["responses"].as_object_mut().unwrap().values_mut().for_each(|error| *error = problem(error));
+    components["schemas"] = schemas().into();
+    json!({
+        "openapi": shared["openapi"],
+        "info": shared["info"],
+        "servers": [{ "url": PREFIX }],
+        "paths": paths(&components),
+        "components": components,
+    })
+}
+
+fn paths(components: &Value) -> Value {
+    let mut described: Object = read("operations.json");
+    let mut paths = json!({});
+    for route in routes() {
+        let name = format!("{} {}", route.method, route.path);
+        let entry = described.remove(&name).unwrap_or_else(|| panic!("openapi/operations.json lacks {name}"));
+        let entry: Described = serde_json::from_value(entry)
+            .unwrap_or_else(|error| panic!("openapi/operations.json, {name}: {error}"));
+        paths[route.path][route.method.as_str().to_lowercase()] = entry.operation(route, components);
+    }
+    let unrouted = Vec::from_iter(described.keys());
+    assert!(unrouted.is_empty(), "openapi/operations.json has entries without a route: {unrouted:?}");
+    paths
+}
+
+fn schemas() -> Object {
+    let mut schemas: Object = read("schemas.json");
+    for (name, schema) in derived::schemas() {
+        assert!(!schemas.contains_key(&name), "{name} is derived; remove it from openapi/schemas.json");
+        schemas.insert(name, schema);
+    }
+    schemas.sort_keys();
+    schemas
+}
+
+fn read<T: DeserializeOwned>(name: &str) -> T {
+    let text = fs::read_to_string(format!("{ROOT}/openapi/{name}")).unwrap();
+    serde_json::from_str(&text).unwrap_or_else(|error| panic!("openapi/{name}: {error}"))
+}
+
+#[test]
+fn the_golden_document_is_that_of_the_code() {
+    let (path, document) = (format!("{ROOT}/golden/openapi.json"), document());
+    let text = layout::text(&document);
+    assert!(serde_json::from_str::<Value>(&text).unwrap() == document, "the layout changes the document");
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        fs::write(&path, &text).unwrap();
+    }
+    assert!(fs::read_to_string(&path).unwrap() == text, "api/golden/openapi.json is old: make openapi");
+}
