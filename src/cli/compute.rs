@@ -8,6 +8,7 @@
 pub(super) mod backup;
 pub(super) mod network;
 pub(super) mod replication;
+mod rows;
 mod schedule;
 mod shown;
 pub(super) mod storage;
@@ -15,12 +16,15 @@ mod switch;
 pub(super) mod tasks;
 pub(super) mod vps;
 
+use anyhow::Context;
+use api::compute::{Lack, Time, VpsProblem};
 use clap::Args;
 use engine_protocol::bytes_in_words;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::client::{escaped, named};
-use super::print::{plain, text};
+use super::print::{self, plain};
 use super::{Failure, Format, Host, ask};
 
 /// The options of a list.
@@ -48,6 +52,20 @@ fn path_of(folder: &str, name: &str) -> String {
     format!("/{folder}/{}", escaped(name))
 }
 
+/// Reads an answer of the API. The structs ignore unknown members and fill in missing ones, so the
+/// host may be older or newer than this program.
+fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
+    Ok(T::deserialize(answer).context("read the host's answer")?)
+}
+
+fn read_all<T: DeserializeOwned>(items: &[Value]) -> Result<Vec<T>, Failure> {
+    items.iter().map(read).collect()
+}
+
+fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
+    read(&ask(host, "GET", path, None)?)
+}
+
 /// Sends an object without the members that were not given.
 fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value, Failure> {
     if let Some(members) = body.as_object_mut() {
@@ -73,8 +91,9 @@ fn size(typed: &str) -> Result<u64, String> {
     Ok((number * (1_u64 << shift) as f64) as u64)
 }
 
-fn bytes(value: &Value) -> String {
-    value.as_u64().map(bytes_in_words).unwrap_or_default()
+/// A size with its unit; empty if there is none.
+fn bytes(count: Option<u64>) -> String {
+    count.map(bytes_in_words).unwrap_or_default()
 }
 
 /// A length of time in its two largest units.
@@ -92,30 +111,32 @@ fn span(seconds: u64) -> String {
     shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
 }
 
-fn took(millis: &Value) -> String {
-    match millis.as_u64() {
-        Some(millis @ ..10_000) => format!("{:.1} s", millis as f64 / 1_000.0),
-        other => other.map(|millis| span(millis / 1_000)).unwrap_or_default(),
-    }
+fn took(millis: u64) -> String {
+    if millis < 10_000 { format!("{:.1} s", millis as f64 / 1_000.0) } else { span(millis / 1_000) }
+}
+
+fn time(Time(at): &Time) -> String {
+    print::time(&at.as_str().into())
 }
 
 /// A text of the API; empty if there is none.
-fn word(value: &Value) -> String {
-    plain(value.as_str().unwrap_or_default())
+fn word(text: Option<&String>) -> String {
+    text.map(|text| plain(text)).unwrap_or_default()
+}
+
+/// What went wrong; empty if nothing did.
+fn trouble(problem: Option<&VpsProblem>) -> String {
+    word(problem.map(|problem| &problem.detail))
 }
 
 /// The part of an id that people type.
-fn short(id: &Value) -> String {
-    format!("{:.8}", text(id))
+fn short(id: &str) -> String {
+    format!("{id:.8}")
 }
 
-/// What is missing and the command that brings it; empty if nothing is.
-fn missing(lack: &Value) -> String {
-    if lack.is_null() {
-        String::new()
-    } else {
-        format!("{}; run `{}`", word(&lack["what"]), word(&lack["remedy"]))
-    }
+/// What is missing and the command that brings it.
+fn missing(Lack { what, remedy }: &Lack) -> String {
+    format!("{}; run `{}`", plain(what), plain(remedy))
 }
 
 /// Prints names and values in two columns, without those that are empty.

@@ -1,33 +1,36 @@
 //! `palisade backup`: datasets, the jobs that fill them, and restoring from them.
 
+use api::compute::{Point, VpsTask};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use super::rows::Rows;
 use super::schedule::{self, Options, minutes};
 use super::tasks::Wait;
-use super::{List, Named, path_of, send, short, shown, switch, word};
+use super::{List, Named, path_of, read_all, send, short, shown, switch, time};
 use crate::cli::client::{escaped, named};
-use crate::cli::print::{number, text, time};
-use crate::cli::table::{Table, all_pages, items};
+use crate::cli::print::plain;
+use crate::cli::table::{all_pages, items};
 use crate::cli::{Failure, Host, ask};
 
-const DATASETS: Table<6> = Table {
+const DATASETS: Rows<api::compute::Dataset, 6> = Rows {
     headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
     row: |dataset| {
-        let counts = ["last", "daily", "weekly", "monthly"]
-            .map(|name| (name, dataset[format!("keep_{name}")].as_u64()));
-        let keeps = counts.into_iter().filter_map(|(name, count)| {
-            count.filter(|count| 0 < *count).map(|count| format!("{count} {name}"))
-        });
-        let [name, host, pool] = [&dataset["name"], &dataset["host"]["name"], &dataset["pool"]].map(word);
-        let checked = if dataset["check"] == true { "yes" } else { "no" };
+        let counts = [
+            (dataset.keep_last, "last"),
+            (dataset.keep_daily, "daily"),
+            (dataset.keep_weekly, "weekly"),
+            (dataset.keep_monthly, "monthly"),
+        ];
+        let keeps =
+            counts.iter().filter(|(count, _)| 0 < *count).map(|(count, name)| format!("{count} {name}"));
         [
-            name,
-            host,
-            pool,
-            number(&dataset["backups"]),
+            plain(&dataset.name),
+            plain(&dataset.host.name),
+            plain(&dataset.pool),
+            dataset.backups.to_string(),
             keeps.collect::<Vec<_>>().join(", "),
-            checked.to_owned(),
+            if dataset.check { "yes" } else { "no" }.to_owned(),
         ]
     },
     empty: "no datasets; `palisade backup dataset add NAME` adds one",
@@ -171,7 +174,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let filter: String = given
                 .filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?))))
                 .collect();
-            shown::POINTS.print(&all_pages(host, "/backups", &filter)?, *format);
+            shown::POINTS.print(&all_pages(host, "/backups", &filter)?, *format)?;
         }
         Command::Restore { backup, name, network, address, isolated, wait } => {
             let form = json!({ "name": name, "network": network, "address": address, "isolated": isolated });
@@ -191,25 +194,21 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl Backup {
-    fn start(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<Value>, Failure> {
+    fn start(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<VpsTask>, Failure> {
         let Self { backup, host } = self;
-        let of_server = all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
+        let of_server: Vec<Point> =
+            read_all(&all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?)?;
         let newest = of_server.first();
         if let Some(newest) = newest {
-            if of_server.iter().any(|other| other["original_vps_id"] != newest["original_vps_id"]) {
+            if of_server.iter().any(|other| other.original_vps_id != newest.original_vps_id) {
                 return Err(Failure::Refused(format!(
                     "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --vps {backup}`"
                 )));
             }
-            println!(
-                "the newest backup of {backup} is {}, of {}",
-                short(&newest["id"]),
-                time(&newest["taken_at"])
-            );
-            if verb == "restore" && newest["check"]["state"] == "failed" {
-                let passed = of_server.iter().find(|other| other["check"]["state"] == "passed");
-                let other =
-                    passed.map(|passed| format!("; the newest that passed is {}", short(&passed["id"])));
+            println!("the newest backup of {backup} is {}, of {}", short(&newest.id), time(&newest.taken_at));
+            if verb == "restore" && has_check(newest, "failed") {
+                let passed = of_server.iter().find(|other| has_check(other, "passed"));
+                let other = passed.map(|passed| format!("; the newest that passed is {}", short(&passed.id)));
                 println!("it has failed its check{}", other.unwrap_or_default());
             }
         } else if !backup.bytes().all(|digit| digit.is_ascii_hexdigit()) {
@@ -217,10 +216,13 @@ impl Backup {
                 "there is no backup of a server called {backup}; `palisade backup list` shows all, each with its id"
             )));
         }
-        let path =
-            format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| text(&newest["id"]))));
+        let path = format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| &newest.id)));
         wait.on(host, &send(host, "POST", &path, form)?)
     }
+}
+
+fn has_check(point: &Point, state: &str) -> bool {
+    point.check.as_ref().is_some_and(|check| check.state == state)
 }
 
 fn dataset(command: &Dataset) -> Result<(), Failure> {
@@ -243,7 +245,7 @@ fn dataset(command: &Dataset) -> Result<(), Failure> {
             println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
         }
         Dataset::List(List { format, host }) => {
-            DATASETS.print(items(&ask(host, "GET", "/datasets", None)?), *format)
+            DATASETS.print(items(&ask(host, "GET", "/datasets", None)?), *format)?;
         }
         Dataset::Remove { dataset: Named { name, host }, with_backups } => {
             ask(host, "DELETE", &format!("{}?with_backups={with_backups}", path_of("datasets", name)), None)?;

@@ -1,20 +1,28 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
+use api::compute::VpsNetwork;
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{List, Named, path_of, send, word};
-use crate::cli::print::number;
-use crate::cli::table::{Table, all_pages, items};
+use super::rows::Rows;
+use super::{List, Named, path_of, read_all, send, word};
+use crate::cli::print::plain;
+use crate::cli::table::all_pages;
 use crate::cli::{Failure, Format, ask};
 
-const TABLE: Table<8> = Table {
+const TABLE: Rows<VpsNetwork, 8> = Rows {
     headings: ["NAME", "RANGE", "BRIDGE", "GATEWAY", "PARTITION", "SERVERS", "NEXT FREE", "DECOYS"],
     row: |network| {
-        let keys = ["name", "range", "bridge", "gateway", "partition", "next_free_address"];
-        let [name, range, bridge, gateway, partition, free] = keys.map(|key| word(&network[key]));
-        let decoys = if network["decoys"] == true { "on" } else { "off" };
-        [name, range, bridge, gateway, partition, number(&network["servers"]), free, decoys.to_owned()]
+        [
+            plain(&network.name),
+            plain(&network.range),
+            plain(&network.bridge),
+            plain(&network.gateway),
+            plain(&network.partition),
+            network.servers.to_string(),
+            word(network.next_free_address.as_ref()),
+            if network.decoys { "on" } else { "off" }.to_owned(),
+        ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
 };
@@ -65,16 +73,13 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             send(host, "POST", "/networks", form)?;
             println!("added the network {name}, {range}");
             // A role may add networks without being allowed to list them.
-            for added in all_pages(host, "/networks", "")
-                .unwrap_or_default()
-                .iter()
-                .filter(|network| network["name"] == *name)
-            {
-                if added["own"] == true {
+            let networks: Vec<VpsNetwork> = read_all(&all_pages(host, "/networks", "").unwrap_or_default())?;
+            for added in networks.iter().filter(|network| network.name == *name) {
+                if added.own == Some(true) {
                     println!(
                         "each host makes the bridge {} and is the gateway {}",
-                        word(&added["bridge"]),
-                        word(&added["gateway"])
+                        plain(&added.bridge),
+                        plain(&added.gateway)
                     );
                 }
                 say_missing(added);
@@ -82,8 +87,10 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::List(List { format, host }) => {
             let networks = all_pages(host, "/networks", "")?;
-            TABLE.print(&networks, *format);
-            networks.iter().filter(|_| *format == Format::Text).for_each(say_missing);
+            TABLE.print(&networks, *format)?;
+            if *format == Format::Text {
+                read_all(&networks)?.iter().for_each(say_missing);
+            }
         }
         Command::Decoys { network: Named { name, host }, state } => {
             send(host, "PATCH", &path_of("networks", name), json!({ "decoys": state == "on" }))?;
@@ -97,6 +104,6 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-fn say_missing(network: &Value) {
-    items(&network["bridge_missing"]).iter().for_each(|missing| println!("{}", word(&missing["detail"])));
+fn say_missing(network: &VpsNetwork) {
+    network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
 }

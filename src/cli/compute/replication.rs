@@ -1,10 +1,12 @@
 //! `palisade replication`: second copies of virtual servers on other hosts.
 
+use api::compute::LinkMeasured;
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::schedule::{self, Options, minutes};
-use super::{Named, bytes, send, span, word};
+use super::{Named, bytes, read, send, span};
+use crate::cli::print::plain;
 use crate::cli::{Failure, Host};
 
 #[derive(Subcommand)]
@@ -48,7 +50,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
                 (json!(job.name), json!(to), json!(keep), json!(to));
             // A job for servers that are still to come has no link yet, and one that is down now may be
             // up at its first run.
-            let measured = (!no_measure).then(|| send(&job.host, "POST", "/links/measure", link));
+            let measured = (!no_measure).then(|| read(&send(&job.host, "POST", "/links/measure", link)?));
             send(&job.host, "POST", "/schedules", form)?;
             match measured {
                 Some(Ok(link)) => say_measured(&link, Some(u64::from(*every) * 60)),
@@ -58,28 +60,25 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             schedule::say_next(job, "added")
         }
         Command::Measure { to, host } => {
-            say_measured(&send(host, "POST", "/links/measure", json!({ "to": to }))?, None);
+            say_measured(&read(&send(host, "POST", "/links/measure", json!({ "to": to }))?)?, None);
             Ok(())
         }
         Command::Job(command) => schedule::run(command, "replication"),
     }
 }
 
-fn say_measured(link: &Value, cycle_seconds: Option<u64>) {
-    let (from, to, rate) = (word(&link["from"]["name"]), word(&link["to"]["name"]), &link["rate"]);
+fn say_measured(link: &LinkMeasured, cycle_seconds: Option<u64>) {
+    let (from, to, rate) = (plain(&link.from.name), plain(&link.to.name), &link.rate);
     let low =
-        if rate["warning"].is_null() { "" } else { ", less than the 25 Mbps that replication should have" };
-    println!(
-        "the link from {from} to {to} carries {:.1} Mbps{low}",
-        rate["link_mbps"].as_f64().unwrap_or(0.0)
-    );
-    if let Some(seconds) = link["first_copy_seconds"].as_u64() {
+        if rate.warning.is_none() { "" } else { ", less than the 25 Mbps that replication should have" };
+    println!("the link from {from} to {to} carries {:.1} Mbps{low}", rate.link_mbps);
+    if let Some(seconds) = link.first_copy_seconds {
         let longer = cycle_seconds
             .filter(|cycle| *cycle < seconds)
             .map(|cycle| format!("; the cycle is only {}", span(cycle)));
         println!(
             "a full copy of {} needs about {}{}",
-            bytes(&link["first_copy_bytes"]),
+            bytes(link.first_copy_bytes),
             span(seconds),
             longer.unwrap_or_default()
         );

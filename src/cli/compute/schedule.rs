@@ -1,56 +1,70 @@
 //! What replication jobs and backup jobs share: their options, their runs, and their text.
 
 use anyhow::anyhow;
+use api::compute::{Run, RunStarted, RunWithTasks, Schedule, VpsTask};
 use clap::{Args, Subcommand};
+use engine_protocol::bytes_in_words;
 use serde_json::{Value, json};
 
+use super::rows::Rows;
 use super::tasks::{self, Wait, poll};
-use super::{List, Named, bytes, path_of, print_facts, send, short, span, took, word};
+use super::{
+    List, Named, bytes, get, path_of, print_facts, read, read_all, send, short, span, time, took, trouble,
+    word,
+};
 use crate::cli::address::seconds;
-use crate::cli::print::{number, text, time};
-use crate::cli::table::{Table, items, joined};
+use crate::cli::print::plain;
+use crate::cli::table::items;
 use crate::cli::{DocumentFormat, Failure, Format, Host, ask};
 
 /// Runs that `show` lists.
 const RUNS_SHOWN: usize = 10;
 
-const JOBS: Table<7> = Table {
+const JOBS: Rows<Schedule, 7> = Rows {
     headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "WARNING"],
     row: |job| {
-        let (run, servers) = (&job["last_run"], items(&job["vps"]).len().to_string());
-        [word(&job["name"]), target(job), cycle(job), servers, next(job), state(run), warnings(job)]
+        let last = job.last_run.as_ref().map(|run| spaced(&run.state)).unwrap_or_default();
+        [plain(&job.name), target(job), cycle(job), job.vps.len().to_string(), next(job), last, warnings(job)]
     },
     empty: "no jobs",
 };
 
-const RUNS: Table<7> = Table {
+const RUNS: Rows<Run, 7> = Rows {
     headings: ["RUN", "STARTED", "STATE", "TOOK", "DATA", "RATE", "NOTE"],
     row: |run| {
-        let missed = run["missed"]
-            .as_u64()
-            .filter(|missed| 0 < *missed)
-            .map(|missed| format!("{missed} slots were missed"));
-        let note =
-            run["skipped_because"].as_str().map(|why| why.replace('_', " ")).or(missed).unwrap_or_default();
-        let (began, rate) = (time(&run["started_at"]), tasks::rate(&run["rate"]));
-        [short(&run["id"]), began, state(run), took(&run["duration_ms"]), bytes(&run["bytes"]), rate, note]
+        let missed = (0 < run.missed).then(|| format!("{} slots were missed", run.missed));
+        [
+            short(&run.id),
+            time(&run.started_at),
+            spaced(&run.state),
+            took(run.duration_ms),
+            bytes_in_words(run.bytes),
+            tasks::rate(run.rate.as_ref()),
+            run.skipped_because.as_deref().map(spaced).or(missed).unwrap_or_default(),
+        ]
     },
     empty: "no runs yet",
 };
 
-const COPIES: Table<9> = Table {
+const COPIES: Rows<VpsTask, 9> = Rows {
     headings: ["SERVER", "SYNC", "STATE", "ADDRESS", "MEMORY", "TEMPLATE", "DATA", "RATE", "TOOK"],
     row: |task| {
-        let sync = match text(&task["sync"]) {
-            "incremental" => "INCR",
-            "full" => "FULL",
+        let sync = match task.sync.as_deref() {
+            Some("incremental") => "INCR",
+            Some("full") => "FULL",
             _ => "",
         };
-        let data = if task["done_bytes"].is_null() { &task["rate"]["bytes"] } else { &task["done_bytes"] };
-        let [name, address, template] = [&task["vps"]["name"], &task["address"], &task["template"]].map(word);
-        let (memory, rate, took) =
-            (bytes(&task["memory_bytes"]), tasks::rate(&task["rate"]), took(&task["duration_ms"]));
-        [name, sync.to_owned(), state(task), address, memory, template, bytes(data), rate, took]
+        [
+            tasks::server(task),
+            sync.to_owned(),
+            spaced(&task.state),
+            word(task.address.as_ref()),
+            bytes(task.memory_bytes),
+            word(task.template.as_ref()),
+            bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
+            tasks::rate(task.rate.as_ref()),
+            took(task.duration_ms),
+        ]
     },
     empty: "no server had to be copied",
 };
@@ -150,8 +164,10 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
         Command::List(List { format, host }) => {
             let all = ask(host, "GET", "/schedules", None)?;
             let jobs: Vec<Value> = items(&all).iter().filter(|job| job["kind"] == kind).cloned().collect();
-            JOBS.print(&jobs, *format);
-            jobs.iter().filter(|_| *format == Format::Text).for_each(say_overlaps);
+            JOBS.print(&jobs, *format)?;
+            if *format == Format::Text {
+                read_all(&jobs)?.iter().for_each(say_overlaps);
+            }
             Ok(())
         }
         Command::Show { job, run, format } => show(&job.host, &path(job, kind)?, run.as_deref(), *format),
@@ -174,7 +190,7 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
 /// The path of a job, if it is of this kind.
 fn path(Named { name, host }: &Named, kind: &str) -> Result<String, Failure> {
     let path = path_of("schedules", name);
-    match text(&ask(host, "GET", &path, None)?["kind"]) {
+    match get::<Schedule>(host, &path)?.kind.as_str() {
         found if found == kind => Ok(path),
         "backup" => Err(Failure::Refused(format!("{name} is a backup job; use `palisade backup job`"))),
         _ => Err(Failure::Refused(format!("{name} is a replication job; use `palisade replication`"))),
@@ -182,142 +198,133 @@ fn path(Named { name, host }: &Named, kind: &str) -> Result<String, Failure> {
 }
 
 pub(super) fn say_next(Named { name, host }: &Named, done: &str) -> Result<(), Failure> {
-    let job = ask(host, "GET", &path_of("schedules", name), None)?;
+    let job: Schedule = get(host, &path_of("schedules", name))?;
     println!("{done} the job {name}: every {} to {}; next run: {}", cycle(&job), target(&job), next(&job));
     say_overlaps(&job);
     Ok(())
 }
 
-fn say_overlaps(job: &Value) {
-    if let Some(slot) = items(&job["next_24_hours"]).iter().find(|slot| !items(&slot["overlaps"]).is_empty())
-    {
-        println!(
-            "{} overlaps {} at {}",
-            word(&job["name"]),
-            joined(&slot["overlaps"], ""),
-            time(&slot["at"])
-        );
+fn say_overlaps(job: &Schedule) {
+    if let Some(slot) = job.next_24_hours.iter().find(|slot| !slot.overlaps.is_empty()) {
+        println!("{} overlaps {} at {}", plain(&job.name), slot.overlaps.join(","), time(&slot.at));
     }
 }
 
 fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), Failure> {
-    let started = send(host, "POST", &format!("{path}/runs"), json!({}))?;
+    let started: RunStarted = read(&send(host, "POST", &format!("{path}/runs"), json!({}))?)?;
+    let id = started.run.as_deref().unwrap_or("-");
     if wait.no_wait {
-        println!("started run {} of {name}", short(&started["run"]));
+        println!("started run {} of {name}", short(id));
         return Ok(());
     }
-    let waiting = |answer: &Value| {
-        let task = items(&answer["tasks"]).last().unwrap_or(&Value::Null);
-        if answer["run"]["state"] != "running" {
-            return answer["run"]["checking"]
-                .as_u64()
-                .filter(|left| 0 < *left)
-                .map(|_| "checking the backups".to_owned());
+    let waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
+        if run.state != "running" {
+            return (0 < run.checking).then(|| "checking the backups".to_owned());
         }
-        Some(format!(
-            "{}: {} {}",
-            word(&task["vps"]["name"]),
-            tasks::detail(task),
-            word(&task["rate"]["warning"])
-        ))
+        let line = tasks.last().map(|task| {
+            let warning = word(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
+            format!("{}: {} {warning}", tasks::server(task), tasks::detail(task))
+        });
+        Some(line.unwrap_or_default())
     };
-    let ended = poll(host, &format!("{path}/runs/{}", text(&started["run"])), waiting)?;
+    let ended = poll(host, &format!("{path}/runs/{id}"), waiting)?;
     print_run(&ended);
-    match text(&ended["run"]["state"]) {
+    match ended.run.state.as_str() {
         "completed" => Ok(()),
-        _ => Err(anyhow!("the run of {name} ended as {}", state(&ended["run"])).into()),
+        state => Err(anyhow!("the run of {name} ended as {}", spaced(state)).into()),
     }
 }
 
 fn show(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) -> Result<(), Failure> {
-    let (job, runs) = (ask(host, "GET", path, None)?, ask(host, "GET", &format!("{path}/runs"), None)?);
-    let newest = items(&runs).iter().find(|run| run["state"] != "skipped").and_then(|run| run["id"].as_str());
+    let (job, listed) = (ask(host, "GET", path, None)?, ask(host, "GET", &format!("{path}/runs"), None)?);
+    let runs: Vec<Run> = read_all(items(&listed))?;
+    let newest = runs.iter().find(|run| run.state != "skipped").map(|run| run.id.as_str());
     let chosen = run
         .or(newest)
         .map(|run| ask(host, "GET", &format!("{path}{}", path_of("runs", run)), None))
         .transpose()?;
     if format == DocumentFormat::Json {
         let tasks = chosen.map_or(json!([]), |chosen| chosen["tasks"].clone());
-        println!("{:#}", json!({ "job": job, "runs": items(&runs), "tasks": tasks }));
+        println!("{:#}", json!({ "job": job, "runs": items(&listed), "tasks": tasks }));
         return Ok(());
     }
-    let servers: Vec<String> = items(&job["vps"]).iter().map(|vps| word(&vps["name"])).collect();
+    let job: Schedule = read(&job)?;
+    let servers: Vec<String> = job.vps.iter().map(|vps| plain(&vps.name)).collect();
     print_facts(&[
-        ("job", word(&job["name"])),
+        ("job", plain(&job.name)),
         ("to", target(&job)),
         ("every", cycle(&job)),
         ("next run", next(&job)),
-        (
-            "keeps",
-            job["keep"]
-                .as_u64()
-                .map(|_| format!("{} recovery points", number(&job["keep"])))
-                .unwrap_or_default(),
-        ),
-        ("limit", job["limit_mbps"].as_u64().map(|limit| format!("{limit} Mbps")).unwrap_or_default()),
+        ("keeps", job.keep.map(|keep| format!("{keep} recovery points")).unwrap_or_default()),
+        ("limit", job.limit_mbps.map(|limit| format!("{limit} Mbps")).unwrap_or_default()),
         ("servers", if servers.is_empty() { "none".to_owned() } else { servers.join(", ") }),
         ("warning", warnings(&job)),
     ]);
     println!("");
-    RUNS.print(items(&runs).chunks(RUNS_SHOWN).next().unwrap_or_default(), Format::Text);
+    RUNS.print_text(runs.chunks(RUNS_SHOWN).next().unwrap_or_default());
     if let Some(chosen) = chosen {
         println!("");
-        print_run(&chosen);
+        print_run(&read(&chosen)?);
     }
     Ok(())
 }
 
-fn print_run(answer: &Value) {
-    let run = &answer["run"];
-    println!(
-        "run {}: {}, {} in {}",
-        short(&run["id"]),
-        state(run),
-        bytes(&run["bytes"]),
-        took(&run["duration_ms"])
-    );
-    COPIES.print(items(&answer["tasks"]), Format::Text);
-    for task in items(&answer["tasks"]) {
-        let notes = [&task["problem"]["detail"], &task["waits_for"], &task["fallback_reason"]].map(word);
-        let check = match text(&task["check"]["state"]) {
+fn print_run(RunWithTasks { run, tasks }: &RunWithTasks) {
+    let (id, state) = (short(&run.id), spaced(&run.state));
+    println!("run {id}: {state}, {} in {}", bytes_in_words(run.bytes), took(run.duration_ms));
+    COPIES.print_text(tasks);
+    for task in tasks {
+        let check = task.check.as_ref().map(|check| match check.state.as_str() {
             "passed" => "its copy passed the check".to_owned(),
-            "failed" => format!("its copy failed the check: {}", word(&task["check"]["problem"]["detail"])),
+            "failed" => format!("its copy failed the check: {}", trouble(check.problem.as_ref())),
             _ => String::new(),
-        };
-        notes
-            .iter()
-            .chain([&check])
-            .filter(|note| !note.is_empty())
-            .for_each(|note| println!("{}: {note}", word(&task["vps"]["name"])));
+        });
+        let notes = [
+            trouble(task.problem.as_ref()),
+            word(task.waits_for.as_ref()),
+            word(task.fallback_reason.as_ref()),
+            check.unwrap_or_default(),
+        ];
+        for note in notes.iter().filter(|note| !note.is_empty()) {
+            println!("{}: {note}", tasks::server(task));
+        }
     }
-    if !run["rate"]["warning"].is_null() {
-        println!("{} {}", word(&run["rate"]["warning"]), word(&run["rate"]["cause"]));
+    if let Some(rate) = run.rate.as_ref().filter(|rate| rate.warning.is_some()) {
+        println!("{} {}", word(rate.warning.as_ref()), word(rate.cause.as_ref()));
     }
 }
 
-fn state(run: &Value) -> String {
-    word(&run["state"]).replace('_', " ")
+/// A name of the API, such as `too_late`, as words.
+fn spaced(name: &str) -> String {
+    plain(name).replace('_', " ")
 }
 
-fn target(job: &Value) -> String {
-    let host = word(&job["to"]["name"]);
-    if job["dataset"].is_null() { host } else { format!("{} on {host}", word(&job["dataset"])) }
+fn target(job: &Schedule) -> String {
+    let host = word(job.to.as_ref().map(|to| &to.name));
+    match &job.dataset {
+        None => host,
+        Some(dataset) => format!("{} on {host}", plain(dataset)),
+    }
 }
 
-fn cycle(job: &Value) -> String {
-    let at = job["at"].as_str().map(|at| format!(" from {at} {}", word(&job["time_zone"])));
-    span(job["every_minutes"].as_u64().unwrap_or(0) * 60).replace("1 d", "24 h") + &at.unwrap_or_default()
+fn cycle(job: &Schedule) -> String {
+    let at = job.at.as_ref().map(|at| format!(" from {at} {}", plain(&job.time_zone)));
+    span(u64::from(job.every_minutes) * 60).replace("1 d", "24 h") + &at.unwrap_or_default()
 }
 
-fn next(job: &Value) -> String {
-    if job["enabled"] == true { time(&job["next_run_at"]) } else { "paused".to_owned() }
+fn next(job: &Schedule) -> String {
+    match &job.next_run_at {
+        _ if !job.enabled => "paused".to_owned(),
+        Some(at) => time(at),
+        None => "never".to_owned(),
+    }
 }
 
-fn warnings(job: &Value) -> String {
+fn warnings(job: &Schedule) -> String {
     let all = [
-        ("without_servers", "it has no server to copy"),
-        ("slow_link", "the link is under 25 Mbps"),
-        ("cycle_too_short", "the cycle is shorter than a run"),
+        (job.without_servers, "it has no server to copy"),
+        (job.slow_link, "the link is under 25 Mbps"),
+        (job.cycle_too_short, "the cycle is shorter than a run"),
     ];
-    all.into_iter().filter(|(key, _)| job[key] == true).map(|(_, words)| words).collect::<Vec<_>>().join(", ")
+    all.into_iter().filter_map(|(applies, words)| applies.then_some(words)).collect::<Vec<_>>().join(", ")
 }

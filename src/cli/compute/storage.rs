@@ -7,16 +7,19 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use api::compute::{HostName, HostStorage, Pool, Template, TemplateList};
 use clap::{Args, Subcommand};
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::Client;
 use log_format::event::HostCapabilities;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::rows::Rows;
 use super::tasks::Wait;
-use super::{List, bytes, missing, send, size, word};
+use super::{List, bytes, missing, read, read_all, send, size};
 use crate::cli::print::plain;
-use crate::cli::table::{Table, items};
+use crate::cli::table::items;
 use crate::cli::{Failure, Format, Host, ask, block_on};
 use crate::config::Config;
 
@@ -25,22 +28,30 @@ const UNIT: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engin
 /// How often, and how long apart, a unit that was just started is asked.
 const KNOCKS: (u32, Duration) = (150, Duration::from_millis(200));
 
-const POOLS: Table<7> = Table {
+/// A pool of the API with the host of its row.
+#[derive(Deserialize)]
+struct PoolOfHost {
+    host: HostName,
+    #[serde(flatten)]
+    pool: Pool,
+}
+
+const POOLS: Rows<PoolOfHost, 7> = Rows {
     headings: ["HOST", "POOL", "KIND", "SIZE", "FREE", "LOCATION", "PROBLEM"],
-    row: |pool| {
-        let [name, kind, location] = ["name", "kind", "location"].map(|key| word(&pool[key]));
-        let [total, free] = ["total_bytes", "free_bytes"].map(|key| bytes(&pool[key]));
-        [word(&pool["host"]["name"]), name, kind, total, free, location, missing(&pool["missing"])]
+    row: |PoolOfHost { host, pool }| {
+        let [host, name, kind, location] =
+            [&host.name, &pool.name, &pool.kind, &pool.location].map(|text| plain(text));
+        let problem = pool.missing.as_ref().map(missing).unwrap_or_default();
+        [host, name, kind, bytes(pool.total_bytes), bytes(pool.free_bytes), location, problem]
     },
     empty: "no pools",
 };
 
-const TEMPLATES: Table<3> = Table {
+const TEMPLATES: Rows<Template, 3> = Rows {
     headings: ["TEMPLATE", "ENGINE", "ABOUT"],
     row: |template| {
-        let lack = Some(missing(&template["missing"])).filter(|lack| !lack.is_empty());
-        let lack = lack.map(|lack| format!(" Not ready: {lack}")).unwrap_or_default();
-        [word(&template["name"]), word(&template["engine"]), word(&template["about"]) + &lack]
+        let lack = template.missing.as_ref().map(|lack| format!(" Not ready: {}", missing(lack)));
+        [plain(&template.name), plain(&template.engine), plain(&template.about) + &lack.unwrap_or_default()]
     },
     empty: "no templates",
 };
@@ -88,8 +99,10 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let pools = items(&hosts)
                 .iter()
                 .flat_map(|row| items(&row["pools"]).iter().map(|pool| with_host(pool, row)));
-            POOLS.print(&pools.collect::<Vec<_>>(), *format);
-            items(&hosts).iter().filter(|_| *format == Format::Text).for_each(say_what_lacks);
+            POOLS.print(&pools.collect::<Vec<_>>(), *format)?;
+            if *format == Format::Text {
+                read_all(items(&hosts))?.iter().for_each(say_what_lacks);
+            }
             Ok(())
         }
     }
@@ -97,9 +110,11 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 
 pub(in crate::cli) fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
     let catalogue = ask(host, "GET", "/templates", None)?;
-    TEMPLATES.print(items(&catalogue), *format);
-    if *format == Format::Text && !catalogue["missing"].is_null() {
-        println!("this host is not ready: {}", missing(&catalogue["missing"]));
+    TEMPLATES.print(items(&catalogue), *format)?;
+    if *format == Format::Text
+        && let Some(lack) = read::<TemplateList>(&catalogue)?.missing
+    {
+        println!("this host is not ready: {}", missing(&lack));
     }
     Ok(())
 }
@@ -110,12 +125,12 @@ fn with_host(pool: &Value, row: &Value) -> Value {
     pool
 }
 
-fn say_what_lacks(row: &Value) {
-    if !row["missing"].is_null() {
-        println!("host {} is not ready: {} there", word(&row["host"]["name"]), missing(&row["missing"]));
+fn say_what_lacks(row: &HostStorage) {
+    if let Some(lack) = &row.missing {
+        println!("host {} is not ready: {} there", plain(&row.host.name), missing(lack));
     }
-    if !row["virtualization_warning"].is_null() {
-        println!("{}", word(&row["virtualization_warning"]));
+    if let Some(warning) = &row.virtualization_warning {
+        println!("{}", plain(warning));
     }
 }
 
@@ -133,15 +148,13 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
     let Some(task) = Wait { no_wait: false }.on(host, &send(host, "POST", "/storage/pools", form)?)? else {
         return Ok(());
     };
-    println!("made the pool {} on {}", word(&task["pool"]), word(&task["host"]["name"]));
-    let hosts = ask(host, "GET", "/storage", None)?;
-    let row = items(&hosts).iter().find(|row| row["host"] == task["host"]).unwrap_or(&Value::Null);
-    match missing(&row["missing"]) {
-        _ if kind.as_deref() == Some("qcow2") => {
-            row["virtualization_warning"].as_str().iter().for_each(|line| println!("{line}"))
-        }
-        lack if !lack.is_empty() => println!("before its first virtual server: {lack}"),
-        _ => {}
+    println!("made the pool {} on {}", plain(&task.pool), plain(&task.host.name));
+    let hosts: Vec<HostStorage> = read_all(items(&ask(host, "GET", "/storage", None)?))?;
+    let row = hosts.into_iter().find(|row| row.host == task.host).unwrap_or_default();
+    if kind.as_deref() == Some("qcow2") {
+        row.virtualization_warning.iter().for_each(|line| println!("{line}"));
+    } else if let Some(lack) = &row.missing {
+        println!("before its first virtual server: {}", missing(lack));
     }
     Ok(())
 }

@@ -1,11 +1,13 @@
 //! The commands of `palisade vps` about recovery points and other hosts.
 
+use api::compute::{HostStorage, Vps, VpsTask};
 use clap::Subcommand;
 use serde_json::{Value, json};
 
 use super::vps::Waited;
-use super::{List, path_of, shown, tasks, word};
+use super::{List, get, path_of, read_all, shown, tasks, word};
 use crate::cli::client::named;
+use crate::cli::print::plain;
 use crate::cli::table::{all_pages, items};
 use crate::cli::{Failure, Format, Host, ask};
 
@@ -69,9 +71,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             remove
                 .iter()
                 .try_for_each(|point| ask(host, "DELETE", &path_of("points", point), None).map(drop))?;
-            shown::POINTS.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
-            let recovery = &ask(host, "GET", &format!("{path}?usage=false"), None)?["recovery"];
-            if *format == Format::Text && !recovery.is_null() {
+            shown::POINTS.print(&all_pages(host, &format!("{path}/points"), "")?, *format)?;
+            let vps: Vps = get(host, &format!("{path}?usage=false"))?;
+            if let Some(recovery) = vps.recovery.as_ref().filter(|_| *format == Format::Text) {
                 println!("\nnewest recovery point on another host: {}", shown::recovery(recovery));
             }
             Ok(())
@@ -93,13 +95,13 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
     let Some(task) = target.start(verb, form)? else { return Ok(()) };
     shown::announce(&target.vps.host, &task)?;
-    let name = word(&task["vps"]["name"]);
-    match word(&task["mac_held_by"]) {
+    let name = tasks::server(&task);
+    match word(task.mac_held_by.as_ref()) {
         _ if verb != "takeover" => println!("copied: {}", tasks::detail(&task)),
         holder if !holder.is_empty() => {
             println!("its MAC address is new, since {holder} has the one of the recovery point")
         }
-        _ if task["address"].is_null() => {}
+        _ if task.address.is_none() => {}
         _ => println!("it has the MAC address of its recovery point"),
     }
     if verb == "takeover" {
@@ -114,21 +116,21 @@ fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
 }
 
 /// A host that could keep copies of a server after its takeover: the former one if it answers.
-fn spare_host(host: &Host, task: &Value) -> Option<String> {
-    let all = ask(host, "GET", "/storage", None).ok()?;
+fn spare_host(host: &Host, task: &VpsTask) -> Option<String> {
+    let all: Vec<HostStorage> = read_all(items(&ask(host, "GET", "/storage", None).ok()?)).ok()?;
     let is_spare =
-        |row: &&Value| row["active"] == true && !items(&row["pools"]).is_empty() && row["host"] != task["to"];
-    let spare = items(&all).iter().filter(is_spare).min_by_key(|row| row["host"] != task["host"])?;
-    Some(word(&spare["host"]["name"]))
+        |row: &&HostStorage| row.active && !row.pools.is_empty() && Some(&row.host) != task.to.as_ref();
+    let spare = all.iter().filter(is_spare).min_by_key(|row| row.host != task.host)?;
+    Some(plain(&spare.host.name))
 }
 
 /// Says how a start in isolation went.
-pub(super) fn say_tried(task: &Value) {
-    let sip = if task["answers_sip"] == true {
+pub(super) fn say_tried(task: &VpsTask) {
+    let sip = if task.answers_sip == Some(true) {
         "answered SIP"
     } else {
         "stayed up, but answered no SIP on port 5060"
     };
-    let (name, host) = (word(&task["vps"]["name"]), word(&task["host"]["name"]));
+    let (name, host) = (tasks::server(task), plain(&task.host.name));
     println!("a copy of {name} started on {host} in isolation and {sip}; the copy is removed");
 }

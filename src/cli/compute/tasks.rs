@@ -6,13 +6,16 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use api::compute::{TransferRate, VpsTask, VpsTaskStarted};
 use clap::{Args, Subcommand};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{List, bytes, path_of, print_facts, short, took, word};
+use super::rows::Rows;
+use super::{List, bytes, get, path_of, print_facts, read, short, time, took, trouble, word};
 use crate::cli::client::{escaped, named};
-use crate::cli::print::{text, time};
-use crate::cli::table::{Table, items};
+use crate::cli::print::plain;
+use crate::cli::table::items;
 use crate::cli::{Failure, Host, ask};
 
 /// The pause between two questions grows from the first to the second.
@@ -20,20 +23,12 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_
 /// Questions in a row without an answer before a command stops waiting: a host may restart.
 const MAX_SILENT: u32 = 60;
 
-const TABLE: Table<7> = Table {
+const TABLE: Rows<VpsTask, 7> = Rows {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
-        let of = if task["vps"].is_null() { &task["pool"] } else { &task["vps"]["name"] };
-        let [kind, state] = [&task["kind"], &task["state"]].map(|name| word(name).replace('_', " "));
-        [
-            short(&task["id"]),
-            kind,
-            word(of),
-            state,
-            time(&task["started_at"]),
-            took(&task["duration_ms"]),
-            detail(task),
-        ]
+        let of = plain(task.vps.as_ref().map_or(&task.pool, |vps| &vps.name));
+        let [kind, state] = [&task.kind, &task.state].map(|name| plain(name).replace('_', " "));
+        [short(&task.id), kind, of, state, time(&task.started_at), took(task.duration_ms), detail(task)]
     },
     empty: "no tasks",
 };
@@ -87,9 +82,9 @@ pub(in crate::cli) fn run(Arguments { command, vps, limit, list }: &Arguments) -
             TABLE.print(
                 items(&ask(&list.host, "GET", &format!("/vps-tasks?per={limit}{of}"), None)?),
                 list.format,
-            );
+            )?;
         }
-        Some(Command::Show(Task { id, host })) => show(&ask(host, "GET", &path_of("vps-tasks", id), None)?),
+        Some(Command::Show(Task { id, host })) => show(&get(host, &path_of("vps-tasks", id))?),
         Some(Command::Wait(Task { id, host })) => show(&follow(host, id)?),
         Some(Command::Cancel(Task { id, host })) => {
             ask(host, "POST", &format!("{}/cancel", path_of("vps-tasks", id)), Some(&json!({})))?;
@@ -99,72 +94,67 @@ pub(in crate::cli) fn run(Arguments { command, vps, limit, list }: &Arguments) -
     Ok(())
 }
 
-fn show(task: &Value) {
-    let done = task["steps_done"].as_u64().unwrap_or(0);
-    let steps = (0..).zip(items(&task["steps"])).map(|(place, step)| {
-        format!("{}{}", word(step).replace('_', " "), if place < done { " (done)" } else { "" })
+fn show(task: &VpsTask) {
+    let steps = task.steps.iter().enumerate().map(|(place, step)| {
+        format!("{}{}", plain(step).replace('_', " "), if place < task.steps_done { " (done)" } else { "" })
     });
     print_facts(&[
-        ("task", word(&task["id"])),
-        ("kind", word(&task["kind"])),
-        ("server", word(&task["vps"]["name"])),
-        ("state", word(&task["state"])),
+        ("task", plain(&task.id)),
+        ("kind", plain(&task.kind)),
+        ("server", server(task)),
+        ("state", plain(&task.state)),
         ("detail", detail(task)),
         ("steps", steps.collect::<Vec<_>>().join(", ")),
-        ("host", word(&task["host"]["name"])),
-        ("to", word(&task["to"]["name"])),
-        ("by", word(&task["by"])),
-        ("started", time(&task["started_at"])),
-        ("took", took(&task["duration_ms"])),
+        ("host", plain(&task.host.name)),
+        ("to", word(task.to.as_ref().map(|to| &to.name))),
+        ("by", plain(&task.by)),
+        ("started", time(&task.started_at)),
+        ("took", took(task.duration_ms)),
     ]);
 }
 
+/// The name of a task's server; empty if it has none.
+pub(super) fn server(task: &VpsTask) -> String {
+    word(task.vps.as_ref().map(|vps| &vps.name))
+}
+
 /// A rate with its unit; empty if there is none.
-pub(super) fn rate(rate: &Value) -> String {
-    rate["mbps"].as_f64().map(|mbps| format!("{mbps:.1} Mbps")).unwrap_or_default()
+pub(super) fn rate(rate: Option<&TransferRate>) -> String {
+    rate.map(|rate| format!("{:.1} Mbps", rate.mbps)).unwrap_or_default()
 }
 
 /// What is worth knowing of a task beside its state.
-pub(super) fn detail(task: &Value) -> String {
-    let is_open = task["state"] == "running";
-    let step =
-        task["steps_done"].as_u64().and_then(|done| items(&task["steps"]).get(usize::try_from(done).ok()?));
-    let data = match (bytes(&task["done_bytes"]), bytes(&task["total_bytes"])) {
-        (done, _) if done.is_empty() => bytes(&task["rate"]["bytes"]),
-        (done, total) if total.is_empty() => done,
-        (done, total) => format!("{done} of {total}"),
+pub(super) fn detail(task: &VpsTask) -> String {
+    let is_open = task.state == "running";
+    let data = match (task.done_bytes, task.total_bytes) {
+        (None, _) => bytes(task.rate.as_ref().map(|rate| rate.bytes)),
+        (done, None) => bytes(done),
+        (done, total) => format!("{} of {}", bytes(done), bytes(total)),
     };
     let parts = [
-        step.filter(|_| is_open).map(|step| word(step).replace('_', " ")).unwrap_or_default(),
-        word(&task["sync"]),
+        word(task.steps.get(task.steps_done).filter(|_| is_open)).replace('_', " "),
+        word(task.sync.as_ref()),
         data,
-        rate(&task["rate"]),
-        match task["answers_sip"].as_bool() {
+        rate(task.rate.as_ref()),
+        match task.answers_sip {
             Some(true) => "answered SIP".to_owned(),
-            Some(false) if task["problem"].is_null() => "answered no SIP".to_owned(),
+            Some(false) if task.problem.is_none() => "answered no SIP".to_owned(),
             Some(false) | None => String::new(),
         },
-        word(&task["waits_for"]),
-        word(&task["problem"]["detail"]),
-        task["attempt"]
-            .as_u64()
-            .filter(|attempt| is_open && 1 < *attempt)
-            .map(|n| format!("attempt {n}"))
-            .unwrap_or_default(),
-        task["cancelled_by"]
-            .as_str()
-            .map(|_| format!("by {}", word(&task["cancelled_by"])))
-            .unwrap_or_default(),
+        word(task.waits_for.as_ref()),
+        trouble(task.problem.as_ref()),
+        if is_open && 1 < task.attempt { format!("attempt {}", task.attempt) } else { String::new() },
+        task.cancelled_by.as_ref().map(|by| format!("by {}", plain(by))).unwrap_or_default(),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
 /// Asks until `waiting` says nothing, and shows what it says meanwhile: all of it on a terminal.
-pub(super) fn poll(
+pub(super) fn poll<T: DeserializeOwned>(
     host: &Host,
     path: &str,
-    waiting: impl Fn(&Value) -> Option<String>,
-) -> Result<Value, Failure> {
+    waiting: impl Fn(&T) -> Option<String>,
+) -> Result<T, Failure> {
     let (mut pause, mut silent, is_terminal) = (PAUSES.0, 0, std::io::stderr().is_terminal());
     let show = |line: &str| {
         if is_terminal {
@@ -174,6 +164,7 @@ pub(super) fn poll(
     loop {
         match ask(host, "GET", path, None) {
             Ok(answer) => {
+                let answer = read(&answer)?;
                 let line = waiting(&answer);
                 show(line.as_deref().unwrap_or_default());
                 if line.is_none() {
@@ -190,31 +181,33 @@ pub(super) fn poll(
 }
 
 /// Waits for a task; one that is undone is a failure.
-fn follow(host: &Host, id: &str) -> Result<Value, Failure> {
-    let waiting = |task: &Value| {
-        (task["state"] == "running").then(|| format!("task {}: {}", short(&task["id"]), detail(task)))
+fn follow(host: &Host, id: &str) -> Result<VpsTask, Failure> {
+    let waiting = |task: &VpsTask| {
+        (task.state == "running").then(|| format!("task {}: {}", short(&task.id), detail(task)))
     };
     let task = poll(host, &path_of("vps-tasks", id), waiting)?;
-    let (problem, id) = (word(&task["problem"]["detail"]), short(&task["id"]));
-    match (text(&task["state"]), text(&task["problem"]["code"])) {
+    let (problem, id) = (trouble(task.problem.as_ref()), short(&task.id));
+    match (task.state.as_str(), task.problem.as_ref().map(|problem| problem.code.as_str())) {
         ("completed", _) => Ok(task),
-        ("cancelled", _) => Err(anyhow!("task {id} was cancelled by {}", word(&task["cancelled_by"])).into()),
-        _ if task["kind"] == "drill" => {
-            Err(anyhow!("the check of {} failed: {problem}", word(&task["vps"]["name"])).into())
+        ("cancelled", _) => {
+            Err(anyhow!("task {id} was cancelled by {}", word(task.cancelled_by.as_ref())).into())
         }
-        (_, "invalid") => Err(Failure::Usage(problem)),
-        (_, "missing") => Err(Failure::Refused(problem)),
+        _ if task.kind == "drill" => Err(anyhow!("the check of {} failed: {problem}", server(&task)).into()),
+        (_, Some("invalid")) => Err(Failure::Usage(problem)),
+        (_, Some("missing")) => Err(Failure::Refused(problem)),
         _ => Err(anyhow!("task {id} failed and is undone: {problem}").into()),
     }
 }
 
 impl Wait {
     /// The task that an answer names, once it is done; `None` if the command does not wait.
-    pub(super) fn on(self, host: &Host, started: &Value) -> Result<Option<Value>, Failure> {
+    pub(super) fn on(self, host: &Host, started: &Value) -> Result<Option<VpsTask>, Failure> {
+        let started: VpsTaskStarted = read(started)?;
+        let id = started.task.as_deref().unwrap_or("-");
         if self.no_wait {
-            println!("started task {}", short(&started["task"]));
+            println!("started task {}", short(id));
             return Ok(None);
         }
-        follow(host, text(&started["task"])).map(Some)
+        follow(host, id).map(Some)
     }
 }

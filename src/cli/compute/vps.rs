@@ -3,13 +3,15 @@
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
+use api::compute::{TemplateList, Vps, VpsTask};
 use clap::{Args, Subcommand};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::tasks::Wait;
-use super::{List, Named, path_of, send, shown, size, switch, word};
+use super::{List, Named, get, path_of, read, send, shown, size, switch};
 use crate::cli::address::seconds;
 use crate::cli::client::named;
+use crate::cli::print::plain;
 use crate::cli::table::all_pages;
 use crate::cli::{DocumentFormat, Failure, ask, secret};
 
@@ -195,15 +197,14 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Create(arguments) => create(arguments),
         Command::List(List { format, host }) => {
             let servers = all_pages(host, "/vps", "")?;
-            let catalogue =
-                if servers.is_empty() { ask(host, "GET", "/templates", None)? } else { Value::Null };
-            shown::list(&servers, &catalogue["missing"], *format);
-            Ok(())
+            let lack =
+                if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
+            shown::list(&servers, lack.as_ref(), *format)
         }
         Command::Show { format, vps: Named { name, host } } => {
             let vps = ask(host, "GET", &path_of("vps", name), None)?;
             match format {
-                DocumentFormat::Text => shown::print(&vps),
+                DocumentFormat::Text => shown::print(&read(&vps)?),
                 DocumentFormat::Json => println!("{vps:#}"),
             }
             Ok(())
@@ -218,11 +219,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set(arguments),
         Command::Mac { vps: Named { name, host }, mac, live } => {
             send(host, "PUT", &format!("{}/mac", path_of("vps", name)), json!({ "mac": mac, "live": live }))?;
-            let vps = if *live {
-                shown::settled(host, name)?
-            } else {
-                ask(host, "GET", &path_of("vps", name), None)?
-            };
+            let vps = if *live { shown::settled(host, name)? } else { get(host, &path_of("vps", name))? };
             println!("{name} has the MAC address {}", shown::mac(&vps));
             Ok(())
         }
@@ -241,7 +238,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 
 impl Waited {
     /// Starts a task for this server, and returns it once it is done.
-    pub(super) fn start(&self, verb: &str, form: Value) -> Result<Option<Value>, Failure> {
+    pub(super) fn start(&self, verb: &str, form: Value) -> Result<Option<VpsTask>, Failure> {
         let Named { name, host } = &self.vps;
         self.wait.on(host, &send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?)
     }
@@ -281,8 +278,8 @@ fn power(
         return Ok(());
     }
     let vps = shown::settled(host, name)?;
-    match shown::stop(&vps["last_stop"]) {
-        how if vps["state"] == "stopped" && !how.is_empty() => println!("{name} has stopped {how}"),
+    match &vps.last_stop {
+        Some(stop) if vps.state == "stopped" => println!("{name} has stopped {}", shown::stop(stop)),
         _ => println!("{}", shown::whereabouts(&vps)),
     }
     Ok(())
@@ -296,14 +293,10 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
         "exclude_from_backup": changes.exclude_from_backup,
     });
     if !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some() {
-        let vps = ask(host, "GET", &format!("{path}?usage=false"), None)?;
-        let mut rules: Map<String, Value> = vps["rules"].as_object().cloned().unwrap_or_default();
+        let Vps { mut rules, bad_registrations_per_minute, .. } = get(host, &format!("{path}?usage=false"))?;
         rules.extend(changes.rule.iter().map(|(rule, mode)| (rule.clone(), mode.as_str().into())));
         rules.retain(|_, mode| *mode != "cluster");
-        let limit = changes
-            .bad_registrations_per_minute
-            .map(u64::from)
-            .or(vps["bad_registrations_per_minute"].as_u64());
+        let limit = changes.bad_registrations_per_minute.or(bad_registrations_per_minute);
         form["protection"] =
             json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
     }
@@ -317,7 +310,7 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
 
 fn delete(Waited { vps: Named { name, host }, wait }: &Waited, is_sure: bool) -> Result<(), Failure> {
     if !is_sure && std::io::stdin().is_terminal() {
-        let known = word(&ask(host, "GET", &format!("{}?usage=false", path_of("vps", name)), None)?["name"]);
+        let known = plain(&get::<Vps>(host, &format!("{}?usage=false", path_of("vps", name)))?.name);
         eprint!("This deletes {known} with all its data and recovery points. Type its name to go on: ");
         let mut typed = String::new();
         std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
