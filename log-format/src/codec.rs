@@ -138,7 +138,7 @@ const fn configuration() -> bincode::config::Configuration<
 /// The schema number of an erased payload, which has nothing to decode.
 pub(crate) const ERASED: u16 = 0;
 
-/// Encodes an event's payload in its newest schema; an erased one has no payload.
+/// Encodes an event's payload in [`Event::schema`]; an erased one has no payload.
 pub fn encode(event: &Event) -> Result<Vec<u8>, CodecError> {
     event.encode()
 }
@@ -148,7 +148,7 @@ pub fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecErr
     upcast::decode(kind, schema, payload)
 }
 
-/// Encodes one struct of the newest schema.
+/// Encodes one struct of one schema.
 pub(crate) fn pack<T: Serialize>(kind: Kind, value: &T) -> Result<Vec<u8>, CodecError> {
     let bytes = bincode::serde::encode_to_vec(value, configuration())
         .map_err(|error| CodecError::TooLarge { kind, detail: error.to_string() })?;

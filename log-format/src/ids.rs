@@ -115,7 +115,7 @@ number!(
     ChapterNumber(u64)
 );
 number!(
-    /// Which kinds of events a version reads; see [`crate::event::LEVEL`]. Versions that report no
+    /// Which events a version reads; see [`crate::event::LEVEL`]. Versions that report no
     /// level have level 0.
     Level(u32)
 );

@@ -4,6 +4,9 @@
 #![expect(clippy::disallowed_methods, reason = "reads the page and the golden files")]
 #![expect(clippy::expect_used, clippy::indexing_slicing, clippy::panic, reason = "helpers of tests")]
 
+#[path = "format/levels.rs"]
+mod levels;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -314,31 +317,37 @@ fn frames(name: &str) -> Vec<Vec<u8>> {
 
 #[test]
 fn every_golden_payload_can_be_taken_apart_by_the_page() {
-    let page = Page::read();
-    let mut seen = BTreeSet::new();
-    let mut payloads = 0;
-    for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden")).expect("the golden folder")
-    {
-        let name = file.expect("a golden file").file_name().into_string().expect("a name");
-        let Some((kind, schema)) = name.strip_suffix(".bin").and_then(|name| name.split_once('-')) else {
-            continue;
-        };
-        if !Kind::ALL.iter().any(|known| known.name() == kind) {
-            continue;
-        }
-        let newest =
-            Kind::ALL.iter().any(|known| known.name() == kind && known.schema().to_string() == schema[..1]);
-        let heading = if newest { kind.to_owned() } else { format!("{kind}, schema {}", &schema[..1]) };
-        let bytes = golden(name.trim_end_matches(".bin"));
-        let mut left = bytes.as_slice();
-        page.take(&heading, &mut left, &mut seen);
-        assert!(left.is_empty(), "{name}: {} bytes are not on the page", left.len());
-        payloads += 1;
-    }
-    assert!(Kind::ALL.len() <= payloads);
+    let (page, payloads) = (Page::read(), payloads());
+    let seen: BTreeSet<_> =
+        payloads.iter().flat_map(|payload| page.take_apart(payload).into_keys()).collect();
+    assert!(Kind::ALL.len() <= payloads.len());
     let unseen: Vec<_> = page.variants().difference(&seen).cloned().collect();
     assert_eq!(unseen, Vec::<String>::new(), "no golden payload holds these variants");
 }
+
+/// The golden file of an event.
+struct Payload {
+    name: String,
+    kind: Kind,
+    schema: u16,
+    bytes: Vec<u8>,
+}
+
+fn payloads() -> Vec<Payload> {
+    let files =
+        fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden")).expect("the golden folder");
+    let payload = |file: String| {
+        let name = file.strip_suffix(".bin")?;
+        let (kind, schema) = name.split_once('-')?;
+        let kind = *Kind::ALL.iter().find(|known| known.name() == kind)?;
+        let schema = schema[..1].parse().expect("a schema");
+        Some(Payload { name: name.to_owned(), kind, schema, bytes: golden(name) })
+    };
+    files.filter_map(|file| payload(file.expect("a golden file").file_name().into_string().ok()?)).collect()
+}
+
+/// Variants by name, each with its choice and the bytes from its number to the payload's end.
+type Seen = BTreeMap<String, (String, usize)>;
 
 /// The page's tables, by the heading above them.
 struct Page {
@@ -402,8 +411,16 @@ impl Page {
         Fields(fields.collect())
     }
 
+    fn take_apart(&self, Payload { name, kind, schema, bytes }: &Payload) -> Seen {
+        let older = if *schema == kind.schema() { String::new() } else { format!(", schema {schema}") };
+        let (mut left, mut seen) = (bytes.as_slice(), Seen::new());
+        self.take(&format!("{}{older}", kind.name()), &mut left, &mut seen);
+        assert!(left.is_empty(), "{name}: {} bytes are not on the page", left.len());
+        seen
+    }
+
     /// Takes a value of this type off the front.
-    fn take(&self, name: &str, left: &mut &[u8], seen: &mut BTreeSet<String>) {
+    fn take(&self, name: &str, left: &mut &[u8], seen: &mut Seen) {
         if let Some(item) = name.strip_prefix("list of ") {
             for _ in 0..varint(left, 8) {
                 self.take(item, left, seen);
@@ -426,16 +443,17 @@ impl Page {
         }
     }
 
-    fn take_section(&self, name: &str, left: &mut &[u8], seen: &mut BTreeSet<String>) {
+    fn take_section(&self, name: &str, left: &mut &[u8], seen: &mut Seen) {
         let table = &self.sections.get(name).unwrap_or_else(|| panic!("{name} is not on the page"))[0];
         if table[0][0] == "Field" {
             table[2..].iter().for_each(|row| self.take(&row[1], left, seen));
             return;
         }
+        let bytes_left = left.len();
         let number = varint(left, 4).to_string();
         let row = table[2..].iter().find(|row| row[0] == number);
         let row = row.unwrap_or_else(|| panic!("{name} has no variant {number}"));
-        seen.insert(format!("{name} {}", row[1]));
+        seen.insert(format!("{name} {}", row[1]), (name.to_owned(), bytes_left));
         // A comma before "schema" belongs to a name.
         row[2]
             .replace(", schema", "; schema")

@@ -22,7 +22,7 @@ use log_format::verify;
 use log_format::wal::{FileStamp, LogEntry, TailEnd, Wal, WalOptions, WalSetup};
 
 const CHANGED: &str = "differs: bytes once written must decode for ever, so a golden file is never edited. \
-    A changed event is a new schema number (Kind::schema), with its old struct kept in upcast.rs; \
+    A changed event is a new schema number (Kind::schema), with its old struct kept; \
     a changed envelope or log is a new version of it";
 const ABSENT: &str =
     "is missing: run `cargo run -p log-format --example golden`, which only adds files, and commit it";
@@ -62,7 +62,7 @@ fn every_golden_payload_decodes_whatever_its_schema() {
         let event =
             codec::decode(kind, schema, &bytes).unwrap_or_else(|error| panic!("golden/{name}.bin: {error}"));
         assert_eq!(event.kind(), kind);
-        if schema == kind.schema() {
+        if schema == kind.schema() || schema == event.schema() {
             assert_eq!(codec::encode(&event).unwrap(), bytes, "golden/{name}.bin");
         }
         decoded += 1;

@@ -5,6 +5,7 @@
     reason = "indexing a JSON value gives null where nothing is, and never panics"
 )]
 
+mod addresses;
 pub(super) mod backup;
 pub(super) mod network;
 pub(super) mod replication;

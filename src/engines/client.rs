@@ -14,6 +14,10 @@ use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 /// The folder of a host that the package has installed.
 const PACKAGE_STATE: &str = "/var/lib/palisade";
 
+/// How a service of any version begins its refusal of a request that it does not know.
+pub const UNREADABLE: &str = "the engine service cannot read the order";
+const RESTART: &str = "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
+
 /// Gives orders to the engine service of this host.
 #[derive(Debug, Clone)]
 pub struct Client {
@@ -55,6 +59,35 @@ impl Client {
 
     /// The same, with reports of its progress.
     pub async fn order_with_progress(
+        &self,
+        order: EngineRequest,
+        report: impl FnMut(Progress),
+    ) -> Result<EngineResponse, Problem> {
+        if order.needs_version_2() && self.version().await? < 2 {
+            let detail = format!(
+                "the engine service is older than this host, and would ignore settings of this server; {RESTART}"
+            );
+            return Err(Problem::new(ProblemCode::Missing, detail));
+        }
+        self.ask(order, report).await.map_err(|problem| match problem.detail.starts_with(UNREADABLE) {
+            true => Problem::new(
+                problem.code,
+                format!("{UNREADABLE}, so it may be older than this host; {RESTART}"),
+            ),
+            false => problem,
+        })
+    }
+
+    /// The version of the protocol that the service speaks.
+    pub async fn version(&self) -> Result<u32, Problem> {
+        match self.ask(EngineRequest::Version, |_| {}).await {
+            Ok(EngineResponse::Version(version)) => Ok(version),
+            Err(problem) if !problem.detail.starts_with(UNREADABLE) => Err(problem),
+            Ok(_) | Err(_) => Ok(1),
+        }
+    }
+
+    async fn ask(
         &self,
         order: EngineRequest,
         report: impl FnMut(Progress),

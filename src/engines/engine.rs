@@ -52,9 +52,11 @@ pub(crate) struct Load {
 /// What the engine shows of a running server.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct State {
-    /// The address that its card really has.
+    /// The address that its primary card really has.
     pub(crate) mac: Option<Mac>,
     pub(crate) pause: Option<Pause>,
+    /// Whether a reboot has undone [`Guest::reconfigure`].
+    pub(crate) is_outdated: bool,
 }
 
 /// Why a machine stands still.
@@ -76,7 +78,7 @@ pub(crate) trait VpsEngine: Send + Sync {
     /// Puts all that a server needs to run into a draft.
     fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem>;
 
-    /// Starts a server that does not run. Its bridge exists. Its volume is not trusted.
+    /// Starts a server that does not run. Its bridges exist. Its volume is not trusted.
     fn start(
         &self,
         place: &InstanceDir,
@@ -108,8 +110,14 @@ pub(crate) trait Guest: Send + Sync {
     /// A machine that does not answer within a few seconds shows nothing.
     fn state(&self) -> State;
 
-    /// The host's end of its card, among the host's interfaces.
-    fn port<'a>(&self, links: &'a [Link]) -> Result<Option<&'a Link>, Problem>;
+    /// The host's ends of its cards, in the order of the cards.
+    fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem>;
+
+    /// Whether these addresses or options are new to it, and it can get them while it runs.
+    fn takes(&self, definition: &RunConfig) -> bool;
+
+    /// Gives it the addresses and options that it [takes](Self::takes). Its bridges exist.
+    fn reconfigure(&self, definition: &RunConfig) -> Result<(), Problem>;
 
     /// Continues it, if it is paused.
     fn resume(&self) -> Result<(), Problem>;
@@ -117,7 +125,7 @@ pub(crate) trait Guest: Send + Sync {
     /// Tells the neighbours where its addresses are.
     fn announce(&self) -> Result<(), Problem>;
 
-    /// Changes the address of its card, and announces it.
+    /// Changes the address of its primary card, and announces it.
     fn set_mac(&self, mac: Mac) -> Result<(), Problem>;
 
     /// Asks it to end, and waits; returns whether it has ended in time.

@@ -24,7 +24,7 @@ mod user;
 pub mod virtualization;
 mod wire;
 
-pub use client::Client;
+pub use client::{Client, UNREADABLE};
 pub use network::bridges::{BridgeView, Interface, look_for_bridge};
 pub use service::{Lifetime, serve, stop_servers};
 pub use spawn::{spawn, spawn_child};

@@ -11,6 +11,7 @@
 mod cgroup;
 mod config;
 pub(crate) mod launch;
+mod live;
 mod mounts;
 
 use std::fs::{self, File};
@@ -76,8 +77,8 @@ impl VpsEngine for Lxc {
         ] {
             records::provide(&place.folder.join(file), text.as_bytes())?;
         }
-        for log in ["lxc.log", "console.log"] {
-            records::remove(&place.folder.join(log)).doing("remove an old log")?;
+        for old in ["lxc.log", "console.log", live::FILE] {
+            records::remove(&place.folder.join(old)).doing("remove a file of the last run")?;
         }
         let mut command = program::command("unshare");
         if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
@@ -182,12 +183,21 @@ fn expects(init: &Process, signal: i32) -> bool {
 
 impl Guest for Container {
     fn state(&self) -> State {
-        State { mac: self.in_network(network::card_mac).ok(), pause: None }
+        let primary = self.in_network(network::cards).ok().and_then(|cards| cards.into_iter().next());
+        State { mac: primary.map(|(_, mac)| mac), pause: None, is_outdated: self.is_outdated() }
     }
 
-    fn port<'a>(&self, links: &'a [Link]) -> Result<Option<&'a Link>, Problem> {
+    fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {
         let init = self.init().ok_or_else(|| failed("the container has ended"))?;
         ports::leading_to(links, &init.network().doing("find the container's network")?)
+    }
+
+    fn takes(&self, definition: &RunConfig) -> bool {
+        self.differs_from(definition)
+    }
+
+    fn reconfigure(&self, definition: &RunConfig) -> Result<(), Problem> {
+        self.change(definition)
     }
 
     fn resume(&self) -> Result<(), Problem> {
@@ -195,11 +205,14 @@ impl Guest for Container {
     }
 
     fn announce(&self) -> Result<(), Problem> {
-        self.in_network(|| network::announce_card(network::card_mac()?))
+        self.in_network(|| network::announce(&network::cards()?))
     }
 
     fn set_mac(&self, mac: Mac) -> Result<(), Problem> {
-        self.in_network(|| network::card_mac().and_then(|_| network::announce_card(mac)))
+        self.in_network(|| {
+            let primary = network::cards()?.into_iter().next();
+            network::announce(&[(primary.ok_or_else(|| failed("the server has no card"))?.0, mac)])
+        })
     }
 
     fn shut_down(&self, grace: Duration) -> bool {

@@ -1,4 +1,4 @@
-//! Bridges of the host, and the network card of a container. Everything here acts on the network
+//! Bridges of the host, and the network cards of a container. Everything here acts on the network
 //! namespace of the calling thread.
 
 pub(crate) mod bridges;
@@ -11,13 +11,13 @@ use std::thread;
 use std::time::Duration;
 
 use engine_protocol::NicConfig;
-use log_format::event::{Mac, Problem};
+use log_format::event::{Mac, Problem, VpsSpec};
 
-use crate::problem::{Doing, failed};
+use crate::problem::Doing;
 use crate::stores::{CallContext, program};
 
-/// The name of a container's card.
-pub(crate) const PRIMARY_NIC: &str = "eth0";
+/// A card inside a server has this name, followed by its number.
+const CARD: &str = "eth";
 /// One announcement can be lost.
 const ANNOUNCEMENTS: usize = 3;
 const BETWEEN_ANNOUNCEMENTS: Duration = Duration::from_millis(50);
@@ -34,25 +34,33 @@ pub(crate) fn be_gateway(interface: &str, card: &NicConfig) -> Result<(), Proble
         .map(drop)
 }
 
-/// The address that the card has, as the kernel says. The container's own /sys could say anything.
-pub(crate) fn card_mac() -> Result<Mac, Problem> {
+/// The names and MAC addresses of a container's cards, the primary one first, as the kernel says.
+/// The container's own /sys could say anything.
+pub(crate) fn cards() -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().doing("read the card's MAC address")?;
-    let address = ports::named(&links, PRIMARY_NIC).and_then(|card| card.mac);
-    address.ok_or_else(|| failed(format!("the server has no card {PRIMARY_NIC}")))
+    let card = |link: &netlink::Link| Some((link.name.strip_prefix(CARD)?.parse::<u8>().ok()?, link.mac?));
+    let mut cards: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(card).collect();
+    cards.sort_by_key(|(number, _)| *number);
+    let named = |(number, mac)| (format!("{CARD}{number}"), mac);
+    Ok(cards.into_iter().take(VpsSpec::MAX_NICS).map(named).collect())
 }
 
-/// Gives the card an address, and tells its neighbours. With `arp_notify` and `ndisc_notify` the
-/// kernel sends a gratuitous ARP request or an unsolicited neighbour advertisement for each of the
-/// card's IP addresses, also if the MAC address is the old one.
-pub(crate) fn announce_card(mac: Mac) -> Result<(), Problem> {
-    fs::write(format!("/proc/sys/net/ipv4/conf/{PRIMARY_NIC}/arp_notify"), "1")
-        .doing("turn on gratuitous ARP")?;
-    let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{PRIMARY_NIC}/ndisc_notify"), "1");
+/// Gives cards their MAC addresses, and tells their neighbours. With `arp_notify` and
+/// `ndisc_notify` the kernel sends a gratuitous ARP request or an unsolicited neighbour
+/// advertisement for each of a card's IP addresses, also if the MAC address is the old one.
+pub(crate) fn announce(cards: &[(String, Mac)]) -> Result<(), Problem> {
+    for (name, _) in cards {
+        fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "1")
+            .doing("turn on gratuitous ARP")?;
+        let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
+    }
     for round in 0..ANNOUNCEMENTS {
         if round > 0 {
             thread::sleep(BETWEEN_ANNOUNCEMENTS);
         }
-        ip(&format!("link set dev {PRIMARY_NIC} address {mac}"))?;
+        cards
+            .iter()
+            .try_for_each(|(name, mac)| ip(&format!("link set dev {name} address {mac}")).map(drop))?;
     }
     Ok(())
 }

@@ -50,6 +50,10 @@ impl Process {
         (owners.contains(&owner) && process.read("cmdline")?.contains(name)).then_some(process)
     }
 
+    pub(crate) const fn id(&self) -> u32 {
+        self.id
+    }
+
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         records::path_of(&self.folder).join(name)
     }

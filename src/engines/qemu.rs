@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{Mac, MissingPrerequisite, Problem, Virtualization};
+use log_format::event::{Mac, MissingPrerequisite, Problem, Virtualization, VpsOption, VpsSpec};
 use log_format::ids::PointId;
 use serde_json::{Value, json};
 
@@ -71,14 +71,13 @@ impl VpsEngine for Qemu {
     ) -> Result<Box<dyn Guest>, Problem> {
         let mut command = command(place, definition, volume)?;
         self.clean_up(place);
-        let bridge = definition.card.as_ref().and_then(|card| card.bridge.as_deref());
-        if let Some(bridge) = bridge {
-            // Plugged in before the start, so that a killed service leaves no machine without it.
-            make_port(place, bridge).inspect_err(|_| self.clean_up(place))?;
-        }
-        program::run(&mut command, &CallContext::default()).inspect_err(|_| self.clean_up(place))?;
-        // udev may have given the new port an address of its own choice meanwhile.
-        let _shown_as_impaired = bridge.map(|bridge| plug(place, bridge));
+        let bridges = || definition.cards().filter_map(|card| card.bridge.as_deref()).zip(taps(place));
+        // Plugged in before the start, so that a killed service leaves no machine without it.
+        let made = bridges().try_for_each(|(bridge, tap)| make_port(place, &tap, bridge));
+        made.and_then(|()| program::run(&mut command, &CallContext::default()))
+            .inspect_err(|_| self.clean_up(place))?;
+        // udev may have given a new port an address of its own choice meanwhile.
+        let _shown_as_impaired = bridges().try_for_each(|(bridge, tap)| plug(&tap, bridge));
         self.find(place).ok_or_else(|| failed("QEMU ended at once"))
     }
 
@@ -102,7 +101,8 @@ impl VpsEngine for Qemu {
 
     fn clean_up(&self, place: &InstanceDir) {
         if std::fs::remove_file(place.folder.join("tap")).is_ok() {
-            let _gone_with_its_namespace = network::ip(&format!("link delete dev {}", tap(place)));
+            let links = netlink::links().unwrap_or_default();
+            ports_among(place, &links).into_iter().for_each(|port| drop(ports::remove(port)));
         }
     }
 
@@ -111,20 +111,24 @@ impl VpsEngine for Qemu {
     }
 }
 
-/// The host's end of the card.
-fn tap(place: &InstanceDir) -> String {
-    ports::tap_name(&place.name)
+/// The names for the host's ends of the cards.
+fn taps(place: &InstanceDir) -> impl Iterator<Item = String> {
+    (0..VpsSpec::MAX_NICS).map(|card| ports::tap_name(&place.name, card))
 }
 
-fn make_port(place: &InstanceDir, bridge: &str) -> Result<(), Problem> {
+fn ports_among<'a>(place: &InstanceDir, links: &'a [Link]) -> Vec<&'a Link> {
+    taps(place).filter_map(|tap| ports::named(links, &tap)).collect()
+}
+
+fn make_port(place: &InstanceDir, tap: &str, bridge: &str) -> Result<(), Problem> {
     std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
-    network::ip(&format!("tuntap add dev {} mode tap", tap(place)))?;
-    plug(place, bridge)
+    network::ip(&format!("tuntap add dev {tap} mode tap"))?;
+    plug(tap, bridge)
 }
 
-fn plug(place: &InstanceDir, bridge: &str) -> Result<(), Problem> {
+fn plug(tap: &str, bridge: &str) -> Result<(), Problem> {
     let links = netlink::links().doing("look for the machine's port")?;
-    let port = ports::named(&links, &tap(place)).ok_or_else(|| failed("the machine's port has gone"))?;
+    let port = ports::named(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
     ports::plug(&links, port, bridge)
 }
 
@@ -151,9 +155,15 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
         "-device",
         "virtio-rng-pci",
     ]);
-    if let Some(card) = &definition.card {
-        command.args(["-netdev", &format!("tap,id=net,ifname={},script=no,downscript=no", tap(place))]);
-        command.args(["-device", &format!("virtio-net-pci,id=card,netdev=net,romfile=,mac={}", card.mac)]);
+    if let Some(count) = VpsOption::cpus(&definition.options).and_then(|cpus| cpus.whole()) {
+        command.args(["-smp", &count.to_string()]);
+    }
+    for (NicConfig { number, mac, .. }, tap) in definition.cards().zip(taps(place)) {
+        command.args(["-netdev", &format!("tap,id=net{number},ifname={tap},script=no,downscript=no")]);
+        command.args([
+            "-device",
+            &format!("virtio-net-pci,id=card{number},netdev=net{number},romfile=,mac={mac}"),
+        ]);
     }
     if has_kernel {
         command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
@@ -197,9 +207,10 @@ fn give_up_root() -> Result<[String; 2], Problem> {
     Ok(["-run-with".to_owned(), format!("user={USER}:{USER}")])
 }
 
-/// The form of `ip=` is the kernel's, which initramfs-tools and dracut read too.
+/// The form of `ip=` is the kernel's, which initramfs-tools and dracut read too. It has room for
+/// the primary address only.
 fn kernel_line(definition: &RunConfig) -> String {
-    let (name, card) = (&definition.name, network::PRIMARY_NIC);
+    let (name, card) = (&definition.name, "eth0");
     let address = definition.card.as_ref().map(|NicConfig { address, gateway, .. }| match address {
         IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{card}:off", own.addr(), own.netmask()),
         IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{card}:off", own.addr(), own.prefix_len()),
@@ -247,16 +258,24 @@ impl Guest for Machine {
             };
             let filters = qmp.ask("query-rx-filter", json!({})).unwrap_or_default();
             let mac = filters.pointer("/0/main-mac").and_then(|mac| mac.as_str()?.parse().ok());
-            Some(State { mac, pause })
+            Some(State { mac, pause, is_outdated: false })
         };
         read().unwrap_or_default()
     }
 
-    fn port<'a>(&self, links: &'a [Link]) -> Result<Option<&'a Link>, Problem> {
+    fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {
         if self.has_ended() {
             return Err(failed("the machine has ended"));
         }
-        Ok(ports::named(links, &tap(&self.place)))
+        Ok(ports_among(&self.place, links))
+    }
+
+    fn takes(&self, _: &RunConfig) -> bool {
+        false
+    }
+
+    fn reconfigure(&self, _: &RunConfig) -> Result<(), Problem> {
+        Err(invalid("a virtual machine gets new cards and options at its next start"))
     }
 
     fn resume(&self) -> Result<(), Problem> {
@@ -304,8 +323,9 @@ impl Guest for Machine {
 
     fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
         let probe = |card| {
-            network::be_gateway(&tap(&self.place), card)?;
-            network::ip(&format!("link set dev {} up", tap(&self.place)))?;
+            let tap = ports::tap_name(&self.place.name, 0);
+            network::be_gateway(&tap, card)?;
+            network::ip(&format!("link set dev {tap} up"))?;
             SipProbe::new(Some(card))
         };
         card.map(|card| self.process.in_network(|| probe(card))).transpose()

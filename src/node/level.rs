@@ -1,7 +1,7 @@
 //! Hosts of two versions in one cluster. A host stops at an event that it cannot read. The leader
-//! writes new kinds only after every member has reported their level.
+//! writes new events only after every member has reported their level.
 
-use log_format::event::{AttackEvent, Event, Kind, LevelRaised};
+use log_format::event::{AttackEvent, Event, Kind, LevelRaised, OLDEST_LEVEL};
 use log_format::ids::{HostId, Level};
 use projections::decide::{CommandBody, Member, Model};
 
@@ -22,10 +22,17 @@ impl Node {
         self.model.level() < fact.kind().level()
     }
 
-    /// Why these events cannot be written yet.
-    pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
-        let kinds = events.iter().map(Event::kind).filter(|kind| *kind != Kind::LevelRaised);
-        let needed: Level = kinds.map(Kind::level).max().filter(|needed| model.level() < *needed)?;
+    /// Whether a host has reported a version with which this one shares no cluster. Such a host is
+    /// still pinged, so that `cluster status` can name it.
+    pub(super) fn is_too_old(&self, host: HostId) -> bool {
+        self.peers.level_of(host).is_some_and(|level| level < OLDEST_LEVEL)
+    }
+
+    /// Why the events of this command cannot be written yet.
+    pub(super) fn too_new(&self, model: &Model, body: &CommandBody, events: &[Event]) -> Option<Outcome> {
+        let of_events = events.iter().filter(|event| event.kind() != Kind::LevelRaised).map(Event::level);
+        let of_command = if let CommandBody::Compute(command) = body { Some(command.level()) } else { None };
+        let needed: Level = of_events.chain(of_command).max().filter(|needed| model.level() < *needed)?;
         let is_older = |member: &Member| {
             self.peers.level_of(member.host).map_or(!member.is_active, |level| level < needed)
         };

@@ -392,6 +392,7 @@ impl Node {
         match message {
             // It never leads, so it must not pass for a leader or a candidate.
             _ if message.needs_a_vote() && self.model.is_sensor_only(from) => {}
+            PeerMessage::Raft(_) if self.is_too_old(from) => {}
             PeerMessage::Raft(message) => {
                 self.replicate(CoreInput::Peer { from, message }, now, outputs);
                 if self.core.leader() == Some(from) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consensus::core::{Input as CoreInput, Proposal, Refusal, Ticket};
 use log_format::envelope::Envelope;
-use log_format::event::{Event, Kind, LogRanAhead};
+use log_format::event::{Event, Kind, LogRanAhead, TOO_OLD};
 use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
@@ -87,6 +87,9 @@ impl Node {
         outputs: &mut Vec<Output>,
     ) {
         let requester = Requester::Peer { host, ticket };
+        if self.is_too_old(host) {
+            return self.answer(requester, refuse("older_host", TOO_OLD.to_owned()), outputs);
+        }
         match wire::decode_command(command) {
             Ok(command) if command.origin.host == host => self.decide(&command, requester, now, outputs),
             Ok(command) => {
@@ -161,7 +164,7 @@ impl Node {
             return Err(refused);
         }
         let model = self.speculation.as_ref().map(|speculation| &speculation.model);
-        if let Some(refused) = model.and_then(|model| self.too_new(model, &events)) {
+        if let Some(refused) = model.and_then(|model| self.too_new(model, &command.body, &events)) {
             return Err(refused);
         }
         if model.is_some_and(|model| Self::is_false_witness(model, &command.body)) {

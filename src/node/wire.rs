@@ -193,7 +193,7 @@ fn block_item(block: &proto::BlockAddress) -> Result<BlockItem, WireError> {
 fn fact_of(event: &Event) -> Option<proto::Fact> {
     let mut fact = proto::Fact::new();
     fact.set_kind(u32::from(event.kind().code()));
-    fact.set_schema(u32::from(event.kind().schema()));
+    fact.set_schema(u32::from(event.schema()));
     fact.set_payload(codec::encode(event).ok()?);
     Some(fact)
 }

@@ -7,6 +7,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use log_format::disk::StdDisk;
+use log_format::event::{Actor, Event, JobKind, JobPlanned, JobStarted, JobStepDone, Output, PoolRef, Step};
+use log_format::ids::{CommandId, HostId, JobId, LogIndex};
+use log_format::verify::{self, LogView};
+use projections::decide::{Job, Model};
+
 use crate::cluster::free_address;
 use crate::support::{KilledOnDrop, Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
@@ -71,6 +77,59 @@ fn a_data_directory_of_format_6_opens_completely() {
         &["HostSurveyed", "NetworkDefined", "VpsAdded", "VpsChanged", "JobEnded", "RunClaimed", "PointKept"],
     );
 }
+
+/// The steps of a new job are in the log, so a later version can add one and change no old job.
+#[test]
+fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_jobs_and_epochs() {
+    let folder = Scratch::new("upgrade");
+    unpack("format-6.tar.gz", folder.path());
+    let (log, mut model, mut last) =
+        (LogView::open(&StdDisk, &folder.path().join("data")).unwrap(), Model::default(), None);
+    for entry in log.entries(LogIndex::new(1)).map(Result::unwrap) {
+        if let Some(envelope) = verify::decode(&entry).unwrap() {
+            model.evolve(entry.index, last.insert(envelope));
+        }
+    }
+    let jobs = |model: &Model| -> Vec<String> {
+        let line = |job: &Job| {
+            let done: Vec<_> = job.done.iter().map(|done| done.step.name()).collect();
+            format!("{} in epoch {}: {}", job.work.name(), job.epoch, done.join(" "))
+        };
+        model.compute().jobs().map(line).collect()
+    };
+    let before = jobs(&model);
+    assert_eq!(before, FORMAT_6_JOBS);
+
+    let (vps, job) = (model.compute().servers().next().unwrap().clone(), JobId::new([7; 16]));
+    let work = JobKind::Move { to: PoolRef { host: HostId::new(2), ..vps.place.clone() } };
+    let steps = vec![Step::Snapshot, Step::Send, Step::Try, Step::Stop, Step::LastSnapshot];
+    let mut fold = |event: Event| {
+        let entry = last.as_mut().unwrap();
+        entry.events.truncate(1);
+        (entry.events[0].event, entry.command) =
+            (event, CommandId::new([model.applied().get().to_le_bytes()[0]; 16]));
+        model.evolve(model.applied().next(), entry);
+        (model.compute().job(job).unwrap().step(), model.compute().vps(vps.id).unwrap().epoch)
+    };
+    fold(
+        JobStarted { job, subject: Some(vps.subject()), at: vps.place.clone(), work, by: Actor::System }
+            .into(),
+    );
+    fold(JobPlanned { job, steps: steps.clone(), cause: None }.into());
+    let due =
+        steps[..3].iter().map(|step| fold(JobStepDone { job, step: *step, output: Output::Done }.into()));
+    let expected = [(Step::Send, vps.epoch), (Step::Try, vps.epoch), (Step::Stop, vps.epoch.next())];
+    assert_eq!(due.collect::<Vec<_>>(), expected.map(|(step, epoch)| (Some(step), epoch)));
+    assert_eq!(jobs(&model)[1..], before);
+}
+
+/// As commit ab02513d has written them, the newest first.
+const FORMAT_6_JOBS: [&str; 4] = [
+    "backup in epoch 1: snapshot send",
+    "clone in epoch 1: snapshot make_volume",
+    "create in epoch 1: make_volume",
+    "make_pool in epoch 1: make_pool",
+];
 
 #[test]
 fn a_data_directory_of_format_7_opens_completely() {

@@ -18,7 +18,9 @@ pub use self::point::{Point, PointCheck, VpsExposure};
 pub use self::schedule::{Dataset, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
 pub use self::task::{TransferRate, VpsTask, VpsTaskStarted};
-pub use self::vps::{Vps, VpsLoad, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage};
+pub use self::vps::{
+    Vps, VpsAddress, VpsLoad, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage,
+};
 pub use super::attack::HostName;
 
 use engine_protocol::Progress;

@@ -1,6 +1,7 @@
 //! Virtual servers, and what the routes about them share: finding things by name, and answering
 //! with the task that a request has started.
 
+pub(super) mod addresses;
 pub(super) mod backups;
 pub(super) mod networks;
 pub(super) mod schedules;
@@ -38,6 +39,8 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<vps::PutMac>,
     SchemaGenerator::subschema_for::<vps::PostStop>,
     SchemaGenerator::subschema_for::<vps::PostClone>,
+    SchemaGenerator::subschema_for::<addresses::PostVpsAddress>,
+    SchemaGenerator::subschema_for::<addresses::PutVpsAddress>,
     SchemaGenerator::subschema_for::<switch::PostTarget>,
     SchemaGenerator::subschema_for::<switch::PostTakeover>,
     SchemaGenerator::subschema_for::<storage::PostPool>,

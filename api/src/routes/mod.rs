@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 43] = [
+const RESOURCES: [&[Route]; 44] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -96,6 +96,7 @@ const RESOURCES: [&[Route]; 43] = [
     explain::ROUTES,
     feeds::ROUTES,
     compute::vps::ROUTES,
+    compute::addresses::ROUTES,
     compute::switch::ROUTES,
     compute::tasks::ROUTES,
     compute::storage::ROUTES,

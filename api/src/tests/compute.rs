@@ -120,6 +120,47 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_partition() {
 }
 
 #[tokio::test]
+async fn a_server_shows_its_limit_and_all_cards_and_the_old_members_mean_the_first() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    host.world.submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {
+        level: log_format::event::LEVEL,
+    }));
+    let (local, path) = (host.local(), "/api/v1/vps/pbx1");
+    local.post("/api/v1/networks", &json!({ "name": "WAN", "range": "2001:db8::/64" })).await.ok();
+    local.patch(path, &json!({ "cpus": 1.5 })).await.ok();
+    local
+        .post(&format!("{path}/addresses"), &json!({ "network": "wan", "mac": "02:00:00:00:00:08" }))
+        .await
+        .ok();
+    local.post(&format!("{path}/addresses"), &json!({})).await.ok();
+    local.put(&format!("{path}/addresses/2001:db8::2"), &json!({ "address": "2001:db8::9" })).await.ok();
+    let vps = local.get(path).await.ok();
+    assert_eq!(
+        json!([vps["cpus"], vps["network"], vps["address"], vps["mac"]]),
+        json!([1.5, "LAN", "10.1.0.2", "02:00:00:00:00:07"])
+    );
+    let addresses = json!([{ "network": "WAN", "address": "2001:db8::9" }]);
+    assert_eq!(
+        vps["nics"][1],
+        json!({ "name": "eth1", "mac": "02:00:00:00:00:08", "bridge": "pal-wan", "addresses": addresses })
+    );
+    local.post("/api/v1/schedules/nightly/runs", &json!({})).await.ok();
+    work(&host);
+    let tasks = local.get("/api/v1/vps-tasks?vps=pbx1").await.ok();
+    assert_eq!(tasks["items"][0]["addresses"], json!(["10.1.0.2", "10.1.0.4", "2001:db8::9"]));
+
+    for wrong in [-1.0, 0.001, 1e300] {
+        let refused = local.patch(path, &json!({ "cpus": wrong })).await;
+        assert!(refused.json().to_string().contains("such as 2 or 1.5"), "{wrong}");
+    }
+    local.patch(path, &json!({ "cpus": 0 })).await.ok();
+    local.delete(&format!("{path}/addresses/2001%3Adb8%3A%3A9")).await.ok();
+    let vps = local.get(path).await.ok();
+    assert_eq!((vps["cpus"].as_f64(), vps["nics"].as_array().unwrap().len()), (None, 1));
+}
+
+#[tokio::test]
 async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
     let host = Host::with_partitions().await;
     set_up(&host).await;

@@ -116,7 +116,7 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
     super::compute::set_up(&host).await;
     let client = host.signed_in().await;
     let address =
-        host.world.views().compute.named("pbx1").unwrap().profile.nic.as_ref().unwrap().address.to_string();
+        host.world.views().compute.named("pbx1").unwrap().profile.nics[0].addresses[0].address.to_string();
     says(&client, &address, "It is the address of this cluster's virtual server \"pbx1\".").await;
     let (around, block) = (json!({ "items": [{ "network": "10.1.0.0/23" }] }), json!({ "address": address }));
     let file = client.clone().with("content-type", "text/plain");

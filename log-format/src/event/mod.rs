@@ -3,7 +3,7 @@
 //!
 //! The structs stand in one file for each family; `table.rs` gives each event its number on disk,
 //! its schema and its retention [`Class`]. A changed struct needs a new schema number, and the old
-//! struct stays in `upcast.rs`.
+//! struct stays: see docs/internals/versions.md.
 
 mod access;
 mod api_token;
@@ -24,16 +24,20 @@ mod mac;
 mod mail;
 mod membership;
 mod named;
+mod options;
 mod outbox;
 mod point;
 mod role;
 mod schedule;
 mod settings;
+mod spec;
+pub(crate) mod spec_v1;
 mod standing;
 mod table;
 mod text;
 mod transfer;
 mod user;
+mod versions;
 mod vps;
 
 // Whole modules, so that a new event needs no line here.
@@ -55,16 +59,19 @@ pub use license::*;
 pub use mac::{Mac, NoMac};
 pub use mail::*;
 pub use membership::*;
+pub use options::*;
 pub use outbox::*;
 pub use point::*;
 pub use role::*;
 pub use schedule::*;
 pub use settings::*;
+pub use spec::*;
 pub use standing::*;
 pub use table::*;
 pub use text::{Text, begins_with_word};
 pub use transfer::*;
 pub use user::*;
+pub use versions::*;
 pub use vps::*;
 
 use fields::Fields;

@@ -1,5 +1,6 @@
 //! The table of events: one row for each, with its number on disk, its type, its newest schema,
-//! its class, and the level that a cluster needs for it.
+//! its class, and the level that a cluster needs for it. `level 4, then 7` gives the levels of its
+//! last two schemas.
 //!
 //! A new event is a struct in its family's file and a row here. The compiler then names every
 //! projection that has to answer it.
@@ -7,10 +8,6 @@
 use super::*;
 use crate::codec::{self, CodecError};
 use crate::ids::Level;
-
-/// The level of this version. A host stops at an event that it cannot read, so the leader writes a
-/// kind only once all members have reported its level. A release with new kinds has the next level.
-pub const LEVEL: Level = Level::new(6);
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -24,7 +21,8 @@ macro_rules! events {
         $family:ident($events:ident) $(in $holder:ident)? {
             $(
                 $(#[$about:meta])*
-                $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident $(, level $level:literal)?;
+                $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident
+                    $(, level $level:literal $(, then $later:literal)*)?;
             )+
         }
     )+) => {
@@ -93,7 +91,7 @@ macro_rules! events {
                 match self { $($( Self::$payload => stringify!($payload), )+)+ }
             }
 
-            /// The newest schema of this kind: the one that is written.
+            /// The newest schema of this kind. [`Event::schema`] is the one that is written.
             pub const fn schema(self) -> u16 {
                 match self { $($( Self::$payload => $schema, )+)+ }
             }
@@ -103,7 +101,12 @@ macro_rules! events {
                 match self { $($( Self::$payload => Class::$class, )+)+ }
             }
 
-            /// The level that a cluster needs before this kind is written.
+            /// The levels of its last schemas, the newest last. Earlier ones have the first level.
+            pub(super) const fn levels(self) -> &'static [u32] {
+                match self { $($( Self::$payload => &[$($level $(, $later)*)?], )+)+ }
+            }
+
+            /// The level that a cluster needs before any event of this kind is written.
             pub const fn level(self) -> Level {
                 match self { $($( Self::$payload => Level::new(0 $(+ $level)?), )+)+ }
             }
@@ -136,7 +139,7 @@ macro_rules! events {
             }
 
             /// Encodes the payload in its newest schema; an erased event has none.
-            pub(crate) fn encode(&self) -> Result<Vec<u8>, CodecError> {
+            pub(super) fn encode_newest(&self) -> Result<Vec<u8>, CodecError> {
                 match self {
                     $( Self::$family(event) => event.encode(), )+
                     Self::Erased(_) => Ok(Vec::new()),
@@ -345,9 +348,9 @@ events! {
         /// A network was removed.
         0x0c03 NetworkRemoved(NetworkRemoved), schema 1, Audit, level 4;
         /// A virtual server holds its name and addresses.
-        0x0c04 VpsAdded(VpsAdded), schema 1, Audit, level 4;
+        0x0c04 VpsAdded(VpsAdded), schema 2, Audit, level 4, then 7;
         /// The settings of a virtual server changed.
-        0x0c05 VpsChanged(VpsChanged), schema 1, Audit, level 4;
+        0x0c05 VpsChanged(VpsChanged), schema 2, Audit, level 4, then 7;
         /// A virtual server is to run, or to stand still.
         0x0c06 VpsPowerSet(VpsPowerSet), schema 1, Audit, level 4;
         /// A host reports the condition of its virtual server.
@@ -371,7 +374,7 @@ events! {
         /// A host has removed one of them.
         0x0c10 LeftoverRemoved(LeftoverRemoved), schema 1, Control, level 4;
         /// A pool holds a recovery point, a backup or a base.
-        0x0c11 PointKept(PointKept), schema 1, Control, level 4;
+        0x0c11 PointKept(PointKept), schema 2, Control, level 4, then 7;
         /// A dataset for backups was added or changed.
         0x0c12 DatasetDefined(DatasetDefined), schema 1, Audit, level 4;
         /// A dataset was removed.

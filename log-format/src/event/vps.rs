@@ -5,8 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::named::named;
-use super::{EngineKind, Fields, HostCapabilities, Mac, Problem, Rule, RuleMode, Stop};
+use super::{Fields, HostCapabilities, Mac, Problem, Stop, VpsSpec};
 use crate::ids::{HostId, VpsId};
 
 /// A pool of a host.
@@ -54,7 +53,7 @@ impl HostSurveyed {
 /// A range of addresses on a bridge that has the same name on every host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsNetwork {
-    /// Unique in the cluster, in any case.
+    /// Unique in the cluster; capitals and small letters count as the same.
     pub name: String,
     /// The partition that owns it.
     pub partition: String,
@@ -107,85 +106,6 @@ impl NetworkRemoved {
     }
 }
 
-/// The network card of a virtual server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Nic {
-    /// Its network.
-    pub network: String,
-    /// Its address, which no other server has.
-    pub address: IpAddr,
-    /// Its MAC address, which no other server has.
-    pub mac: Mac,
-}
-
-named! {
-    /// When backup jobs leave a virtual server out.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-    pub enum BackupExclusion {
-        /// Never.
-        #[default]
-        Never = "never",
-        /// In the next run that would have it.
-        Next = "next",
-        /// Always.
-        Always = "always",
-    }
-}
-
-/// The rules of protection that differ from the cluster's for attacks on one virtual server.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct OwnRules {
-    /// Modes, in the order of the rules.
-    pub modes: Vec<(Rule, RuleMode)>,
-    /// Bad registrations within a minute that trigger their rule.
-    pub bad_registrations_per_minute: Option<u32>,
-}
-
-/// The settings of a virtual server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsSpec {
-    /// Unique in the cluster.
-    pub name: String,
-    /// The partition that owns it.
-    pub partition: String,
-    /// Its engine.
-    pub engine: EngineKind,
-    /// The template or the path of the image from which it descends.
-    pub origin: String,
-    /// Its memory.
-    pub memory_bytes: u64,
-    /// Whether `qemu` may emulate the processor.
-    pub may_emulate: bool,
-    /// How long it gets to stop by itself.
-    pub grace_seconds: u32,
-    /// Its network card.
-    pub nic: Option<Nic>,
-    /// When backup jobs leave it out.
-    pub exclusion: BackupExclusion,
-    /// Its own rules of protection.
-    pub rules: OwnRules,
-}
-
-impl VpsSpec {
-    fn list_fields(&self, out: &mut Fields) {
-        let of_nic = |field: fn(&Nic) -> String| self.nic.as_ref().map(field).unwrap_or_default();
-        out.string("vps", &self.name);
-        out.string("partition", &self.partition);
-        out.word("engine", self.engine.name());
-        out.string("origin", &self.origin);
-        out.word("memory_bytes", self.memory_bytes);
-        out.word("may_emulate", self.may_emulate);
-        out.word("grace_seconds", self.grace_seconds);
-        out.string("network", &of_nic(|nic| nic.network.clone()));
-        out.string("address", &of_nic(|nic| nic.address.to_string()));
-        out.string("mac", &of_nic(|nic| nic.mac.to_string()));
-        out.word("exclude_from_backup", self.exclusion.name());
-        let modes = self.rules.modes.iter().map(|(rule, mode)| format!("{}/{}", rule.name(), mode.name()));
-        out.list("rules", modes);
-        out.list("bad_registrations_per_minute", self.rules.bad_registrations_per_minute.iter());
-    }
-}
-
 /// A virtual server as an event names it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
@@ -204,7 +124,8 @@ impl Subject {
     }
 }
 
-/// A virtual server holds its name, address and MAC address. The job beside this event makes it.
+/// A virtual server holds its name, addresses and MAC addresses. The job in the same entry
+/// makes it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsAdded {
     /// Its identity.
@@ -227,7 +148,8 @@ impl VpsAdded {
     }
 }
 
-/// The settings of a virtual server changed. Memory and MAC address apply at its next start.
+/// The settings of a virtual server changed. Memory and MAC address apply at its next start; a
+/// container gets addresses and options at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsChanged {
     /// The virtual server.
@@ -331,7 +253,7 @@ impl VpsMoved {
     }
 }
 
-/// A virtual server is gone; its name, address and MAC address are free.
+/// A virtual server is gone; its name, addresses and MAC addresses are free.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsRemoved {
     /// The virtual server.

@@ -12,13 +12,15 @@ const MAC: Mac = Mac([2, 0xab, 0xcd, 0, 0, 1]);
 const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
 const STOP: Stop = Stop { is_graceful: true, grace_seconds: 60, took_millis: 4_270 };
 
-/// The events of one kind are numbered from the second on.
+/// The events of one kind and schema are numbered from the second on.
 pub(super) fn events() -> Vec<(String, Event)> {
-    let events = [surveys(), servers(), works(), steps(), schedules(), findings()].concat();
+    let events =
+        [surveys(), servers(), works(), steps(), schedules(), findings(), wide_specs(), later_steps()]
+            .concat();
     let case = |place: usize, event: &Event| match events
         .iter()
         .take(place)
-        .filter(|earlier| earlier.kind() == event.kind())
+        .filter(|earlier| (earlier.kind(), earlier.schema()) == (event.kind(), event.schema()))
         .count()
     {
         0 => String::new(),
@@ -44,13 +46,47 @@ fn profile(exclusion: BackupExclusion) -> VpsSpec {
         memory_bytes: 1 << 30,
         may_emulate: false,
         grace_seconds: 60,
-        nic: Some(Nic { network: "LAN".to_owned(), address: [10, 1, 35, 68].into(), mac: MAC }),
+        nics: vec![Nic { number: 0, mac: MAC, addresses: vec![address("LAN", "10.1.35.68")] }],
+        options: Vec::new(),
         exclusion,
         rules: OwnRules {
             modes: vec![(Rule::NotSip, RuleMode::Enforce)],
             bad_registrations_per_minute: Some(20),
         },
     }
+}
+
+fn address(network: &str, address: &str) -> NicAddress {
+    NicAddress { network: network.to_owned(), address: address.parse().expect("an address") }
+}
+
+/// The settings that need schema 2. Each option has an event of its own, which shows its level.
+fn wide_specs() -> Vec<Event> {
+    let plain = profile(BackupExclusion::Never);
+    let addresses = vec![address("WAN", "192.0.2.20"), address("WAN6", "2001:db8::20")];
+    let second = Nic { number: 1, mac: Mac([2, 0xab, 0xcd, 0, 0, 2]), addresses };
+    let wide = VpsSpec { nics: [plain.nics.clone(), vec![second]].concat(), ..plain.clone() };
+    let (keeper, profile) = (SnapshotPurpose::Diverged, wide.clone());
+    let with_cards = [
+        VpsChanged { vps: VPS, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
+        PointKept { point: Point { vps: VPS, id: POINT, place: place(2), keeper, taken_at: AT, profile } }
+            .into(),
+        VpsAdded { vps: VPS, profile: wide, place: place(1), is_on: true }.into(),
+    ];
+    let with_option = |option| {
+        let profile = VpsSpec { options: vec![option], ..plain.clone() };
+        VpsAdded { vps: VPS, profile, place: place(1), is_on: true }.into()
+    };
+    with_cards.into_iter().chain([VpsOption::Cpus(Cpus(150))].map(with_option)).collect()
+}
+
+/// A step of level 5 in an event of level 4.
+fn later_steps() -> Vec<Event> {
+    let (step, problem) = (Step::Start, Problem::new(ProblemCode::EngineFailed, "it failed"));
+    vec![
+        JobStepDone { job: JOB, step, output: Output::Done }.into(),
+        JobStepFailed { job: JOB, step, problem }.into(),
+    ]
 }
 
 fn surveys() -> Vec<Event> {

@@ -83,7 +83,7 @@ pub(crate) fn compressed() -> Vec<(String, Vec<u8>)> {
 fn of_event(case: &str, event: &Event) -> Sample {
     let kind = event.kind();
     Sample {
-        name: format!("{}-{}{case}", kind.name(), kind.schema()),
+        name: format!("{}-{}{case}", kind.name(), event.schema()),
         bytes: log_format::codec::encode(event).expect("the samples are within the limit"),
         text: lines(&[render::event_text(event)]),
     }

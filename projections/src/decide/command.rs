@@ -412,11 +412,7 @@ impl CommandBody {
             {
                 CommandPriority::Necessary
             }
-            Self::Compute(wish)
-                if matches!(**wish, ComputeCommand::Create(_) | ComputeCommand::Clone { .. }) =>
-            {
-                CommandPriority::Ordinary
-            }
+            Self::Compute(wish) if wish.makes_a_server() => CommandPriority::Ordinary,
             Self::Mail(_)
             | Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, JobKind, Leftover, LeftoverKind, Nic, Output, Problem, ProblemCode, Sealed, Source, Step,
-    VpsSpec,
+    Condition, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, Problem, ProblemCode, Sealed,
+    Source, Step, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
@@ -246,7 +246,7 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             let point = compute.tried_by(job);
             let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
             let mut definition = run_config(compute, profile, &job.at.pool);
-            definition.card.iter_mut().for_each(|card| card.bridge = None);
+            definition.isolate();
             definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
             EngineRequest::TestBoot(drill_copy_fence(job), definition)
         }
@@ -302,19 +302,30 @@ fn make_volume(job: &Job) -> Option<Action> {
 }
 
 fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
-    let card = |Nic { network, address, mac }: &Nic| {
+    let config = |card: &Nic, NicAddress { network, address }: &NicAddress| {
         let network = compute.network(network)?;
         let address = IpNet::new(*address, network.range.prefix_len()).ok()?;
         let (bridge, awaits_bridge) = (Some(network.bridge.clone()), compute.awaits_bridge(network));
-        Some(NicConfig { bridge, awaits_bridge, address, gateway: network.gateway, mac: *mac })
+        Some(NicConfig {
+            bridge,
+            awaits_bridge,
+            address,
+            gateway: network.gateway,
+            mac: card.mac,
+            number: card.number,
+        })
     };
+    let mut addresses =
+        profile.nics.iter().flat_map(|card| card.addresses.iter().filter_map(|own| config(card, own)));
     RunConfig {
         name: profile.name.clone(),
         engine: profile.engine,
         pool: pool.to_owned(),
         memory_bytes: profile.memory_bytes,
         may_emulate: profile.may_emulate,
-        card: profile.nic.as_ref().and_then(card),
+        card: addresses.next(),
+        more_addresses: addresses.collect(),
+        options: profile.options.clone(),
         expects_sip: false,
     }
 }
@@ -326,7 +337,11 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Plan
     }
     let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
     let tell = |condition| Action::Report(Report::Condition { vps: vps.id, turn: vps.generation, condition });
-    let action = match (vps.is_on, running, &vps.profile.nic) {
+    let action = match (vps.is_on, running, vps.profile.nics.first()) {
+        (true, Some(_), _) if vps.is_outdated => Action::Request(
+            EngineRequest::Reconfigure(fence, run_config(compute, &vps.profile, &vps.place.pool)),
+            None,
+        ),
         // It runs under the lease that it has, so mending it needs no majority.
         (true, Some(running), _) if running.is_impaired => Action::Request(start_order(compute, vps), None),
         (true, Some(_), Some(nic)) if vps.is_mac_live => {

@@ -170,10 +170,15 @@ fn task(job: JobId) -> String {
 }
 
 fn change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
-    let what = match &after.nic {
+    let (new, old) = (after.addresses_beyond(before).next(), before.addresses_beyond(after).next());
+    let mac = after.nics.iter().zip(&before.nics).find(|(now, then)| now.mac != then.mac);
+    let what = match (new, old, mac) {
         _ if after.name != before.name => format!("is now called {}", named(&after.name)),
-        Some(nic) if after.nic != before.nic => format!("gets the MAC address {}", nic.mac),
-        Some(_) | None => "was changed".to_owned(),
+        (Some(new), Some(old), _) => format!("gets the address {new} in place of {old}"),
+        (Some(new), None, _) => format!("gets the address {new}"),
+        (None, Some(old), _) => format!("gives up the address {old}"),
+        (None, None, Some((card, _))) => format!("gets the MAC address {}", card.mac),
+        (None, None, None) => "was changed".to_owned(),
     };
     format!("The virtual server {} {what}.", named(&before.name))
 }

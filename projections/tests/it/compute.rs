@@ -1,6 +1,8 @@
 //! The rules for virtual servers. The simulator runs the same rules against engines and faults.
 
+mod addresses;
 mod bridges;
+mod commands;
 mod copies;
 mod jobs;
 mod moves;
@@ -59,7 +61,7 @@ impl Cluster {
     }
 
     fn nic(&self, name: &str) -> Nic {
-        self.vps(name).profile.nic.clone().unwrap()
+        self.vps(name).profile.nics[0].clone()
     }
 
     /// The newest job.

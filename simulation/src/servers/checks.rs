@@ -106,8 +106,7 @@ impl Checks {
         self.work.done += u64::from(is_done);
         self.work.undone += u64::from(!is_done);
         self.work.takeovers += u64::from(is_done && matches!(job.work, Kind::Takeover { .. }));
-        self.work.lapses +=
-            u64::from(is_done && job.done.iter().any(|(_, output)| *output == Output::Lapsed));
+        self.work.lapses += u64::from(is_done && job.done.iter().any(|done| done.output == Output::Lapsed));
         self.work.moves += u64::from(is_done && matches!(job.work, Kind::Move { .. }));
         Ok(())
     }
@@ -206,8 +205,8 @@ fn check_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> 
 fn check_owners(state: &Compute) -> Result<(), Violation> {
     let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for Vps { profile, .. } in state.servers() {
-        let is_own =
-            profile.nic.as_ref().is_none_or(|nic| addresses.insert(nic.address) && macs.insert(nic.mac.0));
+        let is_own = profile.addresses().all(|own| addresses.insert(own.address))
+            && profile.nics.iter().all(|card| macs.insert(card.mac.0));
         holds(is_own && names.insert(&profile.name), || format!("another server has a part of {profile:?}"))?;
     }
     Ok(())

@@ -135,11 +135,13 @@ impl Engine {
                 self.pass_fence(*fence, true).map(|()| _ = self.guests.remove(&fence.vps))
             }
             EngineRequest::Start(fence, _)
+            | EngineRequest::Reconfigure(fence, _)
             | EngineRequest::TestBoot(fence, _)
             | EngineRequest::Stop(fence, _)
             | EngineRequest::SetMac(fence, _)
             | EngineRequest::Snapshot(fence, _) => self.admit(*fence),
-            EngineRequest::Survey
+            EngineRequest::Version
+            | EngineRequest::Survey
             | EngineRequest::Observe
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
@@ -157,8 +159,11 @@ impl Engine {
     pub(super) fn finish(&mut self, order: &EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
         self.begin(order)?;
         let missing = || problem(ProblemCode::Missing);
+        let started =
+            |vps: &VpsId, mac| Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
         match order {
-            EngineRequest::Survey
+            EngineRequest::Version
+            | EngineRequest::Survey
             | EngineRequest::Observe
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
@@ -180,8 +185,11 @@ impl Engine {
                     return Err(problem(ProblemCode::Fenced));
                 }
                 self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
-                let mac = *self.guests.entry(*vps).or_insert(definition.card.as_ref().map(|card| card.mac));
-                return Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
+                let mac = definition.card.as_ref().map(|card| card.mac);
+                return started(vps, *self.guests.entry(*vps).or_insert(mac));
+            }
+            EngineRequest::Reconfigure(Fence { vps, .. }, _) => {
+                return started(vps, *self.guests.get(vps).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(fence, _) => {
                 self.volumes.get(&fence.vps).ok_or_else(missing)?;
@@ -193,8 +201,7 @@ impl Engine {
             }
             EngineRequest::SetMac(Fence { vps, .. }, mac) => {
                 *self.guests.get_mut(vps).ok_or_else(missing)? = Some(*mac);
-                let running = Running { vps: *vps, mac: Some(*mac), is_impaired: false };
-                return Ok(EngineResponse::Started(running));
+                return started(vps, Some(*mac));
             }
             EngineRequest::Wipe(Fence { vps, .. }) => {
                 self.volumes.remove(vps);
@@ -202,12 +209,7 @@ impl Engine {
                 self.leases.retain(|leased, (end, _)| leased != vps || now < *end);
             }
             EngineRequest::Snapshot(Fence { vps, .. }, point) => {
-                let volume = self.volumes.get(vps).ok_or_else(missing)?;
-                let (key, writes) = ((volume.pool.clone(), *vps, *point), volume.writes);
-                if self.flaw != Some(Flaw::DroppedComesBack) {
-                    self.refuse_dropped(&key)?;
-                }
-                self.snapshots.entry(key).or_insert(writes);
+                self.snapshot(*vps, *point)?;
             }
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 let key = (pool.clone(), *vps, *point);
@@ -223,6 +225,16 @@ impl Engine {
             }
         }
         Ok(EngineResponse::Done)
+    }
+
+    fn snapshot(&mut self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+        let volume = self.volumes.get(&vps).ok_or_else(|| problem(ProblemCode::Missing))?;
+        let (key, writes) = ((volume.pool.clone(), vps, point), volume.writes);
+        if self.flaw != Some(Flaw::DroppedComesBack) {
+            self.refuse_dropped(&key)?;
+        }
+        self.snapshots.entry(key).or_insert(writes);
+        Ok(())
     }
 
     fn make_volume(&mut self, fence: Fence, pool: &str, contents: &Contents) -> Result<(), Problem> {

@@ -134,7 +134,8 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
             replicate: None,
             exclusion: BackupExclusion::Next,
         },
-        5..=8 => {
+        8 => readdress(prng, state, vps)?,
+        5..=7 => {
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();
             let change = VpsChange {
                 mac: card(prng).mac,
@@ -161,6 +162,27 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
     })
 }
 
+/// Adds, changes or removes an address. The second network has another bridge, and so needs a card.
+fn readdress(prng: &mut Prng, state: &Compute, vps: &Vps) -> Option<ComputeCommand> {
+    let (name, bridge) = ("wan".to_owned(), "br1".to_owned());
+    if state.network(&name).is_none() {
+        let (range, gateway) = ("2001:db8::/125".parse().ok()?, "2001:db8::1".parse().ok()?);
+        let network = VpsNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
+        return Some(ComputeCommand::AddNetwork(network));
+    }
+    let request = if prng.chance(500) {
+        NicRequest { network: Some(name), address: None, ..card(prng) }
+    } else {
+        card(prng)
+    };
+    let own = prng.pick(&vps.profile.addresses().collect::<Vec<_>>()).map(|own| own.address);
+    Some(match (own, prng.below(4)) {
+        (Some(own), 0) => ComputeCommand::RemoveAddress(vps.id, own),
+        (Some(own), 1) => ComputeCommand::ChangeAddress(vps.id, own, request),
+        _ => ComputeCommand::AddAddress(vps.id, request),
+    })
+}
+
 fn name(prng: &mut Prng) -> String {
     format!("pbx{}", prng.below(6))
 }
@@ -168,7 +190,7 @@ fn name(prng: &mut Prng) -> String {
 fn card(prng: &mut Prng) -> NicRequest {
     let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
     NicRequest {
-        network: None,
+        network: Some("lan".to_owned()),
         address: prng.chance(300).then(|| [10, 1, 0, address].into()),
         mac: prng.chance(700).then_some(Mac([2, 0, 0, 0, 0, mac])),
     }

@@ -58,7 +58,7 @@ const COPIES: Rows<VpsTask, 9> = Rows {
             tasks::server(task),
             sync.to_owned(),
             spaced(&task.state),
-            word(task.address.as_ref()),
+            super::shown::addresses(task.address.as_ref(), task.addresses.iter()),
             bytes(task.memory_bytes),
             word(task.template.as_ref()),
             bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),

@@ -1,12 +1,12 @@
 //! A virtual server as text.
 
-use api::compute::{Lack, Point, Vps, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage};
+use api::compute::{Lack, Point, Vps, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage};
 use engine_protocol::bytes_in_words;
 use serde_json::Value;
 
 use super::rows::Rows;
 use super::tasks::poll;
-use super::{bytes, missing, path_of, print_facts, short, span, time, took, trouble, word};
+use super::{bytes, get, missing, path_of, print_facts, short, span, time, took, trouble, word};
 use crate::cli::print::plain;
 use crate::cli::{Failure, Format, Host};
 
@@ -18,7 +18,7 @@ pub(super) const SERVERS: Rows<Vps, 8> = Rows {
             plain(&vps.state),
             plain(&vps.host.name),
             plain(&vps.engine),
-            word(vps.address.as_ref()),
+            addresses(vps.address.as_ref(), all_addresses(vps)),
             word(vps.mac.as_ref()),
             bytes_in_words(vps.memory_bytes),
             vps.recovery.as_ref().map(age).unwrap_or_default(),
@@ -60,6 +60,31 @@ const PROCESSES: Rows<VpsProcess, 4> = Rows {
     },
     empty: "",
 };
+
+fn all_addresses(vps: &Vps) -> impl Iterator<Item = &String> {
+    vps.nics.iter().flat_map(|card| &card.addresses).map(|own| &own.address)
+}
+
+/// Addresses in one cell. An older host names only the primary one.
+pub(super) fn addresses<'a>(primary: Option<&String>, all: impl Iterator<Item = &'a String>) -> String {
+    let all: Vec<_> = all.map(|address| plain(address)).collect();
+    if all.is_empty() { word(primary) } else { all.join(",") }
+}
+
+/// The rows about a server's network; with several addresses, one for each card.
+fn network_facts(vps: &Vps) -> Vec<(&str, String)> {
+    if all_addresses(vps).nth(1).is_none() {
+        let network = plain(vps.network.as_deref().unwrap_or("none"));
+        return vec![("network", network), ("address", word(vps.address.as_ref())), ("MAC", mac(vps))];
+    }
+    let row = |(place, card): (usize, &VpsNic)| {
+        let addresses =
+            card.addresses.iter().map(|own| format!("{} ({})", plain(&own.address), plain(&own.network)));
+        let mac = if place == 0 { mac(vps) } else { plain(&card.mac) };
+        ("card", format!("{}: {}, MAC {mac}", plain(&card.name), addresses.collect::<Vec<_>>().join(", ")))
+    };
+    vps.nics.iter().enumerate().map(row).collect()
+}
 
 /// The age of the newest recovery point.
 fn age(recovery: &VpsRecovery) -> String {
@@ -105,7 +130,7 @@ pub(super) fn print(VpsWithUsage { vps, storage, load }: &VpsWithUsage) {
     let modes = vps.rules.iter().map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str().unwrap_or(""))));
     let limit = vps.bad_registrations_per_minute.map(|limit| format!("{limit} bad registrations a minute"));
     let excluded = Some(&vps.exclude_from_backup).filter(|when| *when != "never");
-    print_facts(&[
+    let first = vec![
         ("name", plain(&vps.name)),
         ("id", plain(&vps.id)),
         ("state", format!("{} since {}", plain(&vps.state), time(&vps.since))),
@@ -116,10 +141,10 @@ pub(super) fn print(VpsWithUsage { vps, storage, load }: &VpsWithUsage) {
         ("partition", plain(&vps.partition)),
         ("engine", format!("{}, from {}", plain(&vps.engine), plain(&vps.template))),
         ("memory", format!("{}{in_use}", bytes_in_words(vps.memory_bytes))),
+        ("processors", vps.cpus.map(|cpus| format!("{cpus} at most")).unwrap_or_default()),
         ("storage", format!("pool {} ({}){used}", plain(&storage.pool), word(storage.kind.as_ref()))),
-        ("network", plain(vps.network.as_deref().unwrap_or("none"))),
-        ("address", word(vps.address.as_ref())),
-        ("MAC", mac(vps)),
+    ];
+    let last = vec![
         ("grace period", format!("{} s", vps.grace_seconds)),
         ("last stop", vps.last_stop.as_ref().map(stop).unwrap_or_default()),
         ("own rules", modes.chain(limit).collect::<Vec<_>>().join(", ")),
@@ -128,7 +153,8 @@ pub(super) fn print(VpsWithUsage { vps, storage, load }: &VpsWithUsage) {
         ("last drill", vps.drilled_at.as_ref().map(time).unwrap_or_default()),
         ("backup", vps.backup_jobs.join(",")),
         ("left out of backups", word(excluded)),
-    ]);
+    ];
+    print_facts(&[first, network_facts(vps), last].concat());
     if let Some(load) = load.as_ref().filter(|load| !load.processes.is_empty()) {
         println!("");
         load.stale_since.iter().for_each(|since| println!("stale since {}:", time(since)));
@@ -155,6 +181,16 @@ pub(super) fn settled(host: &Host, vps: &str) -> Result<Vps, Failure> {
     }
 }
 
+/// Waits until a running container has its new addresses and options. The second value is false for
+/// a running machine, which gets them at its next start.
+pub(super) fn applied(host: &Host, name: &str) -> Result<(Vps, bool), Failure> {
+    let vps: Vps = get(host, &format!("{}?usage=false", path_of("vps", name)))?;
+    match (vps.wanted == "running", vps.engine == "lxc") {
+        (true, true) => Ok((settled(host, name)?, true)),
+        (is_on, _) => Ok((vps, !is_on)),
+    }
+}
+
 /// Waits for the server of a task that is done, and says where it is.
 pub(super) fn announce(host: &Host, task: &VpsTask) -> Result<(), Failure> {
     let vps = settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
@@ -177,7 +213,11 @@ pub(super) fn whereabouts(vps: &Vps) -> String {
     let does = if vps.state == "running" { "runs" } else { "is stopped" };
     let card = match &vps.address {
         None => "without a network".to_owned(),
-        Some(address) => format!("at {}, MAC {}", plain(address), mac(vps)),
+        Some(primary) => format!(
+            "at {}, MAC {}",
+            addresses(Some(primary), all_addresses(vps)).replace(',', ", "),
+            mac(vps)
+        ),
     };
     format!("{} {does} on {} {card}", plain(&vps.name), plain(&vps.host.name))
 }

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use api::compute::{TemplateList, Vps, VpsTask};
 use clap::{Args, Subcommand};
+use log_format::event::Cpus;
 use serde_json::{Value, json};
 
 use super::tasks::Wait;
-use super::{List, Named, get, path_of, read, send, shown, size, switch};
+use super::{List, Named, addresses, get, path_of, read, send, shown, size, switch};
 use crate::cli::address::seconds;
 use crate::cli::client::named;
 use crate::cli::print::plain;
@@ -48,9 +49,12 @@ pub(in crate::cli) enum Command {
         /// The new name
         new: String,
     },
-    /// Change memory, grace period, backups or the rules of protection of a virtual server
+    /// Change memory, processors, grace period, backups or the rules of protection of a virtual server
     Set(Set),
-    /// Change the MAC address of a virtual server
+    /// Add, change or remove an address of a virtual server
+    #[command(subcommand)]
+    Address(addresses::Command),
+    /// Change the MAC address of a virtual server's first card
     Mac {
         #[command(flatten)]
         vps: Named,
@@ -114,6 +118,9 @@ pub(in crate::cli) struct Create {
     /// Its memory, such as 64M or 2G [default: 512M]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<u64>,
+    /// The most processors that it uses, such as 2 or 1.5 [default: no limit; for qemu 1]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    cpus: Option<Cpus>,
     /// Seconds that it gets to stop by itself [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = grace)]
     grace: Option<u64>,
@@ -168,6 +175,9 @@ struct Changes {
     /// Its memory from the next start on, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<u64>,
+    /// The most processors that it uses, such as 2 or 1.5; 0: no limit
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    cpus: Option<Cpus>,
     /// Seconds that it gets to stop by itself, up to 600
     #[arg(long, value_name = "SECONDS", value_parser = grace)]
     grace: Option<u64>,
@@ -217,6 +227,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Set(arguments) => set(arguments),
+        Command::Address(command) => addresses::run(command),
         Command::Mac { vps: Named { name, host }, mac, live } => {
             send(host, "PUT", &format!("{}/mac", path_of("vps", name)), json!({ "mac": mac, "live": live }))?;
             let vps = if *live { shown::settled(host, name)? } else { get(host, &path_of("vps", name))? };
@@ -256,6 +267,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "address": card.address,
         "mac": card.mac,
         "memory_bytes": arguments.memory,
+        "cpus": arguments.cpus.map(Cpus::number),
         "grace_seconds": arguments.grace,
         "host": arguments.on,
         "pool": arguments.pool,
@@ -289,6 +301,7 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
     let path = path_of("vps", name);
     let mut form = json!({
         "memory_bytes": changes.memory,
+        "cpus": changes.cpus.map(Cpus::number),
         "grace_seconds": changes.grace,
         "exclude_from_backup": changes.exclude_from_backup,
     });
@@ -301,9 +314,11 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
             json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
     }
     send(host, "PATCH", &path, form)?;
+    let memory = if changes.memory.is_some() { "; the memory applies at its next start" } else { "" };
+    let is_limit_later = changes.cpus.is_some() && !shown::applied(host, name)?.1;
     println!(
-        "changed {name}{}",
-        if changes.memory.is_some() { "; the memory applies at its next start" } else { "" }
+        "changed {name}{memory}{}",
+        if is_limit_later { "; the processors apply at its next start" } else { "" }
     );
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! A container's cgroups, of version 1 or 2: freezing, memory and processes.
+//! A container's cgroups, of version 1 or 2: freezing, processor time, memory and processes.
 
 use std::cmp::Reverse;
 use std::fs::{self, File};
@@ -9,10 +9,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use log_format::event::Problem;
+use log_format::event::{Cpus, Problem};
 
 use crate::engine::Load;
-use crate::problem::Doing;
+use crate::problem::{Doing, failed};
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
 
 /// A container is never frozen for longer: calls would break off.
@@ -45,6 +45,13 @@ struct Freezer {
 pub(super) fn line_of<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
     let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
     lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
+}
+
+/// The file and the value that limit the processor time. Both versions count microseconds in each
+/// period of 100 ms.
+pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, String) {
+    let (file, none) = if is_v1 { ("cpu.cfs_quota_us", "-1") } else { ("cpu.max", "max") };
+    (file, cpus.map_or(none.to_owned(), |Cpus(hundredths)| (u64::from(hundredths) * 1_000).to_string()))
 }
 
 impl<'a> Cgroups<'a> {
@@ -106,6 +113,15 @@ impl<'a> Cgroups<'a> {
         if let Some(freezer) = self.freezer() {
             let _ended = fs::write(freezer.switch, freezer.thawed);
         }
+    }
+
+    pub(super) fn limit_cpus(&self, cpus: Option<Cpus>) -> Result<(), Problem> {
+        let v1 = self.folder("cpu");
+        let (file, value) = cpu_limit(cpus, v1.is_some());
+        let folder = v1
+            .or_else(|| self.folder(""))
+            .ok_or_else(|| failed("the container has no cgroup for the processor"))?;
+        fs::write(folder.join(file), value).doing("limit the processor")
     }
 
     pub(super) fn processor_time(&self) -> Option<Duration> {

@@ -4,14 +4,17 @@
 //! system with the environment of the image.
 
 use std::fs;
+use std::net::IpAddr;
 use std::path::Path;
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
+use log_format::event::{Cpus, VpsOption};
+use serde::{Deserialize, Serialize};
 
+use super::cgroup::{self, line_of};
 use super::launch::Launch;
 use crate::engine::{FIRST_ID, IDS};
-use crate::network::PRIMARY_NIC;
 use crate::stores::program;
 
 const SECCOMP: &str = "/usr/share/lxc/config/common.seccomp";
@@ -20,6 +23,7 @@ const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin
 /// What differs between machines.
 pub(super) struct Machine {
     has_memory_in_cgroup_v1: bool,
+    has_cpu_in_cgroup_v1: bool,
     has_seccomp_profile: bool,
     has_apparmor: bool,
 }
@@ -29,7 +33,8 @@ impl Machine {
         let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
         let apparmor = fs::read_to_string("/sys/module/apparmor/parameters/enabled").unwrap_or_default();
         Self {
-            has_memory_in_cgroup_v1: super::cgroup::line_of(&cgroups, "memory").is_some(),
+            has_memory_in_cgroup_v1: line_of(&cgroups, "memory").is_some(),
+            has_cpu_in_cgroup_v1: line_of(&cgroups, "cpu").is_some(),
             has_seccomp_profile: Path::new(SECCOMP).exists(),
             has_apparmor: apparmor.starts_with('Y') && program::is_installed("apparmor_parser"),
         }
@@ -65,24 +70,92 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
     } else {
         lines.push("apparmor.profile = unconfined".to_owned());
     }
-    let card = definition.card.as_ref().map_or_else(|| vec!["type = empty".to_owned()], card_lines);
-    lines.extend(card.iter().map(|line| format!("net.0.{line}")));
+    lines.extend(changeable_lines(definition, machine));
+    text_of(&lines)
+}
+
+fn text_of(lines: &[String]) -> String {
     lines.iter().map(|line| format!("lxc.{line}\n")).collect()
 }
 
-fn card_lines(card: &NicConfig) -> Vec<String> {
-    let (family, address) = match card.address {
-        IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
-        IpNet::V6(address) => ("ipv6", address.to_string()),
-    };
+/// The part of the configuration that can change while the container runs.
+fn changeable_lines(definition: &RunConfig, machine: &Machine) -> Vec<String> {
+    let limit = VpsOption::cpus(&definition.options).map(|cpus| cpu_line(*cpus, machine));
+    let mut lines = Vec::from_iter(limit);
+    if definition.card.is_none() {
+        lines.push("net.0.type = empty".to_owned());
+    }
+    for (place, card) in definition.cards().enumerate() {
+        lines.extend(card_lines(definition, card).iter().map(|line| format!("net.{place}.{line}")));
+    }
+    lines
+}
+
+fn cpu_line(cpus: Cpus, machine: &Machine) -> String {
+    let (file, value) = cgroup::cpu_limit(Some(cpus), machine.has_cpu_in_cgroup_v1);
+    format!("{}.{file} = {value}", if machine.has_cpu_in_cgroup_v1 { "cgroup" } else { "cgroup2" })
+}
+
+fn card_lines(definition: &RunConfig, card: &NicConfig) -> Vec<String> {
     let mut lines = vec![
         "type = veth".to_owned(),
-        format!("name = {PRIMARY_NIC}"),
+        format!("name = {}", card.card_name()),
         "flags = up".to_owned(),
         format!("hwaddr = {}", card.mac),
-        format!("{family}.address = {address}"),
-        format!("{family}.gateway = {}", card.gateway),
     ];
+    for own in definition.addresses().filter(|own| own.number == card.number) {
+        let (family, address) = match own.address {
+            IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
+            IpNet::V6(address) => ("ipv6", address.to_string()),
+        };
+        lines.push(format!("{family}.address = {address}"));
+        if definition.default_routes().any(|first| first == own) {
+            lines.push(format!("{family}.gateway = {}", own.gateway));
+        }
+    }
     lines.extend(card.bridge.iter().map(|bridge| format!("link = {bridge}")));
     lines
+}
+
+/// What a configuration gives a container, as far as it can change while the container runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Given {
+    pub(super) cards: Vec<Card>,
+    pub(super) cpu_limit: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Card {
+    pub(super) name: String,
+    pub(super) bridge: String,
+    pub(super) addresses: Vec<IpNet>,
+    pub(super) gateways: Vec<IpAddr>,
+}
+
+impl Given {
+    pub(super) fn by(definition: &RunConfig) -> Self {
+        Self::of(&text_of(&changeable_lines(definition, &Machine::probe())))
+    }
+
+    /// Reads what this module, also of an earlier version, has written.
+    pub(super) fn of(config: &str) -> Self {
+        let mut given = Self::default();
+        for (key, value) in config.lines().filter_map(|line| line.split_once(" = ")) {
+            let of_card = key.strip_prefix("lxc.net.").and_then(|key| Some(key.split_once('.')?.1));
+            let first_word = value.split(' ').next().unwrap_or_default();
+            match (of_card, given.cards.last_mut()) {
+                (Some("name"), _) => given.cards.push(Card { name: value.to_owned(), ..Card::default() }),
+                (Some("link"), Some(card)) => value.clone_into(&mut card.bridge),
+                (Some("ipv4.address" | "ipv6.address"), Some(card)) => {
+                    card.addresses.extend(first_word.parse::<IpNet>())
+                }
+                (Some("ipv4.gateway" | "ipv6.gateway"), Some(card)) => {
+                    card.gateways.extend(value.parse::<IpAddr>())
+                }
+                (None, _) if key.contains(".cpu.") => given.cpu_limit = Some(value.to_owned()),
+                _ => {}
+            }
+        }
+        given
+    }
 }

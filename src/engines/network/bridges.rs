@@ -5,7 +5,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Mutex;
 
-use engine_protocol::NicConfig;
+use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{Mac, Problem};
 
@@ -54,13 +54,24 @@ pub fn look_for_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Resul
     Ok(BridgeView { interface: site.interface(), is_range_reached: site.way_to_range()?.is_some() })
 }
 
-/// Fails with the reason if [`provide`] would. It changes nothing.
-pub(crate) fn check(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
-    Site::of(bridge, card)?.need(card).map(drop)
+/// Fails with the reason if [`provide_all`] would for a server. It changes nothing.
+pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
+    bridged(definition.addresses())
+        .try_for_each(|(bridge, card)| Site::of(bridge, card)?.need(card).map(drop))
+}
+
+pub(crate) fn provide_all<'a>(addresses: impl Iterator<Item = &'a NicConfig>) -> Result<(), Problem> {
+    bridged(addresses).try_for_each(|(bridge, card)| provide(bridge, card))
+}
+
+fn bridged<'a>(
+    addresses: impl Iterator<Item = &'a NicConfig>,
+) -> impl Iterator<Item = (&'a str, &'a NicConfig)> {
+    addresses.filter_map(|own| Some((own.bridge.as_deref()?, own)))
 }
 
 /// Makes sure that a card's bridge is there and up, and that an own one has the gateway's address.
-pub(crate) fn provide(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
+fn provide(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = held(&ONE_AT_A_TIME);
     let site = Site::of(bridge, card)?;

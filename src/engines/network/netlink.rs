@@ -114,6 +114,10 @@ pub(super) fn addresses() -> io::Result<Vec<Prefix>> {
     })
 }
 
+pub(crate) fn has_address(wanted: IpNet) -> io::Result<bool> {
+    Ok(addresses()?.iter().any(|address| address.net == wanted))
+}
+
 /// The wanted ones of the routes that lead somewhere, from all tables. Default routes are left out.
 pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
     ask((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {

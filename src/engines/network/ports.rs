@@ -3,11 +3,12 @@
 use std::fs::File;
 
 use data_encoding::HEXLOWER;
+use engine_protocol::NicConfig;
 use log_format::event::{Mac, Problem};
 
 use super::ip;
 use super::netlink::{self, Link};
-use crate::problem::{Doing, missing, quoted};
+use crate::problem::{Doing, failed, missing, quoted};
 
 /// The name of a machine's port is this and so many digits of a hash: 15 characters in all.
 const TAP: (&str, usize) = ("vps", 12);
@@ -16,10 +17,26 @@ const VETH: (&str, usize) = ("veth", 6);
 /// The highest first byte of a MAC address that is not multicast. LXC gives it to its ports.
 const HIGHEST: u8 = 0xfe;
 
-/// The name of the port of the machine with this name.
-pub(crate) fn tap_name(machine: &str) -> String {
-    let hash = ring::digest::digest(&ring::digest::SHA256, machine.as_bytes());
+/// The name of the port for the card in this place of the machine with this name.
+pub(crate) fn tap_name(machine: &str, place: usize) -> String {
+    // Machines that an earlier version started have the first name.
+    let card = if place == 0 { machine.to_owned() } else { format!("{machine}/{place}") };
+    let hash = ring::digest::digest(&ring::digest::SHA256, card.as_bytes());
     format!("{}{:.*}", TAP.0, TAP.1, HEXLOWER.encode(hash.as_ref()))
+}
+
+/// Gives the container of this process another card, which is down and in no bridge.
+pub(crate) fn add_card(process: u32, card: &NicConfig, mtu: u32) -> Result<(), Problem> {
+    let mut random = [0; VETH.1 / 2];
+    getrandom::fill(&mut random).map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
+    let port = format!("{}{}", VETH.0, HEXLOWER.encode(&random));
+    let inside = format!("name {} address {} mtu {mtu} netns {process}", card.card_name(), card.mac);
+    ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
+}
+
+/// The card goes with its port.
+pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
+    ip(&format!("link delete dev {}", port.name)).map(drop)
 }
 
 pub(super) fn is_of_a_server(link: &Link) -> bool {
@@ -31,11 +48,20 @@ pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
     links.iter().find(|link| link.name == name)
 }
 
-/// The port of the container with this network namespace. Nothing in there is asked: its root could
-/// name any interface of the host as its card's other end.
-pub(crate) fn leading_to<'a>(links: &'a [Link], namespace: &File) -> Result<Option<&'a Link>, Problem> {
+/// The ports of the container with this network namespace, in the order in which they were made.
+/// Nothing in there is asked: its root could name any interface of the host as a card's other end.
+pub(crate) fn leading_to<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
     let number = netlink::namespace_number(namespace).doing("look for the server's port")?;
-    Ok(links.iter().find(|link| number.is_some() && link.peer_namespace == number && is_of_a_server(link)))
+    let leads_there =
+        |link: &&Link| number.is_some() && link.peer_namespace == number && is_of_a_server(link);
+    let mut ports: Vec<_> = links.iter().filter(leads_there).collect();
+    ports.sort_by_key(|port| port.number);
+    Ok(ports)
+}
+
+pub(crate) fn mtu_of(links: &[Link], bridge: &str) -> Result<u32, Problem> {
+    let gone = || missing(format!("the server waits for the bridge {}, which has just gone", quoted(bridge)));
+    Ok(named(links, bridge).ok_or_else(gone)?.mtu)
 }
 
 /// Whether a port is up and in a bridge that is up; `bridge` is that bridge's name, if it is known.
@@ -47,8 +73,7 @@ pub(crate) fn is_plugged(links: &[Link], port: &Link, bridge: Option<&str>) -> b
 /// Puts a port into a bridge. A bridge takes the lowest MTU and the lowest MAC address of its
 /// ports, so the port first gets the bridge's MTU and an address above those of real cards.
 pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
-    let gone = || missing(format!("the server waits for the bridge {}, which has just gone", quoted(bridge)));
-    let mut settings = format!("mtu {}", named(links, bridge).ok_or_else(gone)?.mtu);
+    let mut settings = format!("mtu {}", mtu_of(links, bridge)?);
     if let Some(Mac([first, _, _, d, e, f])) = port.mac
         && (first != HIGHEST || port.master.is_none())
     {

@@ -1,19 +1,25 @@
 //! The requests that a host makes of its engine service, and their responses.
 //!
 //! Every request can be repeated: one that is fulfilled already succeeds, and one that was cut off
-//! begins again. The service trusts none of the values.
+//! begins again. The service trusts none of the values, and refuses members that it does not know.
+//! A new member is left out while it has its default, so that an older service can go on.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{EngineKind, HostCapabilities, Mac, PoolSite, Rate, Stop, StoreKind};
+use log_format::event::{EngineKind, HostCapabilities, Mac, PoolSite, Rate, Stop, StoreKind, VpsOption};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
+
+/// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
+/// and silently ignores unknown members.
+pub const VERSION: u32 = 2;
 
 /// Names a virtual server and its epoch in the log. The service keeps the highest epoch that it has
 /// seen on disk, and refuses lower ones; after [`EngineRequest::Wipe`] also the same one, except
 /// for that request itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Fence {
     /// The virtual server.
     pub vps: VpsId,
@@ -23,6 +29,7 @@ pub struct Fence {
 
 /// What a new volume is filled with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub enum Contents {
     /// A template of the catalogue.
     Template(String),
@@ -47,8 +54,9 @@ impl std::fmt::Debug for Password {
     }
 }
 
-/// The network card of a virtual server.
+/// An address of a virtual server, with its network card.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct NicConfig {
     /// The host's bridge; `None`: the card leads nowhere.
     pub bridge: Option<String>,
@@ -59,14 +67,29 @@ pub struct NicConfig {
     pub awaits_bridge: bool,
     /// The server's address, with the prefix of its network.
     pub address: IpNet,
-    /// The default route.
+    /// The gateway of its network. That of the first address of each family is the default route.
     pub gateway: IpAddr,
     /// The MAC address.
     pub mac: Mac,
+    /// The number in the card's name. All addresses of a card have the same bridge and MAC address.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub number: u8,
+}
+
+impl NicConfig {
+    /// The card's name inside a container.
+    pub fn card_name(&self) -> String {
+        format!("eth{}", self.number)
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// All that an engine needs to run a volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct RunConfig {
     /// The host name inside. On the host, only ids are used as names.
     pub name: String,
@@ -78,16 +101,53 @@ pub struct RunConfig {
     pub memory_bytes: u64,
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
-    /// Its network card, if it has one.
+    /// Its primary address, if it has a card.
     pub card: Option<NicConfig>,
+    /// Its other addresses, in the order of their cards.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub more_addresses: Vec<NicConfig>,
+    /// Its options.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: Vec<VpsOption>,
     /// Whether [`EngineRequest::TestBoot`] waits longer for SIP, since the server is known to
     /// answer it.
     #[serde(default)]
     pub expects_sip: bool,
 }
 
+impl RunConfig {
+    /// All its addresses.
+    pub fn addresses(&self) -> impl Iterator<Item = &NicConfig> {
+        self.card.iter().chain(&self.more_addresses)
+    }
+
+    /// The first address of each card.
+    pub fn cards(&self) -> impl Iterator<Item = &NicConfig> {
+        let mut last = None;
+        self.addresses().filter(move |own| last.replace(own.number) != Some(own.number))
+    }
+
+    /// The addresses whose gateways are the default routes: the first of IPv4, and of IPv6.
+    pub fn default_routes(&self) -> impl Iterator<Item = &NicConfig> {
+        let first = |is_ipv4| self.addresses().find(|own| own.gateway.is_ipv4() == is_ipv4);
+        first(true).into_iter().chain(first(false))
+    }
+
+    /// Makes all its cards lead nowhere.
+    pub fn isolate(&mut self) {
+        self.card.iter_mut().chain(&mut self.more_addresses).for_each(|own| own.bridge = None);
+    }
+
+    fn needs_version_2(&self) -> bool {
+        !self.options.is_empty()
+            || !self.more_addresses.is_empty()
+            || self.cards().any(|card| card.number != 0)
+    }
+}
+
 /// What a host must have before a virtual server is stopped for it elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Needs {
     /// The virtual server.
     pub vps: VpsId,
@@ -101,7 +161,10 @@ pub struct Needs {
 
 /// A request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub enum EngineRequest {
+    /// Answered by [`EngineResponse::Version`].
+    Version,
     /// Answered by [`EngineResponse::Survey`].
     Survey,
     /// Answered by [`EngineResponse::Running`].
@@ -156,6 +219,9 @@ pub enum EngineRequest {
     /// and continued, if it needs that. Then announces it to its neighbours, and answers with
     /// [`EngineResponse::Started`].
     Start(Fence, RunConfig),
+    /// Gives a running container its changed addresses and options, and announces it. Answered by
+    /// [`EngineResponse::Started`].
+    Reconfigure(Fence, RunConfig),
     /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and
     /// answers SIP. Then kills it. Answered by [`EngineResponse::Tried`].
     #[serde(rename = "Try")]
@@ -194,6 +260,17 @@ pub enum EngineRequest {
 }
 
 impl EngineRequest {
+    /// Whether a service of version 1 cannot do all that it asks for.
+    pub fn needs_version_2(&self) -> bool {
+        if let Self::Start(_, config)
+        | Self::TestBoot(_, config)
+        | Self::Check(Needs { definition: config, .. }) = self
+        {
+            return config.needs_version_2();
+        }
+        matches!(self, Self::Reconfigure(..))
+    }
+
     /// The virtual server whose points this request reads or adds to.
     pub const fn concerns_points_of(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })
@@ -212,10 +289,10 @@ impl EngineRequest {
 pub struct Running {
     /// The virtual server.
     pub vps: VpsId,
-    /// The MAC address that its card really has.
+    /// The MAC address that its primary card really has.
     pub mac: Option<Mac>,
-    /// Whether it has lost its bridge or is paused. [`EngineRequest::Start`] mends that, or says
-    /// why not.
+    /// Whether it has lost a bridge, is paused, or has rebooted into former settings.
+    /// [`EngineRequest::Start`] mends that, or says why not.
     #[serde(default)]
     pub is_impaired: bool,
 }
@@ -266,6 +343,8 @@ pub struct Usage {
 pub enum EngineResponse {
     /// It is done.
     Done,
+    /// The service's [`VERSION`].
+    Version(u32),
     /// What the service can do.
     Survey(HostCapabilities),
     /// The virtual servers that run.
@@ -291,6 +370,7 @@ pub enum EngineResponse {
 
 /// A snapshot to be copied into another pool, mostly of another host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct TransferRequest {
     /// The job that wants it.
     pub job: JobId,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use engine_protocol::{Contents, EngineRequest, NicConfig, RunConfig};
-use log_format::event::{Mac, Problem};
+use log_format::event::{Mac, Problem, VpsSpec};
 
 use crate::problem::{invalid, quoted};
 
@@ -18,7 +18,9 @@ const MAX_INTERFACE_NAME: usize = 15;
 
 pub(super) fn order(order: &EngineRequest) -> Result<(), Problem> {
     match order {
-        EngineRequest::Start(_, given) | EngineRequest::TestBoot(_, given) => definition(given),
+        EngineRequest::Start(_, given)
+        | EngineRequest::Reconfigure(_, given)
+        | EngineRequest::TestBoot(_, given) => definition(given),
         EngineRequest::Check(needs) => definition(&needs.definition),
         EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), card),
         EngineRequest::Stop(_, seconds) => grace(*seconds),
@@ -31,7 +33,8 @@ pub(super) fn order(order: &EngineRequest) -> Result<(), Problem> {
         }
         EngineRequest::Lease { renewed, .. } => renewed.iter().try_for_each(|(_, seconds)| grace(*seconds)),
         // Pools check their own names and sites; the rest are numbers.
-        EngineRequest::Survey
+        EngineRequest::Version
+        | EngineRequest::Survey
         | EngineRequest::Observe
         | EngineRequest::Space
         | EngineRequest::Inspect(_)
@@ -58,7 +61,25 @@ fn definition(definition: &RunConfig) -> Result<(), Problem> {
             definition.memory_bytes
         )));
     }
-    definition.card.as_ref().map_or(Ok(()), card)
+    definition.addresses().try_for_each(card)?;
+    cards(definition)
+}
+
+fn cards(definition: &RunConfig) -> Result<(), Problem> {
+    let (most_cards, most_addresses) = (VpsSpec::MAX_NICS, VpsSpec::MAX_ADDRESSES);
+    if most_cards < definition.cards().count() || most_addresses < definition.addresses().count() {
+        return Err(invalid(format!(
+            "a server has at most {most_cards} cards and {most_addresses} addresses"
+        )));
+    }
+    let follows = |(one, next): (&NicConfig, &NicConfig)| match one.number == next.number {
+        true => (one.mac, &one.bridge) == (next.mac, &next.bridge),
+        false => one.number < next.number && one.bridge.is_some() == next.bridge.is_some(),
+    };
+    if definition.addresses().zip(definition.addresses().skip(1)).all(follows) {
+        return Ok(());
+    }
+    Err(invalid("the cards must be in order, each with one MAC address and one bridge"))
 }
 
 fn card(card: &NicConfig) -> Result<(), Problem> {

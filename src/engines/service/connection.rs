@@ -12,6 +12,7 @@ use log_format::event::{Problem, ProblemCode};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;
+use crate::client::UNREADABLE;
 use crate::problem::{failed, invalid};
 use crate::records::held;
 use crate::stores::CallContext;
@@ -43,7 +44,7 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
             // The client waits for an answer, so the reader holds nothing more.
             return streams::serve(reader.into_inner(), (side, &shipment), &service.pools, &check_epoch);
         }
-        Err(error) => Err(invalid(format!("the engine service cannot read the order: {error}"))),
+        Err(error) => Err(invalid(format!("{UNREADABLE}: {error}"))),
     };
     let _gone = send(reader.get_ref(), &Reply::Result(result));
 }

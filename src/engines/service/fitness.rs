@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 
 use engine_protocol::bytes_in_words;
-use engine_protocol::{Needs, NicConfig, RunConfig};
+use engine_protocol::{Needs, RunConfig};
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
@@ -35,9 +35,7 @@ impl Service {
         let Needs { vps, definition, point, is_memory_checked } = needs;
         self.store_for(definition)?;
         let free = self.free_bytes(&definition.pool)?;
-        if let Some(card @ NicConfig { bridge: Some(bridge), .. }) = &definition.card {
-            bridges::check(bridge, card)?;
-        }
+        bridges::check_all(definition)?;
         // A server that runs here has its memory.
         if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
             check_memory(definition.memory_bytes)?;

@@ -1,9 +1,10 @@
-//! Finds and repairs impaired servers: those that run, but have lost their bridge or are paused.
+//! Finds and repairs impaired servers: those that run, but have lost a bridge, are paused, or have
+//! former settings.
 
 use std::{fs, thread};
 
 use engine_protocol::bytes_in_words;
-use engine_protocol::{NicConfig, RunConfig, Running};
+use engine_protocol::{RunConfig, Running};
 use log_format::event::{Problem, ProblemCode};
 
 use super::test_boot::is_test_boot;
@@ -15,25 +16,29 @@ use crate::problem::{Doing, failed, quoted};
 use crate::records;
 use crate::stores::SPARE_BYTES;
 
-/// This file names the bridge of a running server. It is empty if there is none, and during a
-/// start. A server that an earlier version started has no such file.
+/// This file names the bridges of a running server, a line for each card. It is empty if there is
+/// none, and during a start. A server that an earlier version started has no such file.
 const BRIDGE: &str = "bridge";
 
-pub(super) fn note_bridge(place: &InstanceDir, nic: Option<&NicConfig>) -> Result<(), Problem> {
-    let bridge = nic.and_then(|nic| nic.bridge.as_deref());
-    records::provide(&place.folder.join(BRIDGE), bridge.unwrap_or_default().as_bytes())
+pub(super) fn note_bridges(place: &InstanceDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
+    let bridges = definition.map(bridges_of).unwrap_or_default();
+    records::provide(&place.folder.join(BRIDGE), bridges.join("\n").as_bytes())
+}
+
+fn bridges_of(definition: &RunConfig) -> Vec<String> {
+    definition.cards().filter_map(|card| card.bridge.clone()).collect()
 }
 
 /// Removes an empty bridge file, since a killed service may have started the server without
 /// recording its bridge. The server is then treated like one that an earlier version started.
 pub(super) fn recover(place: &InstanceDir) {
-    if noted_bridge(place).is_some_and(|name| name.is_empty()) {
+    if noted_bridges(place).is_some_and(|names| names.is_empty()) {
         let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGE));
     }
 }
 
-fn noted_bridge(place: &InstanceDir) -> Option<String> {
-    fs::read_to_string(place.folder.join(BRIDGE)).ok()
+fn noted_bridges(place: &InstanceDir) -> Option<Vec<String>> {
+    Some(fs::read_to_string(place.folder.join(BRIDGE)).ok()?.lines().map(str::to_owned).collect())
 }
 
 /// What the engine shows of a server now.
@@ -46,17 +51,22 @@ fn look_among(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) ->
     let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
     let state = guest.state();
-    Running { vps: place.vps, mac: state.mac, is_impaired: is_cut || state.pause.is_some() }
+    Running {
+        vps: place.vps,
+        mac: state.mac,
+        is_impaired: is_cut || state.pause.is_some() || state.is_outdated,
+    }
 }
 
 fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool {
-    let bridge = noted_bridge(place);
-    match guest.port(links) {
-        _ if bridge.as_ref().is_some_and(String::is_empty) => false,
-        Ok(Some(port)) => !ports::is_plugged(links, port, bridge.as_deref()),
-        Ok(None) => bridge.is_some(),
+    match (noted_bridges(place), guest.ports(links)) {
+        (Some(bridges), Ok(found)) if found.len() < bridges.len() => true,
+        (Some(bridges), Ok(found)) => {
+            found.iter().zip(&bridges).any(|(port, bridge)| !ports::is_plugged(links, port, Some(bridge)))
+        }
+        (None, Ok(found)) => found.iter().any(|port| !ports::is_plugged(links, port, None)),
         // The server is shutting down.
-        Err(_) => false,
+        (_, Err(_)) => false,
     }
 }
 
@@ -78,14 +88,14 @@ impl Service {
         })
     }
 
-    /// Reconnects a running server to its bridge and resumes it, where either is needed.
+    /// Gives a running server its settings, reconnects it and resumes it, as far as it needs that.
     pub(super) fn mend(
         &self,
         place: &InstanceDir,
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        let plugged = plug_in(place, guest, definition.card.as_ref());
+        let plugged = reconfigure(place, guest, definition).and_then(|()| plug_in(place, guest, definition));
         self.resume(guest, &definition.pool).and(plugged)
     }
 
@@ -104,17 +114,34 @@ impl Service {
     }
 }
 
-fn plug_in(place: &InstanceDir, guest: &dyn Guest, nic: Option<&NicConfig>) -> Result<(), Problem> {
+fn reconfigure(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
+    if guest.takes(definition) {
+        bridges::provide_all(definition.addresses())?;
+        guest.reconfigure(definition)?;
+        tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
+        note_bridges(place, Some(definition))?;
+    }
+    Ok(())
+}
+
+/// A machine keeps the cards of its start, so the noted bridges count, and not the defined ones.
+fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
     let links = || netlink::links().doing("list the host's interfaces");
     let before = links()?;
     if !is_unplugged(place, guest, &before) {
         return Ok(());
     }
-    let no_nic = || failed("the server has lost its network card; stop it and start it again");
-    let Some(nic @ NicConfig { bridge: Some(bridge), .. }) = nic else { return Err(no_nic()) };
-    let port = guest.port(&before)?.ok_or_else(no_nic)?;
-    bridges::provide(bridge, nic)?;
-    ports::plug(&links()?, port, bridge)?;
-    tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
-    note_bridge(place, Some(nic))
+    let (noted, found) = (noted_bridges(place), guest.ports(&before)?);
+    let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
+    if found.len() != wanted.len() {
+        return Err(failed("the server has lost its network card; stop it and start it again"));
+    }
+    for (port, bridge) in found.into_iter().zip(&wanted) {
+        if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
+            bridges::provide_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
+            ports::plug(&links()?, port, bridge)?;
+            tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
+        }
+    }
+    noted.map_or_else(|| note_bridges(place, Some(definition)), |_| Ok(()))
 }

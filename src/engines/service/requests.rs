@@ -4,14 +4,14 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, NicConfig, RunConfig, Running};
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode};
 use log_format::ids::PointId;
 
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_trial, is_test_boot};
 use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
-use crate::engine::{Guest, VolumeSource};
+use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
 use crate::problem::{Doing, failed, invalid, missing, quoted};
@@ -27,6 +27,7 @@ impl Service {
         checks::order(&order)?;
         let done = |()| EngineResponse::Done;
         match order {
+            EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
@@ -54,6 +55,9 @@ impl Service {
             }
             EngineRequest::Start(fence, definition) => {
                 self.start(fence, &definition, work).map(EngineResponse::Started)
+            }
+            EngineRequest::Reconfigure(fence, definition) => {
+                self.reconfigure(fence, &definition, work).map(EngineResponse::Started)
             }
             EngineRequest::TestBoot(fence, definition) => self.try_out(fence, definition, work),
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
@@ -148,22 +152,28 @@ impl Service {
             Some(guest) => self.mend(&place, guest.as_ref(), definition).map(|()| guest)?,
             None => self.boot(fence, definition)?,
         };
-        if definition.card.is_some()
-            && let Err(problem) = guest.announce()
-        {
-            tracing::warn!(vps = %fence.vps, "cannot announce a server: {problem}");
-        }
-        Ok(health::look(&place, guest.as_ref()))
+        Ok(announced(&place, guest.as_ref(), definition))
+    }
+
+    /// It never starts a server, since the host has not renewed the lease for it.
+    fn reconfigure(
+        &self,
+        fence: Fence,
+        definition: &RunConfig,
+        work: &CallContext,
+    ) -> Result<Running, Problem> {
+        let _turn = self.lock(fence, LockKind::Power, work)?;
+        let place = self.places.of(fence.vps);
+        let guest = guest(&place).filter(|_| !is_test_boot(&place));
+        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
+        self.mend(&place, guest.as_ref(), definition)?;
+        Ok(announced(&place, guest.as_ref(), definition))
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
         let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
-        let bridged = match &definition.card {
-            Some(card @ NicConfig { bridge: Some(bridge), .. }) => Some((bridge, card)),
-            Some(_) | None => None,
-        };
         // A host asks again and again while a bridge is missing, and a store may start programs.
-        bridged.map_or(Ok(()), |(bridge, card)| bridges::check(bridge, card))?;
+        bridges::check_all(definition)?;
         let pool = quoted(&definition.pool);
         let no_volume = || missing(format!("{} has no volume in the pool {pool}", place.vps));
         let volume = store.volume(place.vps)?.ok_or_else(no_volume)?;
@@ -171,11 +181,11 @@ impl Service {
         if self.fences.admit(fence)?.volume.is_none() {
             self.fences.note_volume(fence, Some(&definition.pool))?;
         }
-        bridged.map_or(Ok(()), |(bridge, card)| bridges::provide(bridge, card))?;
+        bridges::provide_all(definition.addresses())?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
-        health::note_bridge(&place, None)?;
+        health::note_bridges(&place, None)?;
         let guest = engine(definition.engine).start(&place, definition, &volume)?;
-        if let Err(problem) = health::note_bridge(&place, definition.card.as_ref()) {
+        if let Err(problem) = health::note_bridges(&place, Some(definition)) {
             tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
         }
         Ok(guest)
@@ -238,4 +248,13 @@ impl Service {
             .snapshot(&self.places.of(fence.vps), store.as_ref(), point, work)
             .map_err(unproven)
     }
+}
+
+fn announced(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Running {
+    if definition.card.is_some()
+        && let Err(problem) = guest.announce()
+    {
+        tracing::warn!(vps = %place.vps, "cannot announce a server: {problem}");
+    }
+    health::look(place, guest)
 }

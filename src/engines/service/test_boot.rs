@@ -52,7 +52,7 @@ impl Service {
         if guest(&place).is_some() {
             return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
         }
-        definition.card.iter_mut().for_each(|card| card.bridge = None);
+        definition.isolate();
         let marked = fs::create_dir_all(&place.folder).and_then(|()| fs::write(place.folder.join(TRIAL), ""));
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
         drop(power);

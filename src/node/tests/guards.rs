@@ -1,9 +1,12 @@
 //! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
 
 use log_format::event::{
-    Credential, CredentialKind, HostRole, LEVEL, SessionEnd, SessionsEnded, SignedIn, Standing, StandingSeen,
+    Cpus, Credential, CredentialKind, EngineKind, HostCapabilities, HostRole, LEVEL, OLDEST_LEVEL,
+    Output as StepOutput, Pool, SessionEnd, SessionsEnded, SignedIn, Source, Standing, StandingSeen, Step,
+    StoreKind, TOO_OLD, Template, Virtualization, VpsNetwork, VpsOption,
 };
 use log_format::ids::{CredentialId, JoinTokenId, Level};
+use projections::decide::{ComputeCommand, NewVps, NicRequest, Report, SYSTEM};
 
 use super::*;
 
@@ -12,12 +15,80 @@ const SESSION: CredentialId = CredentialId::new([4; 16]);
 #[test]
 fn new_events_wait_until_every_host_reads_them() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(0))]);
-    assert_eq!(code(cluster.submit(ONE, id(1), sign_in(ONE))), "older_host");
-    assert_eq!(cluster.submit_in_session(TWO, id(2), block("192.0.2.1")), "committed");
+    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(3))]);
+    assert_eq!(code(cluster.submit(ONE, id(1), add_network())), "older_host");
+    assert_eq!(code(cluster.submit(TWO, id(2), block("192.0.2.1"))), "committed");
     cluster.report_levels([(THREE, LEVEL)]);
     assert_eq!(cluster.node(THREE).model().level(), LEVEL);
-    assert_eq!(code(cluster.submit(ONE, id(3), sign_in(ONE))), "committed");
+    assert_eq!(code(cluster.submit(ONE, id(3), add_network())), "committed");
+}
+
+#[test]
+fn with_a_host_of_level_4_a_plain_server_is_made_and_a_limit_or_an_address_waits() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(4))]);
+    let create = |name: &str, options| {
+        CommandBody::compute(ComputeCommand::create(
+            NewVps::named(name, Source::Template("busybox".to_owned())),
+            options,
+        ))
+    };
+    let survey = CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(capabilities()), 20)));
+    for (number, body) in (1..).zip([add_network(), survey, create("plain", Vec::new())]) {
+        assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
+    }
+    let compute = cluster.node(ONE).model().compute();
+    let (vps, job) = (compute.named("plain").unwrap().id, compute.jobs().next().unwrap().id);
+    let made = Report::Step { job, step: Step::MakeVolume, failures: 0, result: Ok(StepOutput::Done) };
+    assert_eq!(
+        code(cluster.submit(ONE, id(4), CommandBody::compute(ComputeCommand::Report(made)))),
+        "committed"
+    );
+    // Its event has schema 1, but an older host would not apply it.
+    let readdress = ComputeCommand::ChangeAddress(vps, [10, 1, 0, 2].into(), NicRequest::default());
+    let later = [create("limited", vec![VpsOption::Cpus(Cpus(150))]), CommandBody::compute(readdress)];
+    for (number, body) in (5..).zip(later.clone()) {
+        assert_eq!(code(cluster.submit(ONE, id(number), body)), "older_host");
+    }
+    cluster.report_levels([(THREE, LEVEL)]);
+    for (number, body) in (7..).zip(later) {
+        assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
+    }
+}
+
+#[test]
+fn a_host_that_is_too_old_is_refused_with_the_way_to_upgrade_it() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(OLDEST_LEVEL.get() - 1))]);
+    let refused = cluster.submit(THREE, id(1), block("192.0.2.1"));
+    assert!(format!("{refused:?}").contains(TOO_OLD), "{refused:?}");
+    assert_eq!(code(cluster.submit(TWO, id(2), block("192.0.2.2"))), "committed");
+    let manual = include_str!("../../../docs/upgrade.md").replace('\n', " ");
+    assert!(manual.contains(TOO_OLD));
+}
+
+fn add_network() -> CommandBody {
+    let [name, partition, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
+    let (range, gateway) = ("10.1.0.0/24".parse().unwrap(), [10, 1, 0, 1].into());
+    CommandBody::compute(ComputeCommand::AddNetwork(VpsNetwork {
+        name,
+        partition,
+        range,
+        bridge,
+        gateway,
+        has_decoys: false,
+    }))
+}
+
+fn capabilities() -> HostCapabilities {
+    let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+    HostCapabilities {
+        engines: vec![(engine, None)],
+        stores: vec![(kind, None)],
+        virtualization: Virtualization::Active,
+        templates: vec![Template { name: "busybox".to_owned(), engine, about: String::new(), lack: None }],
+        pools: vec![Pool { name: "main".to_owned(), kind, location: "/srv".to_owned(), lack: None }],
+    }
 }
 
 #[test]

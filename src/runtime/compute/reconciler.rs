@@ -25,8 +25,6 @@ const REST: Duration = Duration::from_secs(15);
 /// The same after an attempt that reached no engine, or that found a bridge or a pool missing. A
 /// report that changed nothing is not repeated at once either.
 const SHORT_REST: Duration = Duration::from_secs(1);
-/// How an engine service of an earlier version answers an order that it does not know.
-const UNKNOWN_ORDER: &str = "the engine service cannot read the order";
 /// Actions of each kind at work at once. A host that boots starts its servers in turns.
 const MAX_AT_WORK: usize = 16;
 /// How long after its start a host without leases waits for a majority before it starts replicated
@@ -205,7 +203,7 @@ async fn execute(
         Ok(EngineResponse::Survey(_)) => drop(engines.survey().await),
         Ok(_) => {}
         // A service that was not restarted after an upgrade must not keep a takeover from working.
-        Err(problem) if is_check && problem.detail.starts_with(UNKNOWN_ORDER) => {
+        Err(problem) if is_check && problem.detail.starts_with(engines::UNREADABLE) => {
             return Ok(EngineResponse::Done);
         }
         Err(problem) if is_known(engines, planned, problem) => {}

@@ -11,7 +11,7 @@ use std::time::Duration;
 use api::ports::SubmitError;
 use bytes::Bytes;
 use consensus::rt::join::{Answer, Certified, JoinDesk, JoinRequest};
-use log_format::event::Text;
+use log_format::event::{OLDEST_LEVEL, TOO_OLD, Text};
 use log_format::ids::{CommandId, HostId, JoinTokenId};
 use log_format::wal::ConfState;
 use node::Trust;
@@ -96,6 +96,9 @@ impl EnrolmentService {
         let details = details.filter(|details| is_name(&details.name)).ok_or_else(|| {
             refused("name: use 1 to 31 small letters, digits and hyphens, a letter or digit first")
         })?;
+        if details.level < OLDEST_LEVEL {
+            return Err(refused(TOO_OLD));
+        }
         if details.level < self.host.views().level() {
             return Err(refused(
                 "this version of palisade cannot read the cluster's log; upgrade it and join again",

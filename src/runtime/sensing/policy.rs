@@ -68,12 +68,13 @@ pub(crate) struct Servers {
 
 impl Servers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
-        let own =
-            compute.servers().filter(|vps| vps.profile.rules != OwnRules::default()).filter_map(|vps| {
-                let OwnRules { modes, bad_registrations_per_minute } = vps.profile.rules.clone();
-                let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
-                Some((vps.profile.nic.as_ref()?.address, SystemRules { modes, bad_registrations_per_minute }))
-            });
+        let with_own_rules =
+            compute.servers_with_address().filter(|(_, vps)| vps.profile.rules != OwnRules::default());
+        let own = with_own_rules.map(|(address, vps)| {
+            let OwnRules { modes, bad_registrations_per_minute } = vps.profile.rules.clone();
+            let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
+            (address, SystemRules { modes, bad_registrations_per_minute })
+        });
         let (addresses, decoys) = (compute.addresses().collect(), compute.decoys(hosts));
         Self { revision: compute.revision(), addresses, decoys, rules: own.collect() }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use actuators::fetch::Fetcher;
 use api::ports::{ClusterView, HostView};
-use log_format::event::Kind;
+use log_format::event::{LEVEL, OLDEST_LEVEL, TOO_OLD};
 use log_format::ids::HostId;
 use projections::decide::Times;
 use projections::host_status::Alert;
@@ -24,25 +24,25 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long a refused copy of a host is shown after its last attempt.
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
-/// What a host of level 0 holds up.
-const BEFORE_SESSIONS: &str = "it runs an older version. Until it is upgraded, users cannot be added, the log records no \
-    sign-ins and no credentials, sessions end only at their own host, and hosts cannot be excluded or telephone systems \
-    named. It does not recognise a copied host, and while it leads, the rights of sensor-only hosts and the addresses of \
-    new hosts are not checked";
-/// What a host of level 1 holds up.
-const BEFORE_USERS: &str = "it runs an older version. Until it is upgraded, users, roles, partitions and API tokens \
-    cannot be added, and the audit log lacks refused requests and details of callers";
-/// What a host of level 2 holds up.
-const BEFORE_MAIL: &str =
-    "it runs an older version. Until it is upgraded, mail cannot be set up, and no licence can be applied";
-/// What a host of level 3 holds up.
-const BEFORE_SERVERS: &str =
-    "it runs an older version. Until it is upgraded, no host can have virtual servers";
-/// What a host of level 4 holds up.
-const BEFORE_CHECKS: &str = "it runs an older version. Until it is upgraded, moves and takeovers do not check their target, \
-    lost recovery points and failed checks are not marked or mailed, and a host may make a bridge that it lacks";
-const BEFORE_STANDING: &str = "it runs an older version. Until it is upgraded, hosts do not share which phones work, \
-    a restart forgets them, and business partners cannot be removed";
+/// What waits for the upgrade of a host of each level. Add a row with each new level.
+const HELD_UP: [(u32, &str); 5] = [
+    (2, "mail cannot be set up, and no licence can be applied"),
+    (3, "no host can have virtual servers"),
+    (
+        4,
+        "moves and takeovers do not check their target, lost recovery points and failed checks are not marked or \
+         mailed, and a host may make a bridge that it lacks",
+    ),
+    (
+        5,
+        "hosts do not share which phones work, a restart forgets them, and business partners cannot be removed",
+    ),
+    (
+        6,
+        "virtual servers get no limit for the processor, and their addresses cannot be added, changed or removed",
+    ),
+];
+const _: () = assert!(HELD_UP.len() as u32 == LEVEL.get() - OLDEST_LEVEL.get());
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -63,10 +63,8 @@ impl BackgroundTask for AlertTask {
         let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
         let own = own.into_iter().chain([("reports", self.reports())]).chain(self.coverage(&cluster));
         let own = own.filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
-        let older = cluster
-            .hosts
-            .iter()
-            .filter_map(|host| Some(alert(host.id, "version", held_up_by(host)?.to_owned())));
+        let older =
+            cluster.hosts.iter().filter_map(|host| Some(alert(host.id, "version", held_up_by(host)?)));
         let noticed: Vec<Alert> = own.chain(self.twins()).chain(older).take(Alert::MOST).collect();
         let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
@@ -144,17 +142,13 @@ impl AlertTask {
 }
 
 /// What the cluster cannot do because of this host's version.
-fn held_up_by(host: &HostView) -> Option<&'static str> {
+fn held_up_by(host: &HostView) -> Option<String> {
     let level = host.status.as_ref()?.level;
-    let steps = [
-        (Kind::SignedIn, BEFORE_SESSIONS),
-        (Kind::UserCreated, BEFORE_USERS),
-        (Kind::MailServerSet, BEFORE_MAIL),
-        (Kind::VpsAdded, BEFORE_SERVERS),
-        (Kind::JobPlanned, BEFORE_CHECKS),
-        (Kind::StandingSeen, BEFORE_STANDING),
-    ];
-    steps.into_iter().find(|(kind, _)| level < kind.level()).map(|(_, held_up)| held_up)
+    if level < OLDEST_LEVEL {
+        return Some(format!("its version is too old, so newer hosts refuse it. {TOO_OLD}"));
+    }
+    let (_, held_up) = HELD_UP.into_iter().find(|(known, _)| *known == level.get())?;
+    Some(format!("it runs an older version. Until it is upgraded, {held_up}"))
 }
 
 fn alert(host: HostId, kind: &str, detail: String) -> Alert {

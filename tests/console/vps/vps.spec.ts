@@ -12,6 +12,13 @@ async function submit(page: Page, name: string): Promise<void> {
   await expect(dialog(page)).toBeHidden();
 }
 
+/** Waits for the proposed address first, which could otherwise arrive in the middle of typing. */
+async function typeAddress(page: Page, address: string): Promise<void> {
+  const field = dialog(page).getByLabel('IP address');
+  await expect(field).not.toHaveValue('');
+  await field.fill(address);
+}
+
 test('a clone gets the next free address and its choice about backups', async ({ watch }) => {
   const page = await watch.open('/vps');
   const free = (await read(page, '/networks')).items[0].next_free_address;
@@ -45,12 +52,30 @@ test('a MAC conflict names the other server', async ({ watch }) => {
   await expect(page.getByRole('definition').filter({ hasText: generated })).toBeVisible();
 });
 
-test('the edit dialog shows the pool of a server and its sizes', async ({ watch }) => {
+test('the edit dialog shows the pool of a server and its sizes; its processors and addresses can be changed', async ({ watch }) => {
   const page = await watch.open('/vps/pbx1');
-  const { pool } = await read(page, '/vps/pbx1');
+  const { pool, address: primary } = await read(page, '/vps/pbx1');
   await press(page, 'Edit pbx1');
   await expect(dialog(page).getByRole('term')).toHaveText(['Pool', 'Provisioned', 'In use', 'Exclusive']);
   await expect(dialog(page).getByRole('definition')).toContainText([pool, /\d\s[KMGT]iB/, /\d\s[KMGT]iB/]);
+  await dialog(page).getByLabel('Processors').fill('1,25');
+  await submit(page, 'Save');
+  await expect(page.getByRole('definition').filter({ hasText: 'At most 1.25' })).toBeVisible();
+
+  await write(page, 'POST', '/vps/pbx1/addresses', { address: '10.77.0.201' });
+  await page.getByRole('link', { name: 'Network', exact: true }).click();
+  await press(page, 'Add an address');
+  await expect(dialog(page)).toContainText('The address goes onto the card eth0.');
+  await typeAddress(page, '10.77.0.202');
+  await submit(page, 'Add');
+  await press(page, 'Change 10.77.0.201');
+  await expect(dialog(page)).toContainText('Phones that use 10.77.0.201 lose');
+  await typeAddress(page, '10.77.0.203');
+  await submit(page, 'Change');
+  await press(page, 'Remove 10.77.0.202');
+  await expect(dialog(page)).toContainText('Phones that use 10.77.0.202 lose');
+  await submit(page, 'Remove');
+  await expect(page.getByRole('table', { name: 'Addresses of eth0' }).getByRole('rowheader')).toHaveText([`${primary} primary`, '10.77.0.203']);
 });
 
 test('a server keeps its row in the list through a rename and a move', async ({ watch }) => {
@@ -66,7 +91,7 @@ test('a server keeps its row in the list through a rename and a move', async ({ 
   await press(page, 'Move office');
   await dialog(page).getByLabel('To host').selectOption('host2');
   await submit(page, 'Move');
-  await expect(servers(page)).toContainText([/pbx1.*Running.*host1/s, /office.*host2.*10\.77\.0\./s]);
+  await expect(servers(page)).toContainText([/pbx1.*Running.*host1.*10\.77\.0\.203/s, /office.*host2.*10\.77\.0\./s]);
   await expect(servers(page)).toHaveCount(2);
   expect(await row?.evaluate((element) => element.isConnected && element.textContent)).toMatch(/office.*host2/s);
 });
@@ -98,7 +123,7 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await expect(panel.getByRole('status')).toHaveText('Completed', { timeout: 60_000 });
   await expect(panel).toContainText('Replication transfer rate low.');
   await expect(panel).toContainText((await read(page, '/schedules/offsite')).last_run.id);
-  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\..*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
+  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\.\d+, 10\.77\.0\.203.*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
   await checkLooks(page, 'run');
   await submit(page, 'Close');
 

@@ -31,7 +31,19 @@ fn kinds(lab: &Lab) -> Vec<String> {
 #[test]
 fn a_server_is_replicated_taken_over_and_brought_back() {
     let Some(lab) = Lab::start("a_server_is_replicated_taken_over_and_brought_back") else { return };
-    lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
+    lab.run("vps create pbx1 --template registrar --address 10.77.0.19 --cpus 1.5");
+    assert!(
+        lab.run(&format!("vps address change pbx1 10.77.0.19 {ADDRESS}"))
+            .contains("no longer has 10.77.0.19")
+    );
+    lab.run("network add SIX fd78::/64");
+    assert_eq!(lab.run("vps address add pbx1 --network SIX"), "pbx1 has fd78::2 on eth1\n");
+    let reaches_second_card = |place| {
+        let mut ping = lab.cluster.network.run_in(place, "/usr/bin/env");
+        ping.args(["busybox", "ping", "-c", "1", "-W", "1", "fd78::2"]);
+        wait_until("the second card answers", || ping.output().unwrap().status.success());
+    };
+    reaches_second_card(Host1);
     lab.refused(
         "replication add offsite --to host2 --every 1h --at 23:15",
         2,
@@ -47,7 +59,8 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         let run = lab.run("replication run offsite");
         assert!(run.contains(sync), "{run}");
     }
-    assert!(!lab.run("replication show offsite").contains("too little"));
+    let shown = lab.run("replication show offsite");
+    assert!(!shown.contains("too little") && shown.contains(&format!("{ADDRESS},fd78::2")), "{shown}");
     assert_eq!(kinds(&lab), ["host1 base", "host1 base", "host2 replica", "host2 replica"]);
     assert!(lab.run("vps drill pbx1 --on host2").contains("in isolation and answered SIP"));
     guess_at(&lab, "10.77.0.66", ADDRESS);
@@ -58,6 +71,8 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     lab.register_at(ADDRESS);
     assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("three".to_owned(), &mac));
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
+    reaches_second_card(Host2);
+    assert_eq!(lab.vps("pbx1")["cpus"], 1.5);
     wait_until("the attacker stays out", || lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into()));
     lab.settle();
     assert!(kinds(&lab).contains(&"host1 diverged".to_owned()));

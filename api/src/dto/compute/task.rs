@@ -32,7 +32,10 @@ pub struct VpsTask {
     pub cleaning_up: bool,
     pub can_cancel: bool,
     pub vps: Option<VpsName>,
+    /// The first of addresses.
     pub address: Option<String>,
+    /// All that its server had when the task started.
+    pub addresses: Vec<String>,
     pub memory_bytes: Option<u64>,
     pub template: Option<String>,
     pub host: HostName,
@@ -131,6 +134,8 @@ impl ComputeView<'_> {
             Some((_, JobOutcome::Failed(problem))) => (Some(problem), None),
             Some((_, JobOutcome::Cancelled(by))) => (None, Some(name(by))),
         };
+        let addresses =
+            || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
         let made = job.run().and_then(|_| self.compute.point(job.vps()?, job.point(), job.work.target()?));
         VpsTask {
             id: job.id.to_string(),
@@ -139,7 +144,8 @@ impl ComputeView<'_> {
             cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
             can_cancel: can_cancel(job),
             vps: self.subject(job),
-            address: profile.and_then(|profile| Some(profile.nic.as_ref()?.address.to_string())),
+            address: addresses().next(),
+            addresses: addresses().collect(),
             memory_bytes: profile.map(|profile| profile.memory_bytes),
             template: profile.map(|profile| visible(&profile.origin)),
             host: self.host(job.at.host),
@@ -156,7 +162,7 @@ impl ComputeView<'_> {
             rate: sent.map(|(_, rate)| rate.into()),
             fallback_reason: transfer.and_then(|transfer| transfer.fallback.as_deref().map(visible)),
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
-            stop: job.done.iter().find_map(|(_, output)| stop(output)),
+            stop: job.done.iter().find_map(|done| stop(&done.output)),
             answers_sip: job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
             check: made.and_then(|point| self.check(point)),
             mac_held_by: job.mac_held_by.clone(),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::Usage;
-use log_format::event::{self, Condition};
+use log_format::event::{self, Condition, VpsOption};
 use projections::decide::{self, VpsState};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -39,11 +39,17 @@ pub struct Vps {
     /// The template, or the path of the image.
     pub template: String,
     pub memory_bytes: u64,
+    /// The most processors that it uses; null: no limit.
+    pub cpus: Option<f64>,
     pub allow_emulation: bool,
     pub grace_seconds: u32,
+    /// Of the primary address.
     pub network: Option<String>,
+    /// The primary address: the first one of the first card.
     pub address: Option<String>,
+    /// Of the first card.
     pub mac: Option<String>,
+    pub nics: Vec<VpsNic>,
     /// As read back from the running server. If it differs, mac applies at the next start.
     pub running_mac: Option<String>,
     pub last_stop: Option<VpsStop>,
@@ -66,6 +72,27 @@ pub struct Vps {
     /// The newest task that is at work on it.
     pub task: Option<String>,
     pub created_at: Time,
+}
+
+/// A network card of a virtual server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsNic {
+    /// As a container sees it, such as eth0.
+    pub name: String,
+    pub mac: String,
+    pub bridge: Option<String>,
+    pub addresses: Vec<VpsAddress>,
+}
+
+/// An address of a virtual server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsAddress {
+    pub network: String,
+    pub address: String,
 }
 
 /// How a virtual server has stopped.
@@ -146,7 +173,8 @@ pub struct VpsProcess {
 
 impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
-        let (profile, nic, state) = (&vps.profile, vps.profile.nic.as_ref(), self.compute.state_of(vps));
+        let (profile, primary, state) =
+            (&vps.profile, vps.profile.addresses().next(), self.compute.state_of(vps));
         let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
         // What is not heard is unknown. A job's own state is in the log.
         let is_known = answers || matches!(state, VpsState::Creating | VpsState::Moving | VpsState::Deleting);
@@ -156,13 +184,6 @@ impl ComputeView<'_> {
             Condition::Failed(problem) => (None, Some(problem)),
         };
         let modes = profile.rules.modes.iter();
-        let jobs = |is_replication: bool| -> Vec<String> {
-            let own = self
-                .compute
-                .plans()
-                .filter(|plan| plan.is_replication() == is_replication && plan.selects(vps));
-            own.map(|plan| plan.schedule.name.clone()).collect()
-        };
         let task = self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id));
         Vps {
             id: vps.id.to_string(),
@@ -180,24 +201,46 @@ impl ComputeView<'_> {
             engine: profile.engine.name().to_owned(),
             template: visible(&profile.origin),
             memory_bytes: profile.memory_bytes,
+            cpus: VpsOption::cpus(&profile.options).map(|cpus| cpus.number()),
             allow_emulation: profile.may_emulate,
             grace_seconds: profile.grace_seconds,
-            network: nic.map(|nic| nic.network.clone()),
-            address: nic.map(|nic| nic.address.to_string()),
-            mac: nic.map(|nic| nic.mac.to_string()),
+            network: primary.map(|own| own.network.clone()),
+            address: primary.map(|own| own.address.to_string()),
+            mac: profile.nics.first().map(|card| card.mac.to_string()),
+            nics: profile.nics.iter().map(|card| self.nic(card)).collect(),
             running_mac: running_mac.map(|mac| mac.to_string()),
             last_stop: vps.last_stop.map(VpsStop::from),
             rules: modes.map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect(),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().to_owned(),
-            replication_jobs: jobs(true),
-            backup_jobs: jobs(false),
+            replication_jobs: self.jobs(vps, decide::ScheduleState::is_replication),
+            backup_jobs: self.jobs(vps, |plan| !plan.is_replication()),
             recovery: self.recovery(vps),
             exposure: self.exposure(vps),
             drilled_at: vps.drilled_at.map(Time::from),
             task: task.map(|job| job.id.to_string()),
             created_at: vps.created_at.into(),
         }
+    }
+
+    fn nic(self, card: &event::Nic) -> VpsNic {
+        let network = card.addresses.first().and_then(|own| self.compute.network(&own.network));
+        let shown = |own: &event::NicAddress| VpsAddress {
+            network: own.network.clone(),
+            address: own.address.to_string(),
+        };
+        VpsNic {
+            name: card.name(),
+            mac: card.mac.to_string(),
+            bridge: network.map(|network| network.bridge.clone()),
+            addresses: card.addresses.iter().map(shown).collect(),
+        }
+    }
+
+    /// The names of the jobs of one kind that select a server.
+    fn jobs(self, vps: &decide::Vps, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
+        let own = self.compute.plans().filter(|plan| is_of_kind(plan) && plan.selects(vps));
+        own.map(|plan| plan.schedule.name.clone()).collect()
     }
 
     /// `None` for a server with neither a recovery point nor a goal.

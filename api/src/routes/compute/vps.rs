@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use log_format::event::{BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source};
+use log_format::event::{
+    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
+};
 use projections::decide::{ComputeCommand, NewVps, NicRequest, Refused, VpsChange};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -90,6 +92,8 @@ pub(super) struct PostVps {
     #[cfg_attr(test, schemars(extend("enum" = EngineKind::ALL.map(EngineKind::name))))]
     engine: Option<String>,
     memory_bytes: Option<u64>,
+    /// The most processors that it uses, from 0.01; a whole number for qemu. 0: no limit.
+    cpus: Option<f64>,
     grace_seconds: Option<u32>,
     #[serde(default)]
     allow_emulation: bool,
@@ -115,6 +119,15 @@ fn read_mac(typed: &str) -> Result<Mac, ApiError> {
     parsed("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
 }
 
+fn read_cpus(number: Option<f64>) -> Result<Option<VpsOption>, ApiError> {
+    let read = |typed: String| {
+        typed
+            .parse()
+            .map_err(|advice| ApiError::invalid_field("cpus", format!("{typed:.20} is no limit; {advice}")))
+    };
+    number.map(|number| read(number.to_string()).map(VpsOption::Cpus)).transpose()
+}
+
 fn read_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>, ApiError> {
     typed
         .map(|typed| chosen("exclude_from_backup", typed, &BackupExclusion::ALL, BackupExclusion::name))
@@ -130,6 +143,7 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
             return Err(ApiError::invalid_field("image", "give a template or an image, not both"));
         }
     };
+    let options = Vec::from_iter(read_cpus(form.cpus)?);
     let new = NewVps {
         partition: form.partition,
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
@@ -162,7 +176,7 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
     if app.ports.reads.views().compute.lack_of(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
-    call.start(ComputeCommand::Create(NewVps { password, ..new })).await
+    call.start(ComputeCommand::create(NewVps { password, ..new }, options)).await
 }
 
 #[derive(Deserialize)]
@@ -171,6 +185,8 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
 pub(super) struct PatchVps {
     name: Option<String>,
     memory_bytes: Option<u64>,
+    /// 0: no limit. A container gets it at once, a machine at its next start.
+    cpus: Option<f64>,
     grace_seconds: Option<u32>,
     #[cfg_attr(test, schemars(extend(
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
@@ -206,11 +222,13 @@ impl Protection {
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PatchVps { name, memory_bytes, grace_seconds, exclude_from_backup, protection } = call.json().await?;
+    let PatchVps { name, memory_bytes, cpus, grace_seconds, exclude_from_backup, protection } =
+        call.json().await?;
     let (exclusion, rules) =
         (read_exclusion(exclude_from_backup.as_deref())?, protection.map(Protection::read).transpose()?);
     let change = VpsChange { name, memory_bytes, grace_seconds, exclusion, rules, ..VpsChange::default() };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
+    let options = Vec::from_iter(read_cpus(cpus)?);
+    call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await
 }
 
 #[derive(Deserialize)]

@@ -1,16 +1,17 @@
 //! The commands about virtual servers. They travel between hosts as the log would encode them, so
-//! variants are only ever added at the end, and their fields never change.
+//! variants are only ever added at the end, and their fields never change:
+//! see docs/internals/versions.md.
 
 use std::net::IpAddr;
 
 use log_format::event::{
     BackupExclusion, BridgeState, Condition, Dataset, EngineKind, HostCapabilities, Leftover, Mac, Output,
-    OwnRules, PoolSite, Problem, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork,
+    OwnRules, PoolSite, Problem, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
-/// The network card of a new virtual server. The cluster chooses what is not given.
+/// An address for a virtual server, with its card. The cluster chooses what is not given.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NicRequest {
     /// Its network.
@@ -235,4 +236,75 @@ pub enum ComputeCommand {
         /// Whether it is added.
         is_new: bool,
     },
+    /// Make a virtual server with these options.
+    CreateWith(NewVps, Vec<VpsOption>),
+    /// Change a virtual server, and set these options.
+    ChangeWith(VpsId, VpsChange, Vec<VpsOption>),
+    /// Give it another address: on its card on that network's bridge, or on a new card.
+    AddAddress(VpsId, NicRequest),
+    /// Take an address from it. A card goes with its last address.
+    RemoveAddress(VpsId, IpAddr),
+    /// Replace one of its addresses.
+    ChangeAddress(VpsId, IpAddr, NicRequest),
+}
+
+impl ComputeCommand {
+    /// The oldest command that makes this server, so that an older leader can decide a plain one.
+    pub fn create(new: NewVps, mut options: Vec<VpsOption>) -> Self {
+        options.retain(|option| !option.is_default());
+        if options.is_empty() { Self::Create(new) } else { Self::CreateWith(new, options) }
+    }
+
+    /// The oldest command that holds this change.
+    pub fn change(vps: VpsId, change: VpsChange, options: Vec<VpsOption>) -> Self {
+        if options.is_empty() { Self::Change(vps, change) } else { Self::ChangeWith(vps, change, options) }
+    }
+
+    /// Whether it asks for a further server, which can wait while the leader's disk is nearly full.
+    pub(crate) const fn makes_a_server(&self) -> bool {
+        matches!(self, Self::Create(_) | Self::CreateWith(..) | Self::Clone { .. })
+    }
+
+    /// The level that all hosts need before it takes effect.
+    pub fn level(&self) -> Level {
+        match self {
+            Self::Report(
+                Report::Survey(..)
+                | Report::Condition { .. }
+                | Report::Step { .. }
+                | Report::Cleared { .. }
+                | Report::Due,
+            )
+            | Self::MakePool { .. }
+            | Self::AddNetwork(_)
+            | Self::SetDecoys(..)
+            | Self::RemoveNetwork(_)
+            | Self::Create(_)
+            | Self::Clone { .. }
+            | Self::Restore { .. }
+            | Self::Change(..)
+            | Self::Start(_)
+            | Self::Stop(..)
+            | Self::Delete(_)
+            | Self::Move(..)
+            | Self::Takeover { .. }
+            | Self::Drill(..)
+            | Self::Cancel(_)
+            | Self::AddSchedule(_)
+            | Self::ChangeSchedule(_)
+            | Self::RemoveSchedule(_)
+            | Self::Run(_)
+            | Self::AddDataset(_)
+            | Self::RemoveDataset(..)
+            | Self::Check(_)
+            | Self::RemovePoint(_) => Level::new(4),
+            Self::Report(Report::Bridges(_) | Report::Lost { .. } | Report::Measured(..))
+            | Self::StartScheduleAt { .. } => Level::new(5),
+            // An older host could read the event of a changed address, but would not apply it.
+            Self::AddAddress(..) | Self::RemoveAddress(..) | Self::ChangeAddress(..) => Level::new(7),
+            Self::CreateWith(_, options) | Self::ChangeWith(_, _, options) => {
+                options.iter().map(VpsOption::level).fold(Level::new(7), Level::max)
+            }
+        }
+    }
 }

@@ -4,17 +4,17 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Actor, Dataset, Destination, EndpointUnnamed, Event, JobEnded, JobKind, JobOutcome, Leftover,
-    LeftoverKind, Point, PointKept, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, VpsChanged,
-    VpsMoved, VpsPowerSet, VpsRemoved,
+    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Point, PointKept,
+    PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step, VpsChanged, VpsMoved, VpsPowerSet,
+    VpsRemoved,
 };
 use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
+use super::addresses::name_all_endpoints;
 use super::job::Job;
 use super::moves::moved;
 use super::retention;
 use super::rules::{Decided, Rules};
-use super::servers::name_endpoint;
 use super::state::Vps;
 use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 
@@ -81,20 +81,15 @@ impl Rules<'_> {
         let points = self.compute.points_of(vps.id).iter();
         match &job.work {
             JobKind::MakePool { .. } | JobKind::Drill { .. } => {}
-            JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_endpoint(&vps.profile)),
+            JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_all_endpoints(&vps.profile)),
             JobKind::Restore { of, .. } => {
-                events.extend(name_endpoint(&vps.profile));
+                events.extend(name_all_endpoints(&vps.profile));
                 events.extend(self.rejoin_jobs(vps, *of));
             }
             JobKind::Delete => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 events.extend(self.hand_jobs_on(vps));
-                let address = vps.profile.nic.as_ref().map(|nic| nic.address);
-                let named = address.filter(|address| self.model.endpoints.of(*address).is_some());
-                events
-                    .extend(named.map(|address| {
-                        EndpointUnnamed { network: address.into(), by: Actor::System }.into()
-                    }));
+                events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
                 leftovers.extend(
                     points.filter(|point| !matches!(point.keeper, SnapshotPurpose::Backup(_))).map(snapshot),
                 );
@@ -106,7 +101,8 @@ impl Rules<'_> {
                 let copies = [(to, keeper.clone()), (&job.at, SnapshotPurpose::Base(to.clone()))];
                 for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
                     let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
-                    let taken_at = self.by_clock(job.done.first().map_or(job.started_at, |(at, _)| *at));
+                    let snapshot = job.result_of(Step::Snapshot);
+                    let taken_at = self.by_clock(snapshot.map_or(job.started_at, |done| done.at));
                     self.keep(
                         job,
                         Point { vps: vps.id, id, place, keeper, taken_at, profile },
@@ -134,16 +130,20 @@ impl Rules<'_> {
         }
     }
 
-    /// The server gets the MAC address of its recovery point, to which licences inside are bound,
-    /// unless another server has taken it.
+    /// Each card gets the MAC address that it had at the recovery point, to which licences inside
+    /// are bound, unless another server has taken it. The server keeps its present IP addresses.
     fn continue_from(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
-        let then = self.compute.point(vps.id, point, to).and_then(|point| point.profile.nic.as_ref());
-        let holder = then.and_then(|nic| self.compute.other_holder(nic.mac, Some(vps.id)));
-        if let (Some(nic), Some(then)) = (&mut after.nic, then) {
-            nic.mac = if holder.is_some() { self.new_mac() } else { then.mac };
+        let mut mac_held_by = None;
+        for then in self.compute.point(vps.id, point, to).iter().flat_map(|point| &point.profile.nics) {
+            let holder = self.compute.other_holder(then.mac, Some(vps.id));
+            let mac = if holder.is_some() { self.new_mac(&after.nics) } else { then.mac };
+            let is_free = after.nics.iter().all(|card| card.mac != mac);
+            if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
+                card.mac = mac;
+                mac_held_by = mac_held_by.or(holder.map(|holder| holder.profile.name.clone()));
+            }
         }
-        let mac_held_by = holder.map(|holder| holder.profile.name.clone());
         let changed =
             (after != before).then(|| VpsChanged { vps: vps.id, after, before, is_live: false }.into());
         [VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by }.into()]
@@ -162,7 +162,8 @@ impl Rules<'_> {
             // No host has seen a job that ends in the entry of its start.
             JobKind::Copy { .. } if self.compute.job(job.id).is_none() => {}
             JobKind::Copy { to, .. } => {
-                let places = [&job.at, to].into_iter().take(job.done.len() + 1);
+                let target = job.result_of(Step::Snapshot).map(|_| to);
+                let places = [&job.at].into_iter().chain(target);
                 leftovers
                     .extend(places.map(|place| left(place, vps.id, LeftoverKind::Snapshot(job.point()))));
             }

@@ -10,6 +10,19 @@ use log_format::ids::{CommandId, Epoch, HostId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::steps;
+
+/// A step that is done.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepResult {
+    /// The step.
+    pub step: Step,
+    /// Its end.
+    pub at: Timestamp,
+    /// What it found.
+    pub output: Output,
+}
+
 /// Work of several steps. Its next step follows from this state alone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
@@ -35,8 +48,8 @@ pub struct Job {
     pub planned: Option<Vec<Step>>,
     /// Why a move turns back to its source.
     pub cause: Option<Problem>,
-    /// The steps that are done, each with its end and what it found.
-    pub done: Vec<(Timestamp, Output)>,
+    /// The steps that are done, in order.
+    pub done: Vec<StepResult>,
     /// The failed attempts at the next step.
     pub failures: u8,
     /// Why the last of them failed.
@@ -48,39 +61,33 @@ pub struct Job {
 }
 
 impl Job {
-    /// All its steps. Logs without a plan fold by the lists here, so these never change.
+    /// All its steps.
     pub fn steps(&self) -> &[Step] {
-        use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
-        if let Some(planned) = &self.planned {
-            return planned;
-        }
-        match &self.work {
-            JobKind::MakePool { .. } => &[MakePool],
-            JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
-            JobKind::Clone { .. } => &[Snapshot, MakeVolume],
-            JobKind::Delete => &[Stop, Wipe],
-            // A backup in the server's own pool is its snapshot.
-            JobKind::Copy { to, .. } if *to == self.at => &[Snapshot],
-            JobKind::Copy { .. } => &[Snapshot, Send],
-            JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
-            JobKind::Takeover { .. } => &[Stop, MakeVolume],
-            JobKind::Drill { .. } => &[MakeVolume, Try],
-        }
+        self.planned.as_deref().unwrap_or_else(|| steps::unplanned(&self.work, &self.at))
     }
 
     /// The step that is due; `None` once it has ended.
     pub fn step(&self) -> Option<Step> {
-        self.steps().get(self.done.len()).copied().filter(|_| self.end.is_none())
+        self.open_steps().next().filter(|_| self.end.is_none())
     }
 
     /// Whether this is one of its steps, and not yet due.
     pub fn is_before(&self, step: Step) -> bool {
-        self.steps().iter().skip(self.done.len() + 1).any(|later| *later == step)
+        self.open_steps().skip(1).any(|later| later == step)
+    }
+
+    fn open_steps(&self) -> impl Iterator<Item = Step> {
+        self.steps().iter().copied().filter(|step| self.result_of(*step).is_none())
+    }
+
+    /// The result of a step, if it is done.
+    pub fn result_of(&self, step: Step) -> Option<&StepResult> {
+        self.done.iter().find(|done| done.step == step)
     }
 
     /// What a step found, if it is done.
     pub fn output_of(&self, step: Step) -> Option<&Output> {
-        self.steps().iter().zip(&self.done).find_map(|(own, (_, output))| (*own == step).then_some(output))
+        self.result_of(step).map(|done| &done.output)
     }
 
     /// Whether it is a move whose target has become the server's owner.
@@ -169,7 +176,7 @@ impl Job {
     pub fn transfers(&self) -> impl Iterator<Item = &Transfer> {
         self.done
             .iter()
-            .filter_map(|(_, output)| if let Output::Sent(sent) = output { Some(sent) } else { None })
+            .filter_map(|done| if let Output::Sent(sent) = &done.output { Some(sent) } else { None })
     }
 
     /// How long it took, or has taken until now.

@@ -1,6 +1,7 @@
 //! Virtual servers, the jobs that make, copy and move them, and the schedules that start such jobs.
 //! See docs/internals/jobs.md.
 
+mod addresses;
 mod bridges;
 mod checks;
 mod command;
@@ -21,11 +22,12 @@ mod schedules;
 mod servers;
 mod slots;
 mod state;
+mod steps;
 mod switch;
 mod values;
 
 pub use command::{ComputeCommand, NewVps, NicRequest, Report, VpsChange};
-pub use job::{Job, Run, RunState, Tally};
+pub use job::{Job, Run, RunState, StepResult, Tally};
 pub use points::{Check, PointFacts};
 pub use protection::Exposure;
 pub use rate::{LOW_MBPS, blame, link_mbps, mbps};

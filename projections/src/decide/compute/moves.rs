@@ -1,4 +1,4 @@
-//! The steps of moves and takeovers, and what a move does between them.
+//! What a move does between its steps.
 //!
 //! ```text
 //! check ─ snapshot, send ─ snapshot, send ─ check ─ stop ─ snapshot, send ─ volume ─ start
@@ -8,8 +8,8 @@
 //! ```
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, JobStarted, LeftoverKind, Output, PoolRef, Problem, ProblemCode,
-    Step, VpsMoved,
+    Event, JobKind, JobOutcome, JobPlanned, LeftoverKind, Output, PoolRef, Problem, ProblemCode, Step,
+    VpsMoved,
 };
 use log_format::ids::PointId;
 
@@ -19,35 +19,11 @@ use super::reports::may_pass;
 use super::rules::Rules;
 use super::state::Vps;
 
-const MOVE: [Step; 11] = [
-    Step::CheckTarget,
-    Step::Snapshot,
-    Step::Send,
-    Step::SecondSnapshot,
-    Step::SecondSend,
-    Step::RecheckTarget,
-    Step::Stop,
-    Step::LastSnapshot,
-    Step::LastSend,
-    Step::MakeVolume,
-    Step::Start,
-];
-const TAKEOVER: [Step; 3] = [Step::CheckTarget, Step::Stop, Step::MakeVolume];
-
 pub(super) fn moved(vps: &Vps, to: &PoolRef) -> Event {
     VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
 }
 
 impl Rules<'_> {
-    /// The plan of a job that has other steps than at level 4.
-    pub(super) fn plan_of(&self, started: &JobStarted) -> Option<Event> {
-        let is_move = matches!(started.work, JobKind::Move { .. });
-        let steps = if is_move { MOVE.to_vec() } else { TAKEOVER.to_vec() };
-        let is_planned =
-            self.compute.has_level_5() && (is_move || matches!(started.work, JobKind::Takeover { .. }));
-        is_planned.then(|| JobPlanned { job: started.job, steps, cause: None }.into())
-    }
-
     /// What follows from a step of a move that goes on.
     pub(super) fn go_on_moving(&self, job: &Job, done: Step) -> Vec<Event> {
         let (JobKind::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
@@ -92,7 +68,7 @@ impl Rules<'_> {
         if job.step() != Some(Step::Start) || may_pass(problem.code) {
             return self.end(job, JobOutcome::Completed);
         }
-        let steps = job.steps().iter().copied().take(job.done.len()).chain([Step::StopAtTarget]).collect();
+        let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
         vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{NetworkDefined, NetworkRemoved, Privilege, VpsNetwork};
+use log_format::event::{NetworkDefined, NetworkRemoved, Privilege, VpsNetwork, VpsSpec};
 
 use super::rules::{Decided, Rules};
 use super::state::Compute;
@@ -42,7 +42,12 @@ impl Compute {
 
     /// The addresses of all virtual servers.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.servers().filter_map(|vps| Some(vps.profile.nic.as_ref()?.address))
+        self.servers_with_address().map(|(address, _)| address)
+    }
+
+    /// The network of each address of a server, as far as it still exists.
+    pub fn networks_of(&self, spec: &VpsSpec) -> impl Iterator<Item = &VpsNetwork> {
+        spec.addresses().filter_map(|own| self.network(&own.network))
     }
 }
 
@@ -116,7 +121,7 @@ impl<'a> Rules<'a> {
     pub(super) fn remove_network(&self, name: &str) -> Decided {
         let name = self.network(name)?.name.clone();
         self.rights.need(Privilege::StorageEdit)?;
-        if self.compute.servers().any(|vps| vps.profile.nic.as_ref().is_some_and(|nic| nic.network == name)) {
+        if self.compute.servers().any(|vps| vps.profile.addresses().any(|own| own.network == name)) {
             return Err(Refused::InUse(name, "virtual servers"));
         }
         Ok(vec![NetworkRemoved { name }.into()])

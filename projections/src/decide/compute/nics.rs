@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use log_format::event::{Mac, Nic, VpsNetwork};
+use log_format::event::{Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
 use log_format::ids::VpsId;
 
 use super::command::NicRequest;
@@ -26,32 +26,119 @@ impl Compute {
     }
 }
 
+/// What a copy of a server does with the addresses and MAC addresses of the original.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OldAddresses {
+    Replaced,
+    KeptIfFree,
+}
+
 impl Rules<'_> {
-    /// The card of a new server of a partition; `usual` is the network of its original.
-    pub(super) fn card(
+    /// Gives a server an address on its card on that network's bridge, or on a new card. A new
+    /// card has at least this number.
+    pub(super) fn give_address(
         &self,
-        wish: NicRequest,
-        partition: &str,
-        usual: Option<&str>,
-    ) -> Result<Option<Nic>, Refused> {
-        let Some(network) = self.network_for(&wish, partition, usual)? else { return Ok(None) };
-        let address = match wish.address {
+        spec: &mut VpsSpec,
+        network: &VpsNetwork,
+        request: &NicRequest,
+        number: u8,
+    ) -> Result<(), Refused> {
+        if VpsSpec::MAX_ADDRESSES <= spec.addresses().count() {
+            return Err(Refused::Full("addresses of one server", VpsSpec::MAX_ADDRESSES));
+        }
+        let address = self.choose_address(spec, network, request.address)?;
+        if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
+            if let Some(mac) = request.mac.filter(|mac| *mac != card.mac) {
+                let advice =
+                    format!("is for a new card, and this address goes onto {}; leave it out", card.name());
+                return Err(Refused::invalid("mac", &mac.to_string(), advice));
+            }
+            card.addresses.push(address);
+            return Ok(());
+        }
+        let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
+        let next = next.filter(|_| spec.nics.len() < VpsSpec::MAX_NICS);
+        let number = number.max(next.ok_or(Refused::Full("cards of one server", VpsSpec::MAX_NICS))?);
+        let mac =
+            request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
+        spec.nics.push(Nic { number, mac, addresses: vec![address] });
+        Ok(())
+    }
+
+    /// The wanted address, or the next free one. The server may not be in the log yet.
+    pub(super) fn choose_address(
+        &self,
+        spec: &VpsSpec,
+        network: &VpsNetwork,
+        wanted: Option<IpAddr>,
+    ) -> Result<NicAddress, Refused> {
+        let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
+        let address = match wanted {
             Some(address) => self.check_address(network, address)?,
-            None => self.compute.free_address(network, self.model.hosts.addresses()).ok_or_else(|| {
+            None => self.compute.free_address(network, taken).ok_or_else(|| {
                 let detail = format!("the network {} has no free address; add another one", network.name);
                 Refused::Conflict("network_full", detail)
             })?,
         };
-        let mac = wish.mac.map_or_else(|| Ok(self.new_mac()), |mac| self.check_mac(mac, None))?;
-        Ok(Some(Nic { network: network.name.clone(), address, mac }))
+        Ok(NicAddress { network: network.name.clone(), address })
+    }
+
+    pub(super) fn is_on_bridge(&self, card: &Nic, network: &VpsNetwork) -> bool {
+        let own = card.addresses.first().and_then(|own| self.compute.network(&own.network));
+        own.is_some_and(|own| own.bridge == network.bridge)
+    }
+
+    /// Gives a new server its primary address, if there is a network for it.
+    pub(super) fn give_first_address(&self, spec: &mut VpsSpec, request: &NicRequest) -> Result<(), Refused> {
+        let network = self.network_for(request, &spec.partition, None)?;
+        network.map_or(Ok(()), |network| self.give_address(spec, network, request, 0))
+    }
+
+    /// The settings of a clone or a restored server: cards with the old numbers, and an address in
+    /// each of the old networks. The request is for the primary one.
+    pub(super) fn with_cards_like(
+        &self,
+        old: &VpsSpec,
+        request: &NicRequest,
+        addresses: OldAddresses,
+    ) -> Result<VpsSpec, Refused> {
+        let mut spec = VpsSpec { nics: Vec::new(), ..old.clone() };
+        let mut former = old.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
+        let Some((primary, first)) = former.next() else {
+            return self.give_first_address(&mut spec, request).map(|()| spec);
+        };
+        let reuse = |spec: &VpsSpec, card: &Nic, own: &NicAddress, network: &VpsNetwork| {
+            let is_wanted =
+                addresses == OldAddresses::KeptIfFree && network.name.eq_ignore_ascii_case(&own.network);
+            let address = self.check_address(network, own.address).ok().filter(|old| !spec.has_address(*old));
+            let has_card = spec.nics.iter().any(|own| own.mac == card.mac || self.is_on_bridge(own, network));
+            let mac = self.check_mac(card.mac, None).ok().filter(|_| !has_card);
+            if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
+        };
+        let Some(network) = self.network_for(request, &old.partition, Some(&first.network))? else {
+            return Ok(spec);
+        };
+        let kept = reuse(&spec, primary, first, network);
+        let (address, mac) = (request.address.or(kept.address), request.mac.or(kept.mac));
+        self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
+        // A copy that was put on another bridge must not reach the old one by its second address.
+        let has_left = self.compute.network(&first.network).is_some_and(|old| old.bridge != network.bridge);
+        for (card, own) in former.filter(|(card, _)| !has_left || card.number != primary.number) {
+            if let Some(network) = self.former_network(&own.network, &old.partition) {
+                let request = reuse(&spec, card, own, network);
+                self.give_address(&mut spec, network, &request, card.number)?;
+            }
+        }
+        Ok(spec)
     }
 
     /// The network of an original or a backup, unless another partition has its name by now.
-    pub(super) fn former_network(&self, name: &str, partition: &str) -> Option<&VpsNetwork> {
+    fn former_network(&self, name: &str, partition: &str) -> Option<&VpsNetwork> {
         self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
     }
 
-    fn network_for(
+    /// The network of a request; `usual` is one that the server, or its original, is in.
+    pub(super) fn network_for(
         &self,
         wish: &NicRequest,
         partition: &str,
@@ -90,7 +177,7 @@ impl Rules<'_> {
         }
     }
 
-    pub(super) fn check_address(&self, network: &VpsNetwork, address: IpAddr) -> Result<IpAddr, Refused> {
+    fn check_address(&self, network: &VpsNetwork, address: IpAddr) -> Result<IpAddr, Refused> {
         let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
         if !is_usable(network.range, address) {
             return invalid(format!("is no address of a host in {}", network.range));
@@ -98,8 +185,7 @@ impl Rules<'_> {
         if address == network.gateway || self.model.hosts.owner(address).is_some() {
             return invalid("belongs to the gateway or to a host of the cluster; choose another".to_owned());
         }
-        let has_it = |vps: &&Vps| vps.profile.nic.as_ref().is_some_and(|nic| nic.address == address);
-        self.compute.servers().find(has_it).map_or(Ok(address), |holder| {
+        self.compute.servers().find(|vps| vps.profile.has_address(address)).map_or(Ok(address), |holder| {
             Err(Refused::Conflict("address_in_use", format!("{address} is in use by {}", self.shown(holder))))
         })
     }
@@ -110,7 +196,7 @@ impl Rules<'_> {
             return Err(Refused::invalid(
                 "mac",
                 &mac.to_string(),
-                format!("{flaw}; use one like {}", self.new_mac()),
+                format!("{flaw}; use one like {}", self.new_mac(&[])),
             ));
         }
         self.compute.other_holder(mac, own).map_or(Ok(mac), |holder| {
@@ -119,14 +205,14 @@ impl Rules<'_> {
     }
 
     /// A free, locally administered address. With 40 random bits, the first attempt succeeds.
-    pub(super) fn new_mac(&self) -> Mac {
+    pub(super) fn new_mac(&self, beside: &[Nic]) -> Mac {
         let attempts = (0..=u8::MAX).map(|attempt| {
             let [a, b, c, d, e, ..] = self.fresh(&[b'm', attempt]);
             Mac([2, a, b, c, d, e])
         });
         attempts
             .into_iter()
-            .find(|mac| self.compute.holder_of(*mac).is_none())
+            .find(|mac| self.compute.holder_of(*mac).is_none() && beside.iter().all(|card| card.mac != *mac))
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }
 

@@ -1,8 +1,8 @@
 //! Which host and pool can take a virtual server, and what the others lack.
 
 use log_format::event::{
-    EngineKind, HostCapabilities, JobKind, MissingPrerequisite, Pool, PoolRef, PoolSite, Privilege, Source,
-    StoreKind, Virtualization, VpsSpec,
+    EngineKind, HostCapabilities, JobKind, MissingPrerequisite, Nic, Pool, PoolRef, PoolSite, Privilege,
+    Source, StoreKind, Virtualization, VpsNetwork, VpsSpec,
 };
 use log_format::ids::HostId;
 
@@ -27,8 +27,8 @@ pub(super) struct Needs<'a> {
     /// The kind of store that its snapshots are in, which the pool must match.
     pub(super) store: Option<StoreKind>,
     pub(super) source: Option<&'a Source>,
-    /// The network whose bridge it is plugged into.
-    pub(super) network: Option<&'a str>,
+    /// Its cards, each of which needs a bridge.
+    pub(super) nics: &'a [Nic],
 }
 
 impl<'a> Needs<'a> {
@@ -39,7 +39,7 @@ impl<'a> Needs<'a> {
             pool: None,
             store: None,
             source: None,
-            network: profile.nic.as_ref().map(|nic| nic.network.as_str()),
+            nics: &profile.nics,
         }
     }
 }
@@ -78,7 +78,7 @@ impl Compute {
             pool: None,
             store: None,
             source: None,
-            network: None,
+            nics: &[],
         };
         self.pool_for(host, needs).err()
     }
@@ -166,14 +166,16 @@ impl Rules<'_> {
             ));
         }
         let pool = self.compute.pool_for(host, needs).map_err(|lack| self.not_ready(host, &lack))?;
-        let network = needs.network.and_then(|name| self.compute.network(name));
-        if let Some(trouble) = network.and_then(|network| self.compute.bridge_trouble(network, host)) {
-            return Err(Refused::Conflict(
-                "bridge_missing",
-                format!("host {} {trouble}", self.host_name(host)),
-            ));
-        }
+        let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
+        let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
+        networks.try_for_each(|network| self.need_bridge(network, host))?;
         Ok(PoolRef { host, pool: pool.name.clone() })
+    }
+
+    pub(super) fn need_bridge(&self, network: &VpsNetwork, host: HostId) -> Result<(), Refused> {
+        self.compute.bridge_trouble(network, host).map_or(Ok(()), |trouble| {
+            Err(Refused::Conflict("bridge_missing", format!("host {} {trouble}", self.host_name(host))))
+        })
     }
 
     /// Chooses a pool on the suitable host that has the fewest virtual servers.

@@ -94,12 +94,14 @@ impl Compute {
         lost.or_else(|| self.failed_check(vps)).or_else(|| self.missing_bridge(vps))
     }
 
-    fn missing_bridge(&self, vps: &Vps) -> Option<Exposure<'_>> {
-        let network = self.network(&vps.profile.nic.as_ref()?.network)?;
-        let newest = self.replicas(vps).next_back()?;
-        let is_lacking =
-            self.replicas(vps).all(|point| self.bridge_trouble(network, point.place.host).is_some());
-        is_lacking.then_some(Exposure::NoBridge(newest.place.host, &network.bridge))
+    fn missing_bridge<'a>(&'a self, vps: &'a Vps) -> Option<Exposure<'a>> {
+        let newest = self.replicas(vps).next_back()?.place.host;
+        let lacked_by = |host| {
+            self.networks_of(&vps.profile).find(|network| self.bridge_trouble(network, host).is_some())
+        };
+        let network = lacked_by(newest)?;
+        let is_lacking = self.replicas(vps).all(|point| lacked_by(point.place.host).is_some());
+        is_lacking.then_some(Exposure::NoBridge(newest, &network.bridge))
     }
 
     fn failed_check(&self, vps: &Vps) -> Option<Exposure<'_>> {
@@ -149,7 +151,8 @@ impl Compute {
     /// Whether a restored server can serve the phones of the one that it was made from. One that was
     /// restored without its network is only for looking at the data.
     fn can_replace(&self, restored: &Vps, of: VpsId) -> bool {
-        restored.profile.nic.is_some() || self.points_of(of).iter().all(|point| point.profile.nic.is_none())
+        !restored.profile.nics.is_empty()
+            || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())
     }
 
     /// The newest server that was restored beside this one.

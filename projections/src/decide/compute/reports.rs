@@ -11,7 +11,7 @@ use log_format::event::{
 use log_format::ids::{HostId, VpsId};
 
 use super::command::Report;
-use super::job::Job;
+use super::job::{Job, StepResult};
 use super::placement::Needs;
 use super::rules::Rules;
 use super::state::Compute;
@@ -78,7 +78,7 @@ impl Rules<'_> {
         Some(match result {
             Ok(output) => {
                 let mut done = job.clone();
-                done.done.push((self.now.log, output.clone()));
+                done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
                 let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
                 match self.ending_after(&done, step) {
                     Some(ending) => events.extend(self.end(&done, ending)),

@@ -49,12 +49,17 @@ pub(in crate::decide) fn decide(
         ComputeCommand::AddNetwork(network) => rules.add_network(network),
         ComputeCommand::SetDecoys(name, has_decoys) => rules.set_decoys(&name, has_decoys),
         ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
-        ComputeCommand::Create(new) => rules.create(new),
+        ComputeCommand::Create(new) => rules.create(new, Vec::new()),
+        ComputeCommand::CreateWith(new, options) => rules.create(new, options),
         ComputeCommand::Clone { original, name, card, replicate, exclusion } => {
             rules.clone_vps(original, (name, exclusion), card, replicate)
         }
         ComputeCommand::Restore { point, name, card } => rules.restore(point, name, card),
-        ComputeCommand::Change(vps, change) => rules.change(vps, change),
+        ComputeCommand::Change(vps, change) => rules.change(vps, change, Vec::new()),
+        ComputeCommand::ChangeWith(vps, change, options) => rules.change(vps, change, options),
+        ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
+        ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
+        ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
         ComputeCommand::Start(vps) => rules.power(vps, true, None),
         ComputeCommand::Stop(vps, grace) => rules.power(vps, false, grace),
         ComputeCommand::Delete(vps) => rules.delete(vps),

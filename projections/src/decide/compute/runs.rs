@@ -141,9 +141,10 @@ impl Rules<'_> {
         let work =
             JobKind::Copy { run: run.id, to, keeper: purpose_of(plan, destination), limit_mbps: *limit_mbps };
         let started = self.started(Some(vps.subject()), vps.place.clone(), work);
+        let planned = self.plan_of(&started);
         let job = self.compute.job_of(&started, self.command.id, self.now.log);
         let end = problem.map(|problem| self.end(&job, JobOutcome::Failed(problem)));
-        Some([started.into()].into_iter().chain(end.into_iter().flatten()).collect())
+        Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
 
     /// The target pool of a copy, and the problem if the copy cannot even begin.

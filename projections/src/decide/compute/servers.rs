@@ -1,19 +1,21 @@
 //! The rules for the life of a virtual server on one host.
 
 use log_format::event::{
-    Actor, BackupExclusion, EndpointNamed, EngineKind, Event, JobKind, JobOutcome, Nic, OwnRules, Point,
-    PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Text, VpsAdded, VpsChanged, VpsPowerSet,
-    VpsSpec,
+    BackupExclusion, EngineKind, JobKind, JobOutcome, Mac, OwnRules, Point, PoolRef, Privilege, Selection,
+    SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption, VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{PointId, VpsId};
 
+use super::addresses::name_all_endpoints;
 use super::command::{NewVps, NicRequest, VpsChange};
 use super::job::Job;
+use super::nics::OldAddresses;
 use super::placement::Needs;
 use super::rules::{Decided, Rules};
 use super::state::{Vps, VpsState};
 use super::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_name, check_path, checked_grace, checked_memory, checked_rules,
+    set_options,
 };
 use crate::decide::{Refused, SYSTEM};
 
@@ -21,7 +23,7 @@ use crate::decide::{Refused, SYSTEM};
 pub(super) const MAX_SERVERS: usize = 3_000;
 
 impl<'a> Rules<'a> {
-    pub(super) fn create(&self, new: NewVps) -> Decided {
+    pub(super) fn create(&self, new: NewVps, options: Vec<VpsOption>) -> Decided {
         self.rights.need(Privilege::VpsEdit)?;
         self.check_new_name(&new.name)?;
         let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
@@ -30,8 +32,8 @@ impl<'a> Rules<'a> {
         self.check_partition(&partition)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine)?;
-        let profile = VpsSpec {
-            nic: self.card(new.card, &partition, None)?,
+        let mut profile = VpsSpec {
+            nics: Vec::new(),
             name: new.name,
             partition,
             engine,
@@ -41,7 +43,10 @@ impl<'a> Rules<'a> {
             grace_seconds: checked_grace(new.grace_seconds.unwrap_or(DEFAULT_GRACE))?,
             exclusion: BackupExclusion::Never,
             rules: OwnRules::default(),
+            options: Vec::new(),
         };
+        self.give_first_address(&mut profile, &new.card)?;
+        set_options(&mut profile, options)?;
         let needs = Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::of(&profile) };
         // An image is a file of one host.
         let may_move = new.host.is_none() && new.pool.is_none() && matches!(new.source, Source::Template(_));
@@ -83,9 +88,11 @@ impl<'a> Rules<'a> {
         let original = self.vps(original, Privilege::VpsEdit)?;
         self.check_new_name(&name)?;
         self.need_free(original, |job| job.holds_power() || job.is_switching())?;
-        let usual = original.profile.nic.as_ref().map(|nic| nic.network.as_str());
-        let nic = self.card(card, &original.profile.partition, usual)?;
-        let profile = VpsSpec { name, nic, exclusion, ..original.profile.clone() };
+        let profile = VpsSpec {
+            name,
+            exclusion,
+            ..self.with_cards_like(&original.profile, &card, OldAddresses::Replaced)?
+        };
         self.place_on(
             original.place.host,
             Needs { pool: Some(&original.place.pool), ..Needs::of(&profile) },
@@ -125,22 +132,14 @@ impl<'a> Rules<'a> {
         self.rights.need(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
-        let nic = card.map(|card| self.restored_card(&point.profile, card)).transpose()?.flatten();
-        let profile = VpsSpec { name, nic, ..point.profile.clone() };
+        let profile = match card {
+            Some(card) => {
+                VpsSpec { name, ..self.with_cards_like(&point.profile, &card, OldAddresses::KeptIfFree)? }
+            }
+            None => VpsSpec { name, nics: Vec::new(), ..point.profile.clone() },
+        };
         self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..Needs::of(&profile) })?;
         self.add(profile, point.place.clone(), true, JobKind::Restore { of: point.vps, point: point.id })
-    }
-
-    /// A restored server gets its old address and MAC address where they are free.
-    fn restored_card(&self, old: &VpsSpec, mut wish: NicRequest) -> Result<Option<Nic>, Refused> {
-        if let Some(nic) = &old.nic
-            && let Some(network) = self.former_network(&nic.network, &old.partition)
-            && wish.network.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(&nic.network))
-        {
-            wish.address = wish.address.or(self.check_address(network, nic.address).ok());
-            wish.mac = wish.mac.or(self.check_mac(nic.mac, None).ok());
-        }
-        self.card(wish, &old.partition, old.nic.as_ref().map(|nic| nic.network.as_str()))
     }
 
     /// A point of the caller's partitions; of two copies, not the one that is only a base.
@@ -177,7 +176,7 @@ impl<'a> Rules<'a> {
         Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
     }
 
-    pub(super) fn change(&self, id: VpsId, change: VpsChange) -> Decided {
+    pub(super) fn change(&self, id: VpsId, change: VpsChange, options: Vec<VpsOption>) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         if let Some(name) = change.name.filter(|name| *name != before.name) {
@@ -185,11 +184,9 @@ impl<'a> Rules<'a> {
             after.name = name;
         }
         if let Some(mac) = change.mac {
-            let no_card = || {
-                Refused::invalid("mac", &mac.to_string(), "needs a network card, and this server has none")
-            };
-            after.nic.as_mut().ok_or_else(no_card)?.mac = self.check_mac(mac, Some(id))?;
+            self.set_mac(&mut after, id, mac)?;
         }
+        set_options(&mut after, options)?;
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
         after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
         after.exclusion = change.exclusion.unwrap_or(before.exclusion);
@@ -205,10 +202,24 @@ impl<'a> Rules<'a> {
         if after == before && !is_live {
             return Ok(Vec::new());
         }
-        // The job that makes a server names its address, unless it is undone.
-        let named =
-            name_endpoint(&after).filter(|_| after.name != before.name && state != VpsState::Creating);
+        // The job that makes a server names its addresses, unless it is undone.
+        let is_renamed = after.name != before.name && state != VpsState::Creating;
+        let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
         Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())
+    }
+
+    /// Gives the primary card a MAC address.
+    fn set_mac(&self, spec: &mut VpsSpec, id: VpsId, mac: Mac) -> Result<(), Refused> {
+        let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
+        let (primary, others) = spec
+            .nics
+            .split_first_mut()
+            .ok_or_else(|| invalid("needs a network card, and this server has none"))?;
+        if others.iter().any(|card| card.mac == mac) {
+            return Err(invalid("belongs to another card of this server; choose another"));
+        }
+        primary.mac = self.check_mac(mac, Some(id))?;
+        Ok(())
     }
 
     pub(super) fn power(&self, id: VpsId, is_on: bool, grace: Option<u32>) -> Decided {
@@ -250,7 +261,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Refuses while a job of this sort is at work on a server.
-    fn need_free(&self, vps: &Vps, is_in_the_way: impl Fn(&Job) -> bool) -> Result<(), Refused> {
+    pub(super) fn need_free(&self, vps: &Vps, is_in_the_way: impl Fn(&Job) -> bool) -> Result<(), Refused> {
         let own = |job: &&Job| is_in_the_way(job) && job.vps() == Some(vps.id);
         self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(busy(vps, job)))
     }
@@ -273,15 +284,5 @@ fn busy(vps: &Vps, job: &Job) -> Refused {
     Refused::Conflict(
         "vps_busy",
         format!("{name} is busy with the task {id} ({work}); wait for it, or see `palisade tasks`"),
-    )
-}
-
-/// Attacks on a server show its name, as those on any named telephone system.
-pub(super) fn name_endpoint(profile: &VpsSpec) -> Option<Event> {
-    let customer = if profile.partition == SYSTEM { "" } else { &profile.partition };
-    let [name, customer] = [&profile.name, customer].map(|text| Text::new(text.as_bytes()));
-    Some(
-        EndpointNamed { network: profile.nic.as_ref()?.address.into(), name, customer, by: Actor::System }
-            .into(),
     )
 }

@@ -56,6 +56,8 @@ pub struct Vps {
     pub longest_grace: u32,
     /// Whether its MAC address is changed while it runs.
     pub is_mac_live: bool,
+    /// Whether it is a container that may still run with former addresses or options.
+    pub is_outdated: bool,
     /// Rises with each change that its host must follow, so that a late report is recognised.
     pub generation: u64,
     /// Whether its host has reported on the current generation.
@@ -202,7 +204,7 @@ pub struct Compute {
     pub(super) facts: BTreeMap<PointId, PointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
     pub(super) plans: BTreeMap<String, ScheduleState>,
-    /// Addresses of deleted servers. Their phones still call, so they are no decoys.
+    /// Addresses that servers have given up. Their phones still call, so they are no decoys.
     pub(super) retired: VecDeque<IpAddr>,
     /// The cluster's level.
     level: Level,
@@ -253,9 +255,9 @@ impl Compute {
         self.servers.values()
     }
 
-    /// The servers that have a network card, each with its address.
+    /// Each address of a server, with that server.
     pub fn servers_with_address(&self) -> impl Iterator<Item = (IpAddr, &Vps)> {
-        self.servers().filter_map(|vps| Some((vps.profile.nic.as_ref()?.address, vps)))
+        self.servers().flat_map(|vps| vps.profile.addresses().map(move |own| (own.address, vps)))
     }
 
     /// A virtual server.
@@ -277,7 +279,7 @@ impl Compute {
     /// with its new owner.
     pub(super) fn other_holder(&self, mac: Mac, own: Option<VpsId>) -> Option<&Vps> {
         self.servers().filter(|vps| Some(vps.id) != own).find(|vps| {
-            vps.profile.nic.as_ref().is_some_and(|nic| nic.mac == mac)
+            vps.profile.nics.iter().any(|card| card.mac == mac)
                 || vps.condition.0 == Condition::Running(Some(mac))
         })
     }

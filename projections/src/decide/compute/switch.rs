@@ -106,7 +106,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn try_point(&self, point: &Point) -> Decided {
-        let needs = Needs { pool: Some(&point.place.pool), network: None, ..Needs::of(&point.profile) };
+        let needs = Needs { pool: Some(&point.place.pool), nics: &[], ..Needs::of(&point.profile) };
         let place = self.place_on(point.place.host, needs)?;
         self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
     }

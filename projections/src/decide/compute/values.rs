@@ -1,6 +1,6 @@
 //! The forms and limits of names and numbers.
 
-use log_format::event::OwnRules;
+use log_format::event::{Cpus, EngineKind, OwnRules, VpsOption, VpsSpec};
 
 use crate::decide::Refused;
 use engine_protocol::bytes_in_words;
@@ -65,4 +65,27 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     let limit = rules.bad_registrations_per_minute;
     limit.map(|limit| within("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
     Ok(rules)
+}
+
+/// The processors that QEMU gives a machine without further options.
+const MAX_MACHINE_CPUS: u32 = 255;
+
+/// Sets options, if the server can have them.
+pub(super) fn set_options(spec: &mut VpsSpec, options: Vec<VpsOption>) -> Result<(), Refused> {
+    for option in options {
+        let flaw = match (&option, spec.engine) {
+            (VpsOption::Cpus(cpus), EngineKind::Lxc) => {
+                (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
+            }
+            (VpsOption::Cpus(cpus), EngineKind::Qemu) => cpus
+                .whole()
+                .is_none_or(|count| MAX_MACHINE_CPUS < count)
+                .then_some("does not fit a virtual machine; use a whole number up to 255, such as 2"),
+        };
+        if let Some(flaw) = flaw {
+            return Err(Refused::invalid(option.name(), &option.to_string(), flaw));
+        }
+        spec.set(option);
+    }
+    Ok(())
 }

@@ -65,7 +65,11 @@ fn an_address_is_a_free_one_of_a_network() {
     }
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.create(new("next"));
-    assert_eq!(cluster.nic("next").address.to_string(), "10.1.0.3", "phones still call the deleted one");
+    assert_eq!(
+        cluster.nic("next").addresses[0].address.to_string(),
+        "10.1.0.3",
+        "phones still call the deleted one"
+    );
     cluster.grant(ComputeCommand::AddNetwork(network("tiny", "10.2.0.0/30", SYSTEM)));
     cluster.refuse(ComputeCommand::Create(new("other")), "invalid_value", "such as lan or tiny");
     let card = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
@@ -96,7 +100,7 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
         card: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
         ..new("six")
     });
-    assert_eq!(cluster.nic("six").address.to_string(), "2001:db8::2");
+    assert_eq!(cluster.nic("six").addresses[0].address.to_string(), "2001:db8::2");
 }
 
 #[test]
@@ -333,7 +337,7 @@ fn a_partition_sees_and_names_only_its_own() {
     cluster.act_as("partition-admin", &["acme"]);
     let own = cluster.create(new("own"));
     assert_eq!(
-        (cluster.vps("own").profile.partition.as_str(), cluster.nic("own").network.as_str()),
+        (cluster.vps("own").profile.partition.as_str(), cluster.nic("own").addresses[0].network.as_str()),
         ("acme", "acme")
     );
     let restore = ComputeCommand::Restore { point: foreign.point(), name: Some("a".to_owned()), card: None };
@@ -380,7 +384,7 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() 
     cluster.grant(ComputeCommand::RemoveNetwork("lan".to_owned()));
     cluster.grant(ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", "acme")));
     cluster.complete(restore);
-    assert_eq!(cluster.vps("pbx").profile.nic, None);
+    assert_eq!(cluster.vps("pbx").profile.nics, []);
 }
 
 #[test]

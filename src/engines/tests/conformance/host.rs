@@ -226,12 +226,15 @@ impl Host {
             memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
             may_emulate: true,
             expects_sip: false,
+            more_addresses: Vec::new(),
+            options: Vec::new(),
             card: Some(NicConfig {
                 awaits_bridge: false,
                 bridge: Some("br9".to_owned()),
                 address: format!("10.9.0.{number}/24").parse().unwrap(),
                 gateway: "10.9.0.254".parse().unwrap(),
                 mac: mac(number),
+                number: 0,
             }),
         }
     }

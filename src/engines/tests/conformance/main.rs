@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
 
 mod bridges;
+mod cards;
 mod containers;
 mod disks;
 mod fitness;
@@ -16,4 +17,5 @@ mod machines;
 mod not_run;
 mod pairs;
 mod service;
+mod versions;
 mod virtualization;

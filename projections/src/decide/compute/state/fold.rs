@@ -2,16 +2,18 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use std::net::IpAddr;
+
 use log_format::event::{
-    ComputeEvent, Condition, Destination, Event, HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome,
-    JobPlanned, JobStarted, LeftoverKind, LeftoversNoted, MembershipEvent, PoolRef, RunClaimed, Schedule,
-    Selection, VpsAdded, VpsChanged, VpsMoved, VpsObserved,
+    ComputeEvent, Condition, Destination, EngineKind, Event, HostEvent, HostSurveyed, JobEnded, JobKind,
+    JobOutcome, JobPlanned, JobStarted, LeftoverKind, LeftoversNoted, MembershipEvent, PoolRef, RunClaimed,
+    Schedule, Selection, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::{Compute, EngineHost, ScheduleState, Vps};
-use crate::decide::compute::job::{Job, Run, Tally};
+use crate::decide::compute::job::{Job, Run, StepResult, Tally};
 use crate::decide::compute::protection::History;
 
 /// Ended jobs that are remembered. The log has all of them.
@@ -66,7 +68,7 @@ impl Compute {
             ComputeEvent::JobPlanned(planned) => self.follow_plan(planned),
             ComputeEvent::JobStepDone(done) => {
                 let Some(job) = self.jobs.get_mut(&done.job) else { return };
-                job.done.push((at, done.output.clone()));
+                job.done.push(StepResult { step: done.step, at, output: done.output.clone() });
                 (job.failures, job.problem) = (0, None);
                 self.enter_epoch(done.job);
             }
@@ -152,6 +154,7 @@ impl Compute {
             stop_grace: profile.grace_seconds,
             longest_grace: profile.grace_seconds,
             is_mac_live: false,
+            is_outdated: false,
             generation: 0,
             is_reconciled: !is_on,
             condition: (Condition::Stopped(None), at),
@@ -160,19 +163,29 @@ impl Compute {
             history: History::new(*id),
         };
         vps.history.had_job = self.plans().any(|plan| plan.copies(&vps));
-        self.retired.retain(|address| profile.nic.as_ref().is_none_or(|nic| nic.address != *address));
+        self.retired.retain(|address| !profile.has_address(*address));
         self.servers.insert(*id, vps);
     }
 
     fn change(&mut self, VpsChanged { vps: id, after, before, is_live }: &VpsChanged) {
-        if let Some(vps) = self.servers.get_mut(id) {
-            vps.profile = after.clone();
-            vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
-            vps.is_mac_live &= after.nic == before.nic;
+        let Some(vps) = self.servers.get_mut(id) else { return };
+        let primary_mac = |spec: &VpsSpec| spec.nics.first().map(|card| card.mac);
+        let applies_at_once = after.engine == EngineKind::Lxc
+            && (after.options != before.options || after.addresses().ne(before.addresses()));
+        vps.profile = after.clone();
+        vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
+        vps.is_mac_live = *is_live || (vps.is_mac_live && primary_mac(after) == primary_mac(before));
+        vps.is_outdated |= applies_at_once;
+        if *is_live || (applies_at_once && vps.is_on) {
+            self.order(*id, |_| {});
         }
-        if *is_live {
-            self.order(*id, |vps| vps.is_mac_live = true);
-        }
+        self.retired.retain(|address| !after.has_address(*address));
+        self.retire(before.addresses_beyond(after));
+    }
+
+    fn retire(&mut self, addresses: impl Iterator<Item = IpAddr>) {
+        self.retired.extend(addresses);
+        self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED));
     }
 
     fn switch(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
@@ -197,7 +210,13 @@ impl Compute {
         let Some(vps) = self.servers.get_mut(&subject.id) else { return };
         let is_same = std::mem::discriminant(&vps.condition.0) == std::mem::discriminant(condition);
         vps.condition = (condition.clone(), if is_same { vps.condition.1 } else { at });
-        (vps.is_reconciled, vps.is_mac_live) = (true, false);
+        // A host applies new addresses first, and a new MAC address in a second request.
+        vps.is_mac_live &= vps.is_outdated && !matches!(condition, Condition::Stopped(_));
+        vps.is_outdated &= matches!(condition, Condition::Failed(_));
+        vps.is_reconciled = true;
+        if vps.is_mac_live && !vps.is_outdated {
+            (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
+        }
         if let Condition::Stopped(stop) = condition {
             (vps.last_stop, vps.longest_grace) = (stop.or(vps.last_stop), vps.profile.grace_seconds);
         }
@@ -206,7 +225,7 @@ impl Compute {
     fn rehome(&mut self, id: VpsId, to: &PoolRef, at: Timestamp) {
         self.order(id, |vps| {
             vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
-            vps.condition = (Condition::Stopped(None), at);
+            (vps.condition, vps.is_outdated) = ((Condition::Stopped(None), at), false);
         });
         // No server is replicated to its own host.
         let is_there = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
@@ -215,8 +234,8 @@ impl Compute {
 
     fn remove(&mut self, id: VpsId, at: Timestamp) {
         self.remember_deleted(id);
-        self.retired.extend(self.servers.remove(&id).and_then(|vps| vps.profile.nic).map(|nic| nic.address));
-        self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED));
+        let gone = self.servers.remove(&id);
+        self.retire(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);

@@ -1,0 +1,66 @@
+//! The addresses of a virtual server.
+
+use std::net::IpAddr;
+
+use http::StatusCode;
+use log_format::event::Privilege;
+use projections::decide::ComputeCommand;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::parsed;
+use super::vps::card;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::post("/vps/{vps}/addresses", |call| Box::pin(add(call))).may(Privilege::VpsEdit),
+    Route::put("/vps/{vps}/addresses/{address}", |call| Box::pin(change(call))).may(Privilege::VpsEdit),
+    Route::delete("/vps/{vps}/addresses/{address}", |call| Box::pin(remove(call))).may(Privilege::VpsEdit),
+];
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostVpsAddress {
+    /// By default that of the address, or else that of the primary address.
+    network: Option<String>,
+    /// By default the next free one.
+    address: Option<String>,
+    /// Only for a new card.
+    mac: Option<String>,
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostVpsAddress { network, address, mac } = call.json().await?;
+    let request = card(network, address.as_deref(), mac.as_deref())?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::AddAddress(vps, request)).await
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutVpsAddress {
+    /// By default that of the new address, or else that of the old one.
+    network: Option<String>,
+    /// The new address; by default the next free one.
+    address: Option<String>,
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let (vps, old) = (call.vps().await?, in_path(&call)?);
+    let PutVpsAddress { network, address } = call.json().await?;
+    let request = card(network, address.as_deref(), None)?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::ChangeAddress(vps, old, request)).await
+}
+
+async fn remove(mut call: Call) -> Result<Response, ApiError> {
+    let (vps, address) = (call.vps().await?, in_path(&call)?);
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(vps, address)).await
+}
+
+fn in_path(call: &Call) -> Result<IpAddr, ApiError> {
+    parsed("address", call.path_value("address"), "an address such as 10.1.0.5")
+}

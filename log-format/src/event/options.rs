@@ -1,0 +1,131 @@
+//! The options of a virtual server: one row for each. Events, commands and the engine service carry
+//! the same list, so a new option needs no new schema and no new command.
+
+use std::fmt::{self, Display, Formatter};
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use super::VpsSpec;
+use crate::ids::Level;
+
+macro_rules! vps_options {
+    ($( $(#[$about:meta])* $variant:ident($value:ty) = $name:ident, level $level:literal; )+) => {
+        /// An option of a virtual server, with its value.
+        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum VpsOption {
+            $( $(#[$about])* $variant($value), )+
+        }
+
+        impl VpsOption {
+            /// The name in API, console and command line.
+            pub const fn name(&self) -> &'static str {
+                match self { $( Self::$variant(_) => stringify!($name), )+ }
+            }
+
+            /// The level that a cluster needs before a server can have it.
+            pub const fn level(&self) -> Level {
+                match self { $( Self::$variant(_) => Level::new($level), )+ }
+            }
+
+            /// Whether it has the value that a server without it has. Setting that removes it.
+            pub fn is_default(&self) -> bool {
+                match self { $( Self::$variant(value) => *value == <$value>::default(), )+ }
+            }
+
+            $(
+                /// The value of this option in a list, if it is set.
+                pub fn $name(options: &[Self]) -> Option<&$value> {
+                    match options.iter().find(|option| option.name() == stringify!($name)) {
+                        Some(Self::$variant(value)) => Some(value),
+                        _ => None,
+                    }
+                }
+            )+
+        }
+
+        impl Display for VpsOption {
+            fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+                match self { $( Self::$variant(value) => value.fmt(out), )+ }
+            }
+        }
+    };
+}
+
+// Rows are only added, at the end.
+vps_options! {
+    /// The most processor time that it gets.
+    Cpus(Cpus) = cpus, level 7;
+}
+
+impl VpsSpec {
+    /// Sets an option in place of its former value.
+    pub fn set(&mut self, option: VpsOption) {
+        self.options.retain(|other| other.name() != option.name());
+        self.options.extend((!option.is_default()).then_some(option));
+        self.options.sort();
+    }
+}
+
+/// A number of processors, in hundredths; 0 is no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct Cpus(pub u32);
+
+impl Cpus {
+    /// More than any host has.
+    pub const MAX: Self = Self(1_024 * 100);
+
+    /// The number of processors, if it has no fraction.
+    pub const fn whole(self) -> Option<u32> {
+        if self.0.is_multiple_of(100) { Some(self.0 / 100) } else { None }
+    }
+
+    /// As JSON has it.
+    pub fn number(self) -> f64 {
+        f64::from(self.0) / 100.0
+    }
+}
+
+impl Display for Cpus {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        self.number().fmt(out)
+    }
+}
+
+/// Text that is no number of processors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("use a number of processors from 0.01 to 1024, such as 2 or 1.5, or 0 for no limit")]
+pub struct NoCpus;
+
+impl FromStr for Cpus {
+    type Err = NoCpus;
+
+    fn from_str(text: &str) -> Result<Self, NoCpus> {
+        let (whole, fraction) = text.trim().split_once('.').unwrap_or((text.trim(), ""));
+        let is_number =
+            [whole, fraction].concat().bytes().map(|sign| sign.is_ascii_digit()).min() == Some(true);
+        let fraction = fraction.trim_end_matches('0');
+        let hundredths = format!("{whole}{fraction:0<2}").parse().ok().map(Self);
+        hundredths.filter(|cpus| is_number && fraction.len() <= 2 && *cpus <= Self::MAX).ok_or(NoCpus)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn processors_are_read_to_a_hundredth_and_written_without_noughts() {
+        let right =
+            [("1.5", "1.5"), (" 2 ", "2"), ("2.000", "2"), (".07", "0.07"), ("0", "0"), ("1024", "1024")];
+        for (typed, written) in right {
+            assert_eq!(typed.parse::<Cpus>().unwrap().to_string(), written);
+        }
+        for wrong in
+            ["", ".", "-1", "+1", "1,5", "0.001", "1024.01", "1e3", "1.2.3", "NaN", "99999999999", "٣"]
+        {
+            assert_eq!(wrong.parse::<Cpus>(), Err(NoCpus), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! The schema in which an event is written, and the level that a cluster needs for it. Both follow
+//! from the event's value. See docs/internals/versions.md.
+
+use super::spec_v1::SchemaOne;
+use super::{ComputeEvent, Event, Kind, MailEvent, Step, Topic, VpsSpec};
+use crate::codec::{CodecError, ERASED};
+use crate::ids::Level;
+
+/// The level of this version. A host stops at an event that it cannot read, so the leader writes an
+/// event only once all members have reported its level. A release with a new kind, schema or
+/// variant has the next level.
+pub const LEVEL: Level = Level::new(7);
+
+/// The lowest level of a host with which this version shares a cluster.
+pub const OLDEST_LEVEL: Level = Level::new(2);
+
+/// What a host below [`OLDEST_LEVEL`] is refused with. The page on upgrades has the same words.
+pub const TOO_OLD: &str = "A rolling upgrade works from commit 34251483 on. With an older version, stop all \
+    hosts, upgrade them, and start them again.";
+
+impl Kind {
+    /// The level that a cluster needs before this schema is written.
+    pub fn level_of(self, schema: u16) -> Level {
+        let newer_schemas = usize::from(self.schema().saturating_sub(schema));
+        self.levels().iter().rev().nth(newer_schemas).map_or(self.level(), |level| Level::new(*level))
+    }
+}
+
+impl Event {
+    /// The schema in which it is written: the oldest one that holds its value. So a new field holds
+    /// up only the events that use it while a cluster is upgraded.
+    pub fn schema(&self) -> u16 {
+        if matches!(self, Self::Erased(_)) {
+            return ERASED;
+        }
+        SchemaOne::of(self).map_or(self.kind().schema(), |_| 1)
+    }
+
+    /// The level that every host needs to read it.
+    pub fn level(&self) -> Level {
+        self.kind().level_of(self.schema()).max(self.level_of_variants().unwrap_or_default())
+    }
+
+    /// Encodes the payload in [`Self::schema`].
+    pub(crate) fn encode(&self) -> Result<Vec<u8>, CodecError> {
+        SchemaOne::of(self).map_or_else(|| self.encode_newest(), |old| old.encode())
+    }
+
+    /// The highest level among the variants in it that are younger than its schema.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "a test compares all events with golden/levels.txt")]
+    fn level_of_variants(&self) -> Option<Level> {
+        let of_options = |spec: &VpsSpec| spec.options.iter().map(|option| option.level()).max();
+        match self {
+            Self::Compute(event) => match &**event {
+                ComputeEvent::VpsAdded(added) => of_options(&added.profile),
+                ComputeEvent::VpsChanged(changed) => {
+                    of_options(&changed.before).max(of_options(&changed.after))
+                }
+                ComputeEvent::PointKept(kept) => of_options(&kept.point.profile),
+                ComputeEvent::JobPlanned(planned) => planned.steps.iter().map(|step| step.level()).max(),
+                ComputeEvent::JobStepDone(done) => Some(done.step.level()),
+                ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
+                _ => None,
+            },
+            Self::Mail(event) => match &**event {
+                MailEvent::Queued(queued) => queued
+                    .topics
+                    .iter()
+                    .any(|topic| matches!(topic, Topic::Abuse { .. }))
+                    .then_some(Level::new(6)),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}
+
+impl Step {
+    const fn level(self) -> Level {
+        Level::new(match self {
+            Self::MakePool
+            | Self::Snapshot
+            | Self::Send
+            | Self::Stop
+            | Self::LastSnapshot
+            | Self::LastSend
+            | Self::MakeVolume
+            | Self::Try
+            | Self::Wipe => 4,
+            Self::CheckTarget
+            | Self::SecondSnapshot
+            | Self::SecondSend
+            | Self::RecheckTarget
+            | Self::Start
+            | Self::StopAtTarget => 5,
+        })
+    }
+}

@@ -1,0 +1,119 @@
+//! The rules that add, remove and change the addresses of a virtual server that exists.
+
+use std::net::IpAddr;
+
+use log_format::event::{
+    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, VpsChanged, VpsNetwork, VpsSpec,
+};
+use log_format::ids::VpsId;
+
+use super::command::NicRequest;
+use super::rules::{Decided, Rules};
+use super::state::Vps;
+use crate::decide::{Refused, SYSTEM};
+
+impl<'a> Rules<'a> {
+    pub(super) fn add_address(&self, id: VpsId, request: NicRequest) -> Decided {
+        let vps = self.vps_at_rest(id)?;
+        let primary = vps.profile.addresses().next().map(|own| own.network.as_str());
+        let network = self.usable_network(vps, &request, primary)?;
+        let mut after = vps.profile.clone();
+        self.give_address(&mut after, network, &request, 0)?;
+        Ok(self.readdress(vps, after))
+    }
+
+    pub(super) fn remove_address(&self, id: VpsId, address: IpAddr) -> Decided {
+        let vps = self.vps_at_rest(id)?;
+        network_of(vps, address)?;
+        Ok(self.readdress(vps, without(&vps.profile, address)))
+    }
+
+    /// The new address takes the place of the old one where it can, so the card keeps its name and
+    /// its MAC address, to which licences inside are bound.
+    pub(super) fn change_address(&self, id: VpsId, old: IpAddr, request: NicRequest) -> Decided {
+        let vps = self.vps_at_rest(id)?;
+        let network = self.usable_network(vps, &request, Some(network_of(vps, old)?))?;
+        if request.address == Some(old) && network.range.contains(&old) {
+            return Ok(Vec::new());
+        }
+        let mut after = vps.profile.clone();
+        let on_bridge =
+            after.nics.iter().find(|card| self.is_on_bridge(card, network)).map(|card| card.number);
+        let stays = after.nics.iter_mut().find_map(|card| {
+            let may_stay = on_bridge.map_or(card.addresses.len() == 1, |number| number == card.number);
+            card.addresses.iter_mut().find(|own| own.address == old && may_stay)
+        });
+        if let Some(own) = stays {
+            *own = self.choose_address(&vps.profile, network, request.address)?;
+        } else {
+            after = without(&after, old);
+            self.give_address(&mut after, network, &request, 0)?;
+        }
+        Ok(self.readdress(vps, after))
+    }
+
+    /// A job that makes or moves a server has checked its target for the addresses at its start.
+    fn vps_at_rest(&self, id: VpsId) -> Result<&'a Vps, Refused> {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        self.need_free(vps, |job| job.holds_power() || job.is_switching()).map(|()| vps)
+    }
+
+    /// The network of a request, if the server's host can connect it. A server may get more
+    /// addresses in a network that it is in.
+    fn usable_network(
+        &self,
+        vps: &Vps,
+        request: &NicRequest,
+        usual: Option<&str>,
+    ) -> Result<&VpsNetwork, Refused> {
+        let is_meant = |network: &&VpsNetwork| match (&request.network, request.address) {
+            (Some(name), _) => name.eq_ignore_ascii_case(&network.name),
+            (None, address) => address.is_some_and(|address| network.range.contains(&address)),
+        };
+        let own = self.compute.networks_of(&vps.profile).find(is_meant).map(|network| network.name.as_str());
+        let network = self.network_for(request, &vps.profile.partition, own.or(usual))?;
+        let network = network.ok_or_else(|| {
+            Refused::invalid("network", "", "is missing; add one with `palisade network add`")
+        })?;
+        self.need_bridge(network, vps.place.host).map(|()| network)
+    }
+
+    fn readdress(&self, vps: &Vps, after: VpsSpec) -> Vec<Event> {
+        let before = vps.profile.clone();
+        let named = name_endpoints(&after, after.addresses_beyond(&before));
+        let unnamed = self.unname_endpoints(before.addresses_beyond(&after));
+        [vec![VpsChanged { vps: vps.id, after, before, is_live: false }.into()], named, unnamed].concat()
+    }
+
+    pub(super) fn unname_endpoints(&self, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
+        let named = addresses.filter(|address| self.model.endpoints.of(*address).is_some());
+        named.map(|address| EndpointUnnamed { network: address.into(), by: Actor::System }.into()).collect()
+    }
+}
+
+fn network_of(vps: &Vps, address: IpAddr) -> Result<&str, Refused> {
+    let own = vps.profile.addresses().find(|own| own.address == address);
+    own.map(|own| own.network.as_str())
+        .ok_or_else(|| Refused::NotFound("address of this server", address.to_string()))
+}
+
+fn without(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
+    let mut spec = spec.clone();
+    spec.nics.iter_mut().for_each(|card| card.addresses.retain(|own| own.address != address));
+    spec.nics.retain(|card| !card.addresses.is_empty());
+    spec
+}
+
+/// Attacks on a server show its name, as those on any named telephone system.
+pub(super) fn name_all_endpoints(spec: &VpsSpec) -> Vec<Event> {
+    name_endpoints(spec, spec.addresses().map(|own| own.address))
+}
+
+fn name_endpoints(spec: &VpsSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
+    let customer = if spec.partition == SYSTEM { "" } else { &spec.partition };
+    let named = |address: IpAddr| {
+        let [name, customer] = [&spec.name, customer].map(|text| Text::new(text.as_bytes()));
+        EndpointNamed { network: address.into(), name, customer, by: Actor::System }.into()
+    };
+    addresses.map(named).collect()
+}

@@ -1,0 +1,63 @@
+//! The steps of each kind of job.
+//!
+//! To change the steps of a job, edit [`current`] only. The rules then write them into the log as
+//! `JobPlanned`, so old logs fold as before, and hosts of two versions agree on the next step.
+
+use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, Step};
+
+use super::rules::Rules;
+
+/// The steps of a job whose log has no `JobPlanned`. These lists are part of the log's format, and
+/// never change.
+pub(super) fn unplanned(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+    use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
+    match work {
+        JobKind::MakePool { .. } => &[MakePool],
+        JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
+        JobKind::Clone { .. } => &[Snapshot, MakeVolume],
+        JobKind::Delete => &[Stop, Wipe],
+        // A backup in the server's own pool is its snapshot.
+        JobKind::Copy { to, .. } if to == at => &[Snapshot],
+        JobKind::Copy { .. } => &[Snapshot, Send],
+        JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
+        JobKind::Takeover { .. } => &[Stop, MakeVolume],
+        JobKind::Drill { .. } => &[MakeVolume, Try],
+    }
+}
+
+/// The steps of a job that starts now. A step occurs once in a job.
+fn current(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+    match work {
+        JobKind::Move { .. } => &[
+            Step::CheckTarget,
+            Step::Snapshot,
+            Step::Send,
+            Step::SecondSnapshot,
+            Step::SecondSend,
+            Step::RecheckTarget,
+            Step::Stop,
+            Step::LastSnapshot,
+            Step::LastSend,
+            Step::MakeVolume,
+            Step::Start,
+        ],
+        JobKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
+        JobKind::MakePool { .. }
+        | JobKind::Create { .. }
+        | JobKind::Restore { .. }
+        | JobKind::Clone { .. }
+        | JobKind::Delete
+        | JobKind::Copy { .. }
+        | JobKind::Drill { .. } => unplanned(work, at),
+    }
+}
+
+impl Rules<'_> {
+    /// The event that names the steps of a new job, if they differ from [`unplanned`]. While a host
+    /// cannot read that event, the job keeps the old steps, so an upgrade holds up no job.
+    pub(super) fn plan_of(&self, JobStarted { job, work, at, .. }: &JobStarted) -> Option<Event> {
+        let steps = current(work, at);
+        let planned = Event::from(JobPlanned { job: *job, steps: steps.to_vec(), cause: None });
+        (steps != unplanned(work, at) && planned.level() <= self.model.level()).then_some(planned)
+    }
+}

@@ -1,0 +1,210 @@
+//! Servers with several cards and addresses, and with options.
+
+use std::net::IpAddr;
+
+use engine_protocol::EngineRequest;
+
+use super::*;
+
+fn ip(text: &str) -> IpAddr {
+    text.parse().unwrap()
+}
+
+fn within(network: &str) -> NicRequest {
+    NicRequest { network: Some(network.to_owned()), ..NicRequest::default() }
+}
+
+fn limit(vps: VpsId, hundredths: u32) -> ComputeCommand {
+    ComputeCommand::change(vps, VpsChange::default(), vec![VpsOption::Cpus(Cpus(hundredths))])
+}
+
+impl Cluster {
+    /// `pbx` with an IPv6 address on its first card, and a second card in the network `wan`.
+    fn with_two_cards() -> Self {
+        let mut cluster = Self::new();
+        let wan = VpsNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
+        for network in [wan, network("lan6", "2001:db8::/64", SYSTEM)] {
+            cluster.grant(ComputeCommand::AddNetwork(network.clone()));
+            cluster.grant(ComputeCommand::AddAddress(cluster.pbx, within(&network.name)));
+        }
+        cluster
+    }
+
+    fn cards(&self, name: &str) -> String {
+        let card = |card: &Nic| {
+            let addresses = card.addresses.iter().map(|own| format!(" {}", own.address));
+            card.name() + &addresses.collect::<String>()
+        };
+        self.vps(name).profile.nics.iter().map(card).collect::<Vec<_>>().join(", ")
+    }
+
+    fn is_named(&self, address: &str) -> bool {
+        self.world.views.endpoints.of(ip(address)).is_some()
+    }
+
+    /// The request that the first host makes for the running `pbx`.
+    fn request(&self) -> Option<EngineRequest> {
+        let running = Running { vps: self.pbx, mac: Some(self.nic("pbx").mac), is_impaired: false };
+        let Action::Request(request, _) = self.duties(ONE, &[running]).pop()?.action else { return None };
+        Some(request)
+    }
+}
+
+const BOTH: &str = "eth0 10.1.0.2 2001:db8::2, eth1 10.2.0.2";
+
+#[test]
+fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
+    let mut cluster = Cluster::with_two_cards();
+    cluster.grant(limit(cluster.pbx, 150));
+    let before = cluster.vps("pbx").profile.clone();
+    assert_eq!(cluster.cards("pbx"), BOTH);
+    cluster.replicate();
+    cluster.complete(cluster.takeover(false));
+    assert_eq!((&cluster.vps("pbx").profile, cluster.vps("pbx").place.host), (&before, TWO));
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
+    assert_eq!((&cluster.vps("pbx").profile, cluster.vps("pbx").place.host), (&before, THREE));
+
+    backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+    cluster.run("nightly");
+    let point = cluster.job().point();
+    let restore = |name: &str| ComputeCommand::Restore {
+        point,
+        name: Some(name.to_owned()),
+        card: Some(NicRequest::default()),
+    };
+    cluster.complete(clone_of(cluster.pbx, "clone"));
+    cluster.complete(restore("beside"));
+    assert_eq!(cluster.cards("clone"), "eth0 10.1.0.3 2001:db8::3, eth1 10.2.0.3");
+    assert_eq!(cluster.cards("beside"), "eth0 10.1.0.4 2001:db8::4, eth1 10.2.0.4");
+    assert_eq!(cluster.vps("clone").profile.options, before.options);
+    let cards = cluster.state().servers().flat_map(|vps| &vps.profile.nics);
+    assert_eq!(cards.map(|card| card.mac.0).collect::<std::collections::BTreeSet<_>>().len(), 6);
+
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    assert!(!cluster.is_named("10.2.0.2"));
+    cluster.complete(restore("pbx"));
+    assert_eq!(cluster.vps("pbx").profile, before);
+    assert!(["10.1.0.2", "2001:db8::2", "10.2.0.2"].iter().all(|address| cluster.is_named(address)));
+}
+
+#[test]
+fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
+    let mut cluster = Cluster::with_two_cards();
+    let lab = VpsNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
+    cluster.grant(ComputeCommand::AddNetwork(lab));
+    let (original, name, exclusion) = (cluster.pbx, "trial".to_owned(), BackupExclusion::Never);
+    cluster.complete(ComputeCommand::Clone {
+        original,
+        name,
+        card: within("lab"),
+        replicate: None,
+        exclusion,
+    });
+    assert_eq!(cluster.cards("trial"), "eth0 10.3.0.2, eth1 10.2.0.3");
+}
+
+#[test]
+fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
+    let mut cluster = Cluster::with_two_cards();
+    let (pbx, macs) = (cluster.pbx, |cluster: &Cluster| {
+        cluster.vps("pbx").profile.nics.iter().map(|card| card.mac).collect::<Vec<_>>()
+    });
+    let before = macs(&cluster);
+    let to = |address| NicRequest { address: Some(ip(address)), ..NicRequest::default() };
+    cluster.grant(ComputeCommand::SetDecoys("lan".to_owned(), true));
+    cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.2"), to("10.1.0.9")));
+    assert_eq!(cluster.cards("pbx"), "eth0 10.1.0.9 2001:db8::2, eth1 10.2.0.2");
+    assert!(cluster.is_named("10.1.0.9") && !cluster.is_named("10.1.0.2"));
+    let is_decoy = |address| cluster.state().decoys(&[]).iter().any(|range| range.contains(&ip(address)));
+    assert_eq!(["10.1.0.2", "10.1.0.9", "10.1.0.3"].map(is_decoy), [false, false, true]);
+    assert_eq!(cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), to("10.1.0.9"))), []);
+
+    let lab = VpsNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
+    cluster.grant(ComputeCommand::AddNetwork(lab));
+    cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.2.0.2"), within("lab")));
+    assert_eq!(
+        (cluster.cards("pbx").as_str(), macs(&cluster)),
+        ("eth0 10.1.0.9 2001:db8::2, eth1 10.3.0.2", before)
+    );
+    cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), within("wan")));
+    assert_eq!(cluster.cards("pbx"), "eth0 2001:db8::2, eth1 10.3.0.2, eth2 10.2.0.3");
+    cluster.grant(ComputeCommand::RemoveAddress(pbx, ip("2001:db8::2")));
+    cluster.complete(clone_of(pbx, "clone"));
+    assert_eq!(cluster.cards("clone"), "eth1 10.3.0.3, eth2 10.2.0.4", "the guest knows its cards by name");
+}
+
+#[test]
+fn an_address_that_a_server_cannot_have_is_refused() {
+    let mut cluster = Cluster::with_two_cards();
+    let (pbx, second) = (cluster.pbx, cluster.vps("pbx").profile.nics[1].mac);
+    let add = |address| {
+        ComputeCommand::AddAddress(pbx, NicRequest { address: Some(ip(address)), ..NicRequest::default() })
+    };
+    cluster.refuse(add("10.2.0.2"), "address_in_use", "pbx");
+    cluster.refuse(add("10.9.0.2"), "invalid_value", "in no network");
+    cluster.refuse(ComputeCommand::RemoveAddress(pbx, ip("10.1.0.7")), "not_found", "10.1.0.7");
+    cluster.refuse(
+        ComputeCommand::AddAddress(pbx, NicRequest { mac: Some(mac(1)), ..within("wan") }),
+        "invalid_value",
+        "eth1",
+    );
+    cluster.refuse(set_mac(pbx, second), "invalid_value", "another card");
+    cluster.refuse(ComputeCommand::RemoveNetwork("wan".to_owned()), "still_in_use", "wan");
+    cluster.grant(ComputeCommand::Move(pbx, Some(TWO)));
+    cluster.refuse(add("10.2.0.9"), "vps_busy", "move");
+    cluster.work_until(None);
+    for number in 2..VpsSpec::MAX_NICS + 1 {
+        let name = format!("n{number}");
+        cluster.grant(ComputeCommand::AddNetwork(VpsNetwork {
+            bridge: name.clone(),
+            ..network(&name, &format!("10.{number}0.0.0/24"), SYSTEM)
+        }));
+        let added = cluster.ask(ComputeCommand::AddAddress(pbx, within(&name)));
+        assert_eq!(added.is_ok(), number < VpsSpec::MAX_NICS, "{added:?}");
+    }
+    while cluster.ask(ComputeCommand::AddAddress(pbx, within("lan"))).is_ok() {}
+    assert_eq!(cluster.vps("pbx").profile.addresses().count(), VpsSpec::MAX_ADDRESSES);
+}
+
+#[test]
+fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac_address() {
+    let mut cluster = Cluster::new();
+    let running = |cluster: &Cluster| Condition::Running(Some(cluster.nic("pbx").mac));
+    cluster.observe("pbx", running(&cluster));
+    assert_eq!(cluster.request(), None);
+    cluster.grant(ComputeCommand::Change(
+        cluster.pbx,
+        VpsChange { mac: Some(mac(1)), is_live: true, ..VpsChange::default() },
+    ));
+    cluster.grant(limit(cluster.pbx, 50));
+    cluster.observe("pbx", Condition::Failed(Problem::new(ProblemCode::Missing, "an older service")));
+    let Some(EngineRequest::Reconfigure(_, config)) = cluster.request() else { panic!() };
+    assert_eq!(config.options, [VpsOption::Cpus(Cpus(50))]);
+    cluster.observe("pbx", running(&cluster));
+    assert!(matches!(cluster.request(), Some(EngineRequest::SetMac(..))));
+    cluster.observe("pbx", running(&cluster));
+    assert_eq!(cluster.request(), None);
+    let lifted = cluster.grant(limit(cluster.pbx, 0));
+    assert_eq!((lifted.len(), &cluster.vps("pbx").profile.options), (1, &Vec::new()));
+}
+
+#[test]
+fn a_machine_gets_whole_processors_only() {
+    let mut cluster = Cluster::new();
+    let machine = NewVps { engine: Some(EngineKind::Qemu), ..new("machine") };
+    cluster.refuse(
+        ComputeCommand::create(machine, vec![VpsOption::Cpus(Cpus(150))]),
+        "invalid_value",
+        "whole number",
+    );
+}
+
+#[test]
+fn a_plain_server_is_made_replicated_and_taken_over_in_events_of_level_4() {
+    let mut cluster = Cluster::at_level(Level::new(4));
+    cluster.replicate();
+    cluster.complete(cluster.takeover(false));
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    let events = cluster.world.log.iter().flat_map(|(_, entry)| &entry.events);
+    assert_eq!(events.map(|recorded| recorded.event.level()).max(), Some(Level::new(4)));
+}

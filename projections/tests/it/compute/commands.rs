@@ -1,0 +1,145 @@
+//! The bytes of the commands about servers. A host sends them to a leader of another version, so a
+//! line of `golden/commands/compute.txt` is never changed; a new command gets a new line.
+
+use log_format::codec::{decode_wish, encode_wish};
+
+use super::*;
+
+const VPS: VpsId = VpsId::new([1; 16]);
+const POINT: PointId = PointId::new([2; 16]);
+const JOB: JobId = JobId::new([3; 16]);
+
+fn text(text: &str) -> String {
+    text.to_owned()
+}
+
+fn card() -> NicRequest {
+    NicRequest { network: Some(text("lan")), address: Some([10, 1, 0, 9].into()), mac: Some(mac(9)) }
+}
+
+fn reports() -> Vec<Report> {
+    let place = PoolRef { host: TWO, pool: text("main") };
+    let leftover = Leftover { place, vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
+    vec![
+        Report::Survey(Some(survey()), 20),
+        Report::Condition { vps: VPS, turn: 3, condition: Condition::Running(Some(mac(9))) },
+        Report::Step { job: JOB, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
+        Report::Cleared { leftover, is_kept: true },
+        Report::Due,
+        Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
+        Report::Lost { vps: VPS, pool: text("main"), points: vec![POINT] },
+        Report::Measured(VPS, POINT, 1 << 30),
+    ]
+}
+
+fn new_vps() -> NewVps {
+    NewVps {
+        password: Some(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] }),
+        partition: Some(text("acme")),
+        host: Some(TWO),
+        pool: Some(text("main")),
+        engine: Some(EngineKind::Qemu),
+        memory_bytes: Some(1 << 30),
+        grace_seconds: Some(30),
+        card: card(),
+        ..new("pbx")
+    }
+}
+
+/// One of each variant, in their order.
+fn commands() -> Vec<ComputeCommand> {
+    let new = new_vps();
+    let rules =
+        Some(OwnRules { modes: vec![(Rule::NotSip, RuleMode::Off)], bad_registrations_per_minute: Some(7) });
+    let (exclusion, name) = (BackupExclusion::Next, Some(text("new")));
+    let change = VpsChange {
+        name: name.clone(),
+        mac: Some(mac(9)),
+        exclusion: Some(exclusion),
+        rules,
+        ..VpsChange::default()
+    };
+    let (options, address, [dataset, _]) =
+        (vec![VpsOption::Cpus(Cpus(150))], [10, 1, 0, 2].into(), backups(last(2), true));
+    vec![
+        ComputeCommand::Report(Report::Due),
+        ComputeCommand::MakePool {
+            host: TWO,
+            name: text("main"),
+            kind: StoreKind::Zfs,
+            site: PoolSite::Loop(1 << 33),
+        },
+        ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM)),
+        ComputeCommand::SetDecoys(text("lan"), true),
+        ComputeCommand::RemoveNetwork(text("lan")),
+        ComputeCommand::Create(new.clone()),
+        ComputeCommand::Clone {
+            original: VPS,
+            name: text("copy"),
+            card: card(),
+            replicate: Some(text("geo")),
+            exclusion,
+        },
+        ComputeCommand::Restore { point: POINT, name, card: Some(card()) },
+        ComputeCommand::Change(VPS, change.clone()),
+        ComputeCommand::Start(VPS),
+        ComputeCommand::Stop(VPS, Some(5)),
+        ComputeCommand::Delete(VPS),
+        ComputeCommand::Move(VPS, Some(TWO)),
+        ComputeCommand::Takeover {
+            vps: VPS,
+            to: TWO,
+            point: Some(POINT),
+            is_forced: true,
+            reason: text("fire"),
+        },
+        ComputeCommand::Drill(VPS, TWO),
+        ComputeCommand::Check(POINT),
+        ComputeCommand::RemovePoint(POINT),
+        ComputeCommand::Cancel(JOB),
+        ComputeCommand::AddSchedule(geo(2)),
+        ComputeCommand::ChangeSchedule(geo(3)),
+        ComputeCommand::RemoveSchedule(text("geo")),
+        ComputeCommand::Run(text("geo")),
+        dataset,
+        ComputeCommand::RemoveDataset(text("vault"), true),
+        ComputeCommand::StartScheduleAt { schedule: geo(2), is_new: true },
+        ComputeCommand::CreateWith(new, options.clone()),
+        ComputeCommand::ChangeWith(VPS, change, options),
+        ComputeCommand::AddAddress(VPS, card()),
+        ComputeCommand::RemoveAddress(VPS, address),
+        ComputeCommand::ChangeAddress(VPS, address, card()),
+    ]
+}
+
+#[test]
+fn no_command_changes_its_bytes_or_its_level() {
+    let golden = include_str!("../../../golden/commands/compute.txt");
+    let line = |command: ComputeCommand| {
+        let bytes = encode_wish(&command).unwrap();
+        assert_eq!(decode_wish(&bytes).as_ref(), Some(&command));
+        let (shown, hex) = (format!("{command:?}"), bytes.iter().map(|byte| format!("{byte:02x}")));
+        let name = shown.split(['(', ' ']).next().unwrap();
+        format!("{} {name} {}", command.level(), hex.collect::<String>())
+    };
+    let lines: Vec<_> =
+        reports().into_iter().map(ComputeCommand::Report).chain(commands()).map(line).collect();
+    let missing: Vec<_> = lines.iter().filter(|line| !golden.lines().any(|known| known == *line)).collect();
+    assert!(
+        missing.is_empty(),
+        "an older leader cannot read a changed command; add a variant instead: {missing:#?}"
+    );
+    assert!(golden.lines().all(|known| lines.iter().any(|line| line == known)), "a command is never removed");
+}
+
+/// No variant reads the number after the last one, whatever follows it.
+#[test]
+fn every_command_and_report_has_a_sample() {
+    let is_known = |start: &[usize]| {
+        let start: Vec<u8> = start.iter().map(|number| u8::try_from(*number).unwrap()).collect();
+        (0..256)
+            .any(|zeros| decode_wish::<ComputeCommand>(&[start.clone(), vec![0; zeros]].concat()).is_some())
+    };
+    assert!(is_known(&[commands().len() - 1]) && !is_known(&[commands().len()]));
+    assert!(is_known(&[0, reports().len() - 1]) && !is_known(&[0, reports().len()]));
+}

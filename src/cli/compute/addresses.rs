@@ -1,0 +1,100 @@
+//! `palisade vps address`: the addresses of a virtual server.
+
+use std::net::IpAddr;
+
+use api::compute::Vps;
+use clap::Subcommand;
+use serde_json::json;
+
+use super::{Named, get, path_of, send, shown};
+use crate::cli::print::plain;
+use crate::cli::{Failure, ask};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Give a virtual server another address: on its card on that network's bridge, or on a new card
+    Add {
+        #[command(flatten)]
+        vps: Named,
+        /// The network [default: that of --address, or else that of its first address]
+        #[arg(long, value_name = "NAME")]
+        network: Option<String>,
+        /// The address [default: the next free one]
+        #[arg(long)]
+        address: Option<String>,
+        /// The MAC address of a new card [default: a new one]
+        #[arg(long)]
+        mac: Option<String>,
+    },
+    /// Replace an address of a virtual server. Phones that use the old one lose it
+    Change {
+        #[command(flatten)]
+        vps: Named,
+        /// The address that it has
+        #[arg(value_parser = address)]
+        old: IpAddr,
+        /// The new address [default: the next free one]
+        #[arg(required_unless_present = "network")]
+        new: Option<String>,
+        /// The network of the new address
+        #[arg(long, value_name = "NAME")]
+        network: Option<String>,
+    },
+    /// Take an address from a virtual server. A card goes with its last address
+    Remove {
+        #[command(flatten)]
+        vps: Named,
+        /// The address
+        #[arg(value_parser = address)]
+        address: IpAddr,
+    },
+}
+
+fn address(typed: &str) -> Result<IpAddr, &'static str> {
+    typed.trim().parse().map_err(|_| "write an address without a prefix, such as 10.1.0.5 or 2001:db8::5")
+}
+
+pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+    let (Command::Add { vps, .. } | Command::Change { vps, .. } | Command::Remove { vps, .. }) = command;
+    let (Named { name, host }, path) = (vps, path_of("vps", &vps.name));
+    let before: Vps = get(host, &format!("{path}?usage=false"))?;
+    match command {
+        Command::Add { network, address, mac, .. } => send(
+            host,
+            "POST",
+            &format!("{path}/addresses"),
+            json!({ "network": network, "address": address, "mac": mac }),
+        )?,
+        Command::Change { old, new, network, .. } => send(
+            host,
+            "PUT",
+            &format!("{path}/addresses/{old}"),
+            json!({ "network": network, "address": new }),
+        )?,
+        Command::Remove { address, .. } => ask(host, "DELETE", &format!("{path}/addresses/{address}"), None)?,
+    };
+    let (after, is_applied) = shown::applied(host, name)?;
+    let when = if is_applied { "" } else { " from its next start" };
+    for (card, address) in beyond(&before, &after) {
+        println!("{name} no longer has {address} on {card}{when}");
+    }
+    for (card, address) in beyond(&after, &before) {
+        println!("{name} has {address} on {card}{when}");
+    }
+    if before.nics == after.nics {
+        println!("{name} has that address already");
+    } else if after.engine == "qemu" {
+        println!("a virtual machine keeps its own network settings: change them inside too");
+    }
+    Ok(())
+}
+
+/// The addresses that one state of a server has and the other lacks, each with its card.
+fn beyond(one: &Vps, other: &Vps) -> Vec<(String, String)> {
+    let has =
+        |address: &str| other.nics.iter().flat_map(|card| &card.addresses).any(|own| own.address == address);
+    let all = one.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, &own.address)));
+    all.filter(|(_, address)| !has(address))
+        .map(|(card, address)| (plain(&card.name), plain(address)))
+        .collect()
+}

@@ -1,0 +1,152 @@
+//! Gives a running container new cards, addresses and options. What its administrator has added
+//! by hand stays, and so does every call on an address that stays.
+
+use std::fs;
+
+use engine_protocol::{NicConfig, RunConfig};
+use ipnet::IpNet;
+use log_format::event::{Problem, VpsOption};
+use serde::{Deserialize, Serialize};
+
+use super::Container;
+use super::config::{Card, Given};
+use crate::engine::Guest;
+use crate::network::{ip, netlink, ports};
+use crate::problem::{Doing, failed};
+use crate::process::Process;
+use crate::records;
+
+pub(super) const FILE: &str = "changed";
+
+/// What a container has got since its start.
+#[derive(Serialize, Deserialize)]
+struct Changed {
+    /// Its first process then. At a reboot from inside, LXC uses the configuration of the start.
+    init: u32,
+    /// Until a change is done, the cards are right, and each may have any of its listed addresses.
+    is_done: bool,
+    given: Given,
+}
+
+impl Container {
+    /// Whether it has rebooted since its last change.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.changed().is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
+    }
+
+    pub(super) fn differs_from(&self, definition: &RunConfig) -> bool {
+        self.is_outdated()
+            || self.changed().is_some_and(|changed| !changed.is_done)
+            || self.given().is_some_and(|given| given != Given::by(definition))
+    }
+
+    fn changed(&self) -> Option<Changed> {
+        records::read(&self.place.folder.join(FILE)).ok()?
+    }
+
+    fn given(&self) -> Option<Given> {
+        let at_start = || Some(Given::of(&fs::read_to_string(self.place.folder.join("config")).ok()?));
+        self.changed().filter(|_| !self.is_outdated()).map(|changed| changed.given).or_else(at_start)
+    }
+
+    /// It can be repeated after a failure at any point.
+    pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
+        let ended = || failed("the container has ended");
+        let (init, wanted) = (self.init().ok_or_else(ended)?, Given::by(definition));
+        let note = |given: &Given, is_done| {
+            let changed = Changed { init: init.id(), is_done, given: given.clone() };
+            records::write_for_this_boot(&self.place.folder.join(FILE), &changed)
+        };
+        let mut then = self.given().unwrap_or_default();
+        then.cards = self.replace_cards(&init, then.cards, definition)?;
+        then.cards.resize_with(wanted.cards.len(), Card::default);
+        for (old, card) in then.cards.iter_mut().zip(&wanted.cards) {
+            old.name.clone_from(&card.name);
+            old.addresses.retain(|address| !card.addresses.contains(address));
+            old.addresses.extend(&card.addresses);
+        }
+        // Otherwise each attempt at an address that the guest refuses would replace all its cards.
+        note(&then, false)?;
+        init.in_network(|| {
+            let cards = || then.cards.iter().zip(&wanted.cards);
+            cards()
+                .zip(definition.cards())
+                .try_for_each(|((old, card), config)| readdress(old, card, config))?;
+            cards().try_for_each(|(old, card)| route(old, card))
+        })?;
+        if then.cpu_limit != wanted.cpu_limit {
+            self.cgroups().ok_or_else(ended)?.limit_cpus(VpsOption::cpus(&definition.options).copied())?;
+        }
+        note(&wanted, true)
+    }
+
+    /// Removes and adds cards, and returns those that have stayed. Ports are matched with cards by
+    /// their order, so no card stays behind a new one, and none stays if their numbers differ.
+    fn replace_cards(
+        &self,
+        init: &Process,
+        given: Vec<Card>,
+        definition: &RunConfig,
+    ) -> Result<Vec<Card>, Problem> {
+        let links = || netlink::links().doing("list the host's interfaces");
+        let before = links()?;
+        let found = self.ports(&before)?;
+        let is_matched = found.len() == given.len();
+        let (mut wanted, mut given, mut kept) =
+            (definition.cards().peekable(), given.into_iter(), Vec::new());
+        for port in found {
+            match given
+                .next()
+                .filter(|card| is_matched && wanted.next_if(|next| next.card_name() == card.name).is_some())
+            {
+                Some(card) => kept.push(card),
+                None => ports::remove(port)?,
+            }
+        }
+        for (card, bridge) in wanted.filter_map(|card| Some((card, card.bridge.as_ref()?))) {
+            ports::add_card(init.id(), card, ports::mtu_of(&before, bridge)?)?;
+        }
+        let after = links()?;
+        let bridges = definition.cards().filter_map(|card| card.bridge.as_ref());
+        for (port, bridge) in self.ports(&after)?.into_iter().zip(bridges) {
+            if !ports::is_plugged(&after, port, Some(bridge)) {
+                ports::plug(&after, port, bridge)?;
+            }
+        }
+        Ok(kept)
+    }
+}
+
+/// Gives a card its addresses, from inside the container's network. For a new card, `old` names no
+/// bridge.
+fn readdress(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem> {
+    let name = &card.name;
+    if old.bridge != card.bridge {
+        ip(&format!("link set dev {name} address {} up", config.mac))?;
+    }
+    for address in &card.addresses {
+        let more = if matches!(address, IpNet::V4(_)) { "broadcast +" } else { "nodad" };
+        let refused = |problem| failed(format!("the server does not take the address {address}: {problem}"));
+        ip(&format!("address replace {address} {more} dev {name}")).map_err(refused)?;
+    }
+    for address in old.addresses.iter().filter(|address| !card.addresses.contains(address)) {
+        // Otherwise the first address of a network takes all later ones with it.
+        fs::write(format!("/proc/sys/net/ipv4/conf/{name}/promote_secondaries"), "1")
+            .doing("keep the other addresses")?;
+        if netlink::has_address(*address).doing("list the server's addresses")? {
+            ip(&format!("address delete {address} dev {name}"))?;
+        }
+    }
+    for gateway in old.gateways.iter().filter(|gateway| !card.gateways.contains(gateway)) {
+        let _gone_with_its_address = ip(&format!("route delete default via {gateway} dev {name}"));
+    }
+    Ok(())
+}
+
+/// Sets a card's default routes, unless it had them.
+fn route(old: &Card, card: &Card) -> Result<(), Problem> {
+    let mut new = card.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
+    new.try_for_each(|gateway| {
+        ip(&format!("route replace default via {gateway} dev {}", card.name)).map(drop)
+    })
+}

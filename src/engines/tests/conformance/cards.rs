@@ -1,0 +1,132 @@
+//! Several cards and addresses, the limit for the processor, and how a running container gets them.
+
+use std::fs;
+
+use engine_protocol::{EngineRequest, NicConfig, RunConfig};
+use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
+
+use crate::host::{Host, fence, image, mac, make, make_template, need_root, running, wait_until};
+use crate::machines::empty_disk;
+
+/// Card 0 is on br9, card 1 on br8, and so on. The gateways end in 254 and fe.
+fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunConfig {
+    let config = |(number, address): &(u8, &str)| {
+        let (network, _) = address.rsplit_once(['.', ':']).unwrap();
+        let (gateway, length) = if address.contains(':') { (":fe", 64) } else { (".254", 24) };
+        NicConfig {
+            bridge: Some(format!("br{}", 9 - number)),
+            awaits_bridge: false,
+            address: format!("{address}/{length}").parse().unwrap(),
+            gateway: format!("{network}{gateway}").parse().unwrap(),
+            mac: mac(1 + number),
+            number: *number,
+        }
+    };
+    let mut addresses = addresses.iter().map(config);
+    let options = Vec::from_iter(hundredths.map(|hundredths| VpsOption::Cpus(Cpus(hundredths))));
+    RunConfig { card: addresses.next(), more_addresses: addresses.collect(), options, ..host.definition(1) }
+}
+
+/// Its addresses and default routes, as the container sees them.
+fn seen(host: &Host) -> String {
+    let script = "ip -o address | awk '/global/ {print $2, $4}' | sort; (ip route; ip -6 route) | awk '/^default/ {print $3}'";
+    host.shell(1, script).trim().replace('\n', ", ")
+}
+
+/// Microseconds in each 100 ms.
+fn quota(host: &Host) -> Option<u32> {
+    let files = r#"find . -path "*/lxc.payload.$0/cpu.max" -o -path "*/lxc.payload.$0/cpu.cfs_quota_us""#;
+    let text = host.in_cgroups(1, &format!("cat $({files})"));
+    text.split_whitespace().next().expect("a cgroup for the processor").parse().ok()
+}
+
+#[test]
+fn a_container_gets_cards_addresses_and_a_limit_at_its_start_and_while_it_runs() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    let change =
+        |addresses: &[(u8, &str)], cpus| EngineRequest::Reconfigure(fence(1), with(&host, addresses, cpus));
+    host.refuses(change(&[], None), ProblemCode::Missing, "does not run");
+    let first = [(0, "10.9.0.1"), (0, "10.9.0.2"), (0, "fd09::1"), (1, "10.8.0.1")];
+    host.ok(EngineRequest::Start(fence(1), with(&host, &first, Some(150))));
+    assert_eq!(
+        seen(&host),
+        "eth0 10.9.0.1/24, eth0 10.9.0.2/24, eth0 fd09::1/64, eth1 10.8.0.1/24, 10.9.0.254, fd09::fe"
+    );
+    first.iter().for_each(|(_, address)| wait_until(address, || host.reaches(address)));
+    assert_eq!((quota(&host), host.running()), (Some(150_000), vec![running(1)]));
+
+    host.run("ip link delete br8");
+    assert!(host.running()[0].is_impaired, "the second card is watched too");
+    host.ok(EngineRequest::Start(fence(1), with(&host, &first, Some(150))));
+    wait_until("it is plugged in again", || host.reaches("10.8.0.1"));
+
+    host.shell(1, "ip address add 10.9.0.77/24 dev eth0");
+    host.run(&format!("ip neighbour replace 10.9.0.3 dev br9 lladdr {} nud stale", mac(99)));
+    let second = [(0, "10.9.0.2"), (0, "10.9.0.3"), (2, "fd07::1")];
+    host.ok(change(&second, Some(50)));
+    let changed = "eth0 10.9.0.2/24, eth0 10.9.0.3/24, eth2 fd07::1/64, 10.9.0.254, fd07::fe";
+    assert_eq!(seen(&host), changed.replace("eth2", "eth0 10.9.0.77/24, eth2"));
+    wait_until("the new address is announced", || {
+        host.run("ip neighbour show 10.9.0.3").contains(&mac(1).to_string())
+    });
+    wait_until("the new card answers", || host.reaches("fd07::1"));
+    assert_eq!((quota(&host), host.running()), (Some(50_000), vec![running(1)]));
+
+    // LXC would bring back addresses that other servers may have by now.
+    host.shell(1, "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &");
+    wait_until("the reboot is noticed", || {
+        host.running().iter().any(|found| found.is_impaired) && host.reaches("10.9.0.1")
+    });
+    host.ok(EngineRequest::Start(fence(1), with(&host, &second, Some(50))));
+    assert_eq!(
+        (seen(&host).as_str(), quota(&host), host.running()),
+        (changed, Some(50_000), vec![running(1)])
+    );
+
+    host.ok(change(&[], None));
+    assert_eq!((seen(&host).as_str(), quota(&host)), ("", None));
+    host.ok(change(&first, None));
+    wait_until("a server without a card gets some", || host.reaches("10.8.0.1"));
+    host.stop(1, 0);
+    wait_until("all ports go with it", || !host.run("ip -oneline link").contains("veth"));
+}
+
+#[test]
+fn an_address_that_the_guest_refuses_costs_it_no_card() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    host.start(1);
+    let first_card =
+        host.shell(1, "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; ip -o link show eth0");
+    for _attempt in 0..2 {
+        let config = with(&host, &[(0, "10.9.0.1"), (0, "10.9.0.2"), (1, "fd08::1")], None);
+        host.refuses(EngineRequest::Reconfigure(fence(1), config), ProblemCode::EngineFailed, "fd08::1/64");
+    }
+    host.ok(EngineRequest::Reconfigure(fence(1), host.definition(1)));
+    assert_eq!(seen(&host), "eth0 10.9.0.1/24, 10.9.0.254");
+    assert_eq!(
+        (host.shell(1, "ip -o link | grep eth[0-9]@"), host.running()),
+        (first_card, vec![running(1)])
+    );
+}
+
+#[test]
+fn a_machine_gets_its_cards_and_processors_at_its_start() {
+    need_root!();
+    let host = Host::new(StoreKind::Qcow2);
+    host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
+    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], Some(200))));
+    let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(1, "qemu.pid"))).unwrap();
+    assert!(line.contains("-smp\x002\0") && line.contains(&mac(2).to_string()), "{line}");
+    assert_eq!(host.running(), [running(1)], "the first card's address is reported");
+    let has_port = |bridge| !host.run(&format!("ip -oneline link show master {bridge}")).is_empty();
+    host.run("ip link set br8 down");
+    assert!(host.running()[0].is_impaired);
+    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], None)));
+    assert_eq!((["br9", "br8"].map(has_port), host.running()), ([true; 2], vec![running(1)]));
+    host.stop(1, 0);
+    assert_eq!(["br9", "br8"].map(has_port), [false; 2]);
+}
