@@ -5,6 +5,7 @@
   import { isAddress } from '../lib/address';
   import { getAll } from '../lib/all';
   import { Problem } from '../lib/problem';
+  import type { Vps } from '../pages/compute/dto';
   import { groups } from '../routes';
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
@@ -24,13 +25,13 @@
   let text = $state('');
   let at = $state(0);
   let chord = 0;
-  let servers = $state.raw<Target[]>([]);
+  let servers = $state.raw<Vps[]>([]);
 
   const wanted = $derived(text.trim().toLowerCase());
   const found = $derived.by((): Target[] => {
     const matches = ({ name, about }: Target) => `${name} ${about}`.toLowerCase().includes(wanted);
     const pages = groups().flatMap((group) => group.places.map(({ name, path }): Target => ({ name, about: group.name, href: path })));
-    const own = wanted === '' ? [] : servers.filter(matches).slice(0, MOST);
+    const own = wanted === '' ? [] : servers.map(targetOf).filter(matches).slice(0, MOST);
     if (!may('sip.read')) return [...pages.filter(matches), ...own];
     const isOne = isAddress(wanted);
     const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
@@ -39,6 +40,12 @@
     const log = wanted === '' || isOne ? [] : [{ name: words.palette.search(text.trim()), about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(text.trim())}` }];
     return [...address, ...matching.slice(0, MOST), ...log];
   });
+
+  /** A server with the address that is being typed, or else with its primary one. */
+  function targetOf({ id, name, address, nics }: Vps): Target {
+    const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
+    return { name, about: typed?.address ?? address ?? words.titles.servers, href: `/vps/${id}` };
+  }
 
   export function open(): void {
     text = '';
@@ -49,8 +56,7 @@
 
   async function loadServers(): Promise<void> {
     try {
-      const all = await getAll<{ id: string; name: string; address: string | null }>('/vps');
-      servers = all.map(({ id, name, address }) => ({ name, about: address ?? words.titles.servers, href: `/vps/${id}` }));
+      servers = await getAll<Vps>('/vps');
     } catch (problem) {
       // Pages and hosts are found without an answer too.
       if (!(problem instanceof Problem)) throw problem;

@@ -2,5 +2,5 @@
 
 import { loadWords, type Part } from './index';
 
-const PARTS: readonly Part[] = ['attack-log', 'compute', 'endpoints', 'events', 'feeds', 'firewall', 'health', 'hosts', 'ip', 'lists', 'setup'];
+const PARTS: readonly Part[] = ['attack-log', 'compute', 'endpoints', 'events', 'feeds', 'firewall', 'health', 'hosts', 'ip', 'lists', 'setup', 'vps'];
 await loadWords(PARTS);

@@ -1,4 +1,4 @@
-<!-- The network of a new server, and its address: the next free one unless another is typed. -->
+<!-- A network for a server, and an address in it: the next free one unless another is typed. -->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
@@ -15,25 +15,34 @@
     address: string;
     /** Its networks are offered, and those of the partition `system` that the user reaches. */
     partition: string;
-    /** The network of the original, which a clone may use even if the user cannot list it. */
-    usual?: string | null;
+    /** The networks of the server or its original, which it may use even if the user cannot list them. */
+    usual?: string[];
+    /** Is set to the bridge of the chosen network; null if that is not known. */
+    bridge?: string | null;
+    /** Shown below the network. */
+    hint?: string;
+    /** Of the address. */
+    label?: string;
     sending: Sending;
   }
 
-  let { network = $bindable(), address = $bindable(), partition, usual = null, sending }: Props = $props();
+  let { network = $bindable(), address = $bindable(), bridge = $bindable(), partition, usual = [], hint = '', label = words.compute.address, sending }: Props = $props();
 
   const say = words.compute;
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => all.follow());
 
-  const known = $derived((all.value ?? []).filter((one) => one.partition === partition || one.partition === 'system' || one.name === usual));
-  const unlisted = $derived(usual === null || all.value === null || known.some(({ name }) => name === usual) ? [] : [{ name: usual, range: null, next_free_address: null }]);
+  const known = $derived((all.value ?? []).filter((one) => one.partition === partition || one.partition === 'system' || usual.includes(one.name)));
+  const unlisted = $derived(all.value === null ? [] : usual.filter((name) => !known.some((one) => one.name === name)).map((name) => ({ name, range: null, next_free_address: null })));
   const offered = $derived([...known, ...unlisted]);
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
   let proposed = '';
 
   $effect(() => {
     if (all.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
+  });
+  $effect(() => {
+    bridge = known.find(({ name }) => name === network)?.bridge ?? null;
   });
   $effect(() => {
     const next = free;
@@ -45,10 +54,10 @@
 
 <Loading of={all} />
 {#if offered.length > 0}
-  <Select label={say.network} bind:value={network}>
+  <Select label={say.network} {hint} bind:value={network}>
     {#each offered as { name, range } (name)}<option value={name}>{range === null ? name : `${name} - ${range}`}</option>{/each}
   </Select>
-  <Field name="address" label={say.address} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />
+  <Field name="address" {label} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />
 {:else if all.value !== null}
   <Remark>{say.noNetwork} <a href="/storage">{words.titles.storage}</a></Remark>
 {/if}

@@ -6,6 +6,8 @@ type Schemas = components['schemas'];
 
 export type Vps = Schemas['Vps'];
 export type VpsWithUsage = Schemas['VpsWithUsage'];
+export type Nic = Schemas['VpsNic'];
+export type VpsAddress = Schemas['VpsAddress'];
 export type Task = Schemas['VpsTask'];
 export type Started = Schemas['VpsTaskStarted'];
 export type Point = Schemas['Point'];

@@ -46,7 +46,7 @@
     {#if task.state === 'running'}<Progress {task} />{/if}
     <Facts
       facts={[
-        [shared.address, task.address],
+        [shared.addresses(task.addresses.length), task.addresses.join(', ')],
         [shared.memory, task.memory_bytes === null ? null : size(task.memory_bytes)],
         [shared.template, task.template],
         [say.data, rate && size(rate.bytes)],

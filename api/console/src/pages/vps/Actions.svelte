@@ -5,11 +5,12 @@
   import Act from '../../components/Act.svelte';
   import type { Vps } from '../compute/dto';
   import { forms, remove, start } from './asked.svelte';
+  import { isHeld } from './servers';
 
   const { vps, inRow = false }: { vps: Vps; inRow?: boolean } = $props();
 
   const say = words.vps;
-  const refused = $derived(['creating', 'moving', 'deleting'].includes(vps.state) ? say.busy : null);
+  const refused = $derived(isHeld(vps) ? say.busy : null);
   const isOn = $derived(vps.wanted === 'running' && vps.state !== 'failed');
   const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'edit') => () => (forms.open = { form, vps });
 </script>

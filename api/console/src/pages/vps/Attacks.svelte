@@ -3,20 +3,25 @@
   import { words } from '../../words';
   import type { Attack, Page, Rule } from '../../lib/dto';
   import { Resource } from '../../state/resource.svelte';
+  import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
+  import Choice from '../../components/Choice.svelte';
   import Facts from '../../components/Facts.svelte';
   import LatestAttacks from '../../components/LatestAttacks.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Vps } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
+  import { addressesOf } from './cards';
   import RulesForm from './RulesForm.svelte';
 
   const { vps }: { vps: Vps } = $props();
 
   const say = words.vps;
-  const address = $derived(vps.address);
+  const addresses = $derived(addressesOf(vps));
+  // The search of the attack log has no "or", so the page shows one address at a time.
+  const address = $derived(addresses.find((own) => own === route.params.get('to')) ?? vps.address);
   const attacks = new Resource<Page<Attack>>(() => '/attacks', {
     params: () => ({ q: `to:${address}`, per: 10 }),
     changedBy: (event) => event.kind === 'attack' && event.data.victim === address,
@@ -30,6 +35,7 @@
 {#if address === null}
   <Nothing text={say.noCard} />
 {:else}
+  {#if addresses.length > 1}<div><Choice name="to" label={say.attacksOn} shown choices={addresses.map((value) => ({ value, text: value }))} /></div>{/if}
   <Loading of={attacks} />
   {#if attacks.value !== null}
     <div><LatestAttacks attacks={attacks.value.items} /></div>

@@ -11,7 +11,8 @@
   import Loading from '../../components/Loading.svelte';
   import type { Vps, VpsWithUsage } from '../compute/dto';
   import { writeSize } from '../compute/units';
-  import { bytes, done, whole } from '../compute/writes';
+  import { bytes, done, refuse, whole } from '../compute/writes';
+  import { readCpus, writeCpus } from './cpus';
   import Exclusion from './Exclusion.svelte';
   import { storageFacts } from './facts';
 
@@ -23,12 +24,14 @@
   const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
   $effect(() => (onlyName ? undefined : usage.follow()));
 
-  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), grace: String(vps.grace_seconds), exclusion: vps.exclude_from_backup })));
+  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), exclusion: vps.exclude_from_backup })));
 
-  /** Only what differs, so that another user's change of the rest stays. */
+  /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses any `cpus`. */
   function changes() {
-    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), grace_seconds: whole('grace', wish.grace, 0, 600), exclude_from_backup: wish.exclusion };
-    return Object.fromEntries(Object.entries(all).filter(([name, value]) => vps[name as keyof typeof all] !== value));
+    const cpus = readCpus(wish.cpus, vps.engine) ?? refuse('cpus', say.notCpus[vps.engine](wish.cpus));
+    const before = { ...vps, cpus: vps.cpus ?? 0 };
+    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), exclude_from_backup: wish.exclusion };
+    return Object.fromEntries(Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value));
   }
 
   async function send(): Promise<void> {
@@ -42,6 +45,7 @@
   <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
   {#if !onlyName}
     <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {say.atNextStart}" {sending} bind:value={wish.memory} />
+    <Field name="cpus" inputmode="decimal" label={say.cpus} hint="{say.cpusHint[vps.engine]} {vps.engine === 'qemu' ? say.atNextStart : say.atOnce}" {sending} bind:value={wish.cpus} />
     <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
     <Exclusion bind:value={wish.exclusion} />
     <div>

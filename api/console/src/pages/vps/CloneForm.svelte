@@ -13,6 +13,7 @@
   import Card from '../compute/Card.svelte';
   import type { Job, Started, Vps } from '../compute/dto';
   import { began, given } from '../compute/writes';
+  import { addressesOf } from './cards';
   import Exclusion from './Exclusion.svelte';
 
   const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
@@ -26,10 +27,13 @@
 
   const wish = $state(untrack(() => ({ name: `${vps.name.slice(0, 25)}-clone`, network: vps.network ?? '', address: '', replicate: '' })));
   let exclusion = $state<Vps['exclude_from_backup']>('never');
+  let bridge = $state<string | null>(null);
 
   const replications = $derived((jobs.value?.items ?? []).filter(({ kind }) => kind === 'replication'));
   const anyway = $derived(replications.filter((job) => job.selection === 'all' || job.partition === vps.partition).map(({ name }) => name));
   const hint = $derived(anyway.length > 0 ? say.includedAnyway(anyway.join(', ')) : jobs.value !== null && replications.length === 0 ? say.noJob : '');
+  const first = $derived(vps.nics[0]);
+  const leavesBridge = $derived(first !== undefined && first.addresses.length > 1 && bridge !== null && bridge !== first.bridge);
 
   async function send(): Promise<void> {
     const body = { name: wish.name.trim(), network: given(wish.network), address: given(wish.address), replicate: given(wish.replicate), exclude_from_backup: exclusion };
@@ -43,7 +47,8 @@
 <DialogForm title={shared.named(say.clone, vps.name)} submit={say.clone} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
   <p>{say.basedOn} <strong>{vps.name}</strong></p>
   <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
-  <Card partition={vps.partition} usual={vps.network} {sending} bind:network={wish.network} bind:address={wish.address} />
+  <Card partition={vps.partition} usual={vps.network === null ? [] : [vps.network]} {sending} bind:network={wish.network} bind:address={wish.address} bind:bridge />
+  {#if addressesOf(vps).length > 1}<p>{leavesBridge ? say.cloneElsewhere : say.cloneAddresses}</p>{/if}
   {#if mayInclude}
     <Select label={say.include} {hint} bind:value={wish.replicate}>
       <option value="">{anyway.length > 0 ? say.noFurtherJob : say.notIncluded}</option>

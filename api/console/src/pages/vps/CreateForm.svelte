@@ -13,7 +13,8 @@
   import Card from '../compute/Card.svelte';
   import type { HostStorage, Started, Templates } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
-  import { began, bytes, given } from '../compute/writes';
+  import { began, bytes, given, refuse } from '../compute/writes';
+  import { readCpus } from './cpus';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -27,11 +28,12 @@
   $effect(() => storage.follow());
 
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', memory: '512M', host: '', network: '', address: '', start: true, emulate: false });
+  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
 
   const template = $derived(templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source));
   const isImage = $derived(wish.source === IMAGE);
+  const kind = $derived(wish.source.startsWith('qemu ') ? 'qemu' : 'lxc');
   const lack = $derived(storage.value?.items.find(({ host }) => host.name === wish.host)?.missing ?? templates.value?.missing ?? template?.missing);
 
   function request() {
@@ -41,6 +43,8 @@
       ...(isImage ? { image: wish.image.trim() } : { template: name, engine }),
       root_password: wish.password || undefined,
       memory_bytes: bytes('memory', wish.memory),
+      // An older cluster refuses this member, even as 0.
+      cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', say.notCpus[kind](wish.cpus))) || undefined,
       partition: given(partition),
       host: given(wish.host),
       network: given(wish.network),
@@ -68,6 +72,7 @@
   {#if template?.engine === 'qemu'}<Check label={say.emulate} bind:checked={wish.emulate} />
   {:else}<Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />{/if}
   <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />
+  <Field name="cpus" inputmode="decimal" label={say.cpus} hint={say.cpusHint[kind]} {sending} bind:value={wish.cpus} />
   {#if partitions.length > 1}
     <Select label={shared.partition} bind:value={partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
   {/if}

@@ -1,5 +1,6 @@
 <!-- The form that is asked for. -->
 <script lang="ts">
+  import AddressForm from './AddressForm.svelte';
   import type { Asked } from './asked.svelte';
   import ChangeForm from './ChangeForm.svelte';
   import CloneForm from './CloneForm.svelte';
@@ -18,4 +19,5 @@
 {:else if asked.form === 'move'}<MoveForm vps={asked.vps} {onclose} />
 {:else if asked.form === 'stop'}<StopForm vps={asked.vps} {onclose} />
 {:else if asked.form === 'mac'}<MacForm vps={asked.vps} {onclose} />
+{:else if asked.form === 'address'}<AddressForm vps={asked.vps} old={asked.old} {onclose} />
 {:else}<ChangeForm vps={asked.vps} onlyName={asked.form === 'rename'} {onclose} />{/if}

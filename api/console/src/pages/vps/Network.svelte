@@ -1,30 +1,89 @@
-<!-- The network card of a server. -->
+<!-- The network cards of a server, each with its addresses. -->
 <script lang="ts">
   import { words } from '../../words';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
-  import type { Vps } from '../compute/dto';
+  import Section from '../../components/Section.svelte';
+  import type { Nic, Vps, VpsAddress } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import Remark from '../compute/Remark.svelte';
-  import { forms } from './asked.svelte';
+  import { forms, removeAddress } from './asked.svelte';
+  import { addressesOf, MAX_ADDRESSES } from './cards';
+  import { isHeld } from './servers';
 
   const { vps }: { vps: Vps } = $props();
 
   const say = words.vps;
+  const shared = words.compute;
+  const count = $derived(addressesOf(vps).length);
+  const refused = $derived(isHeld(vps) ? say.busy : null);
+  const ask = (old: VpsAddress | null) => () => (forms.open = { form: 'address', vps, old });
 </script>
 
-{#if vps.mac === null}
-  <Nothing text={say.noCard} />
-{:else}
-  <Facts facts={[[words.compute.network, vps.network], [words.compute.address, vps.address], [say.mac, vps.mac], [say.runningMac, vps.running_mac]]} />
-  {#if vps.running_mac !== null && vps.running_mac !== vps.mac}<Remark>{say.macDiffers(vps.running_mac)}</Remark>{/if}
-  <p class="dim">{say.macKept}</p>
-  {#if may('vps.edit')}<p><Act onclick={() => (forms.open = { form: 'mac', vps })}>{say.changeMac}</Act></p>{/if}
-{/if}
+{#snippet addresses(card: Nic)}
+  <table class="rows" aria-label={say.addressesOn(card.name)}>
+    <thead><tr><th>{shared.address}</th><th>{shared.network}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+    <tbody>
+      {#each card.addresses as own (own.address)}
+        <tr>
+          <th scope="row" class="wide"><span class="mono">{own.address}</span> {#if count > 1 && own.address === vps.address}<span class="dim small">{say.primary}</span>{/if}</th>
+          <td class="network" data-label={shared.network}>{own.network}</td>
+          <td class="act">
+            {#if may('vps.edit')}
+              <Act kind="small" label={say.changeAddress(own.address)} {refused} onclick={ask(own)}>{say.change}</Act>
+              <Act kind="small" label={say.removeAddress(own.address)} {refused} onclick={() => removeAddress(vps, own.address)}>{shared.remove}</Act>
+            {/if}
+          </td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+{/snippet}
+
+<div class="cards">
+  {#each vps.nics as card, place (card.name)}
+    <!-- The host reads back and changes the MAC address of the first card only. -->
+    {@const running = place === 0 ? vps.running_mac : null}
+    <Section title={say.card(card.name)}>
+      {#snippet actions()}
+        {#if place === 0 && may('vps.edit')}<Act kind="small" onclick={() => (forms.open = { form: 'mac', vps })}>{say.changeMac}</Act>{/if}
+      {/snippet}
+      <div class="facts"><Facts facts={[[say.mac, card.mac], [say.runningMac, running], [say.bridge, card.bridge]]} /></div>
+      {#if running !== null && running !== card.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}
+      {@render addresses(card)}
+    </Section>
+  {:else}
+    <Nothing text={say.noCard} />
+  {/each}
+  {#if may('vps.edit')}<p><Act refused={refused ?? (count >= MAX_ADDRESSES ? say.addressesFull(MAX_ADDRESSES) : null)} onclick={ask(null)}>{say.addAddress}</Act></p>{/if}
+  {#if count > 0}<p class="dim">{say.macKept}</p>{/if}
+</div>
 
 <style>
+  .cards {
+    max-width: 860px;
+  }
+
+  .facts {
+    margin-block: -12px 8px;
+  }
+
   p {
     margin-top: 16px;
+  }
+
+  /* On a phone, the buttons share its line. */
+  .network {
+    flex: 1;
+  }
+
+  /* The columns of all cards line up. */
+  thead th:first-child {
+    width: 45%;
+  }
+
+  thead th:last-child {
+    width: 25%;
   }
 </style>

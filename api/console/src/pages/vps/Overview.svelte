@@ -10,6 +10,8 @@
   import Remark from '../compute/Remark.svelte';
   import { decimal, size, took } from '../compute/units';
   import Age from './Age.svelte';
+  import { addressesOf } from './cards';
+  import { shownCpus } from './cpus';
   import Power from './Power.svelte';
 
   const { vps }: { vps: VpsWithUsage } = $props();
@@ -17,6 +19,7 @@
   const say = words.vps;
   const shared = words.compute;
   const used = $derived(vps.load?.memory_bytes);
+  const addresses = $derived(addressesOf(vps));
   const stop = $derived(vps.last_stop);
 </script>
 
@@ -29,7 +32,8 @@
   facts={[
     [say.since, ['running', 'stopped', 'failed'].includes(vps.state) ? shortTime(vps.since, clock.now) : null],
     [shared.host, vps.host.name],
-    [shared.address, vps.address],
+    [shared.addresses(addresses.length), addresses.join(', ')],
+    [say.cpus, shownCpus(vps)],
     [shared.template, `${vps.template} (${vps.engine})`],
     [shared.partition, vps.partition],
     [say.grace, String(vps.grace_seconds)],

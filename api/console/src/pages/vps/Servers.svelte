@@ -21,7 +21,7 @@
   import { forms } from './asked.svelte';
   import OpenForm from './OpenForm.svelte';
   import Power from './Power.svelte';
-  import { isAtWork, matches, steadyOrder } from './servers';
+  import { addressesInRow, isAtWork, matches, steadyOrder } from './servers';
 
   const PER = 25;
   const say = words.vps;
@@ -33,7 +33,8 @@
   $effect(() => templates.follow());
 
   const all = $derived(order(servers.value ?? []));
-  const found = $derived(all.filter((vps) => matches(vps, shared.states[vps.state], route.params.get('q') ?? '')));
+  const search = $derived(route.params.get('q') ?? '');
+  const found = $derived(all.filter((vps) => matches(vps, shared.states[vps.state], search)));
   const rows = $derived(found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
   const hasPartitions = $derived((sessions.me?.partitions.length ?? 0) > 1);
 </script>
@@ -59,6 +60,7 @@
       <thead><tr><th>{shared.server}</th><th>{shared.state}</th><th>{shared.host}</th><th>{shared.address}</th><th>{say.point}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
       <tbody>
         {#each rows as vps (vps.id)}
+          {@const { shown, more } = addressesInRow(vps, search)}
           <tr>
             <th scope="row" class="wide name">
               <a href="/vps/{vps.id}"><strong>{vps.name}</strong></a>
@@ -66,7 +68,13 @@
             </th>
             <td><Power {vps} /></td>
             <td>{vps.host.name}</td>
-            <td><span class="mono">{vps.address ?? ''}</span><div class="dim small">{vps.mac ?? say.isolated}</div></td>
+            <td>
+              {#each shown as address (address)}<div class="mono">{address}</div>{/each}
+              <div class="dim small">
+                {#if more > 0}<a href="/vps/{vps.id}?part=network">{say.moreAddresses(more)}</a> ·{/if}
+                {vps.nics.length > 1 ? say.cards(vps.nics.length) : (vps.mac ?? say.isolated)}
+              </div>
+            </td>
             <td data-label={say.point}><Age recovery={vps.recovery} /></td>
             <td class="act wide"><div class="buttons"><Actions {vps} inRow /></div></td>
           </tr>

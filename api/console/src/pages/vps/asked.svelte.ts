@@ -5,12 +5,14 @@ import * as api from '../../lib/api';
 import { attempt } from '../../state/attempt';
 import { questions } from '../../state/questions.svelte';
 import { route } from '../../state/route.svelte';
-import type { Point, Started, Vps } from '../compute/dto';
+import type { Point, Started, Vps, VpsAddress } from '../compute/dto';
 import { act, began } from '../compute/writes';
+import { addressesOf, cardOfOnly } from './cards';
 
 export type Asked =
   | { form: 'create' }
   | { form: 'clone' | 'rename' | 'move' | 'stop' | 'edit' | 'mac'; vps: Vps }
+  | { form: 'address'; vps: Vps; old: VpsAddress | null }
   | { form: 'takeover'; vps: Vps; point: Point };
 
 class Forms {
@@ -33,6 +35,16 @@ export async function remove({ id, name }: Vps): Promise<void> {
   if (started === null) return;
   if (route.path !== '/vps') route.go('/vps');
   began(name, 'delete', started);
+}
+
+export const pathOf = ({ id }: Vps, address: string): string => `/vps/${id}/addresses/${encodeURIComponent(address)}`;
+
+export async function removeAddress(vps: Vps, address: string): Promise<void> {
+  const say = words.vps;
+  const card = cardOfOnly(vps.nics, address);
+  const effects = [say.phonesLose(address), card && say.cardGoes(card.name, card.mac), addressesOf(vps).length === 1 && say.lastAddress, say.addressApplies[vps.engine]];
+  if (!(await questions.ask({ title: say.removeAddress(address), text: effects.filter(Boolean).join(' '), yes: words.compute.remove }))) return;
+  await act(vps.name, words.compute.removed(address), () => api.write('DELETE', pathOf(vps, address)));
 }
 
 export async function failBack({ id, name }: Vps, host: string): Promise<void> {

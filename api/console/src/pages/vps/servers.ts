@@ -1,6 +1,10 @@
 /** The rows of the list of servers. Pure. */
 
 import type { Vps } from '../compute/dto';
+import { addressesOf, networksOf } from './cards';
+
+/** More addresses would make one row as high as several. */
+const ADDRESSES_IN_ROW = 3;
 
 /** Returns a function that keeps each row where it first stood, through renames too. New rows come last. */
 export function steadyOrder(): <Row extends { id: string }>(rows: readonly Row[]) => Row[] {
@@ -12,10 +16,23 @@ export function steadyOrder(): <Row extends { id: string }>(rows: readonly Row[]
   };
 }
 
-/** Whether every word occurs in what the row shows. */
+/** Whether every word occurs in what the row shows, or in one of the server's cards. */
 export function matches(vps: Vps, state: string, search: string): boolean {
-  const text = [vps.name, vps.address, vps.mac, vps.host.name, vps.template, vps.partition, vps.network, state].join(' ').toLowerCase();
+  const text = [vps.name, ...addressesOf(vps), ...vps.nics.map(({ mac }) => mac), vps.host.name, vps.template, vps.partition, ...networksOf(vps), state].join(' ').toLowerCase();
   return search.toLowerCase().split(/\s+/).every((word) => text.includes(word));
+}
+
+/** The first addresses and those that the search has found, and the number of the others. */
+export function addressesInRow(vps: Vps, search: string): { shown: string[]; more: number } {
+  const all = addressesOf(vps);
+  const sought = search.toLowerCase().match(/\S+/g) ?? [];
+  const shown = all.filter((address, place) => place < ADDRESSES_IN_ROW || sought.some((word) => address.includes(word)));
+  return { shown, more: all.length - shown.length };
+}
+
+/** Whether a task holds the server, so that the host refuses changes. */
+export function isHeld({ state }: Vps): boolean {
+  return state === 'creating' || state === 'moving' || state === 'deleting';
 }
 
 export function isAtWork({ task, state }: Vps): boolean {

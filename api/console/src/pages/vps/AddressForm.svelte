@@ -1,0 +1,65 @@
+<!-- One more address of a server, or another one in place of an old one. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Card from '../compute/Card.svelte';
+  import type { Vps, VpsAddress } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { done, given, refuse } from '../compute/writes';
+  import { pathOf } from './asked.svelte';
+  import { MAX_CARDS, networksOf, placement } from './cards';
+  import { flawOf, readMac } from './mac';
+
+  const { vps, old, onclose }: { vps: Vps; old: VpsAddress | null; onclose: () => void } = $props();
+
+  const say = words.vps;
+  const shared = words.compute;
+  const sending = new Sending();
+  const wish = $state(untrack(() => ({ network: old?.network ?? vps.network ?? '', address: '', mac: '' })));
+  let bridge = $state<string | null>(null);
+
+  const { card, removed } = $derived(placement(vps.nics, wish.network, bridge, old?.address ?? null));
+  const isNewCard = $derived(card === null && bridge !== null);
+  const isFull = $derived(isNewCard && vps.nics.length >= MAX_CARDS);
+  const hasMac = $derived(isNewCard && !isFull && old === null);
+  const hint = $derived(card !== null ? say.onCard(card.name) : isFull ? say.cardsFull(MAX_CARDS) : isNewCard ? say.onNewCard : '');
+
+  function mac(): string | null | undefined {
+    if (!hasMac || given(wish.mac) === undefined) return undefined;
+    return flawOf(wish.mac) === null ? readMac(wish.mac) : refuse('mac', say.unusableMac(wish.mac));
+  }
+
+  function write(): Promise<unknown> {
+    const body = { network: given(wish.network), address: given(wish.address) };
+    return old === null ? api.write('POST', `/vps/${vps.id}/addresses`, { ...body, mac: mac() }) : api.write('PUT', pathOf(vps, old.address), body);
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(write)) === null) {
+      if (sending.problem?.code === 'address_in_use') sending.refuse('address', sending.message);
+      if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
+      return;
+    }
+    done(vps.name, old === null ? say.addressAdded(vps.name) : say.addressChanged(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={old === null ? say.addAddressTo(vps.name) : say.changeAddress(old.address)}
+  submit={old === null ? shared.add : say.change}
+  refused={isFull ? hint : null}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Card partition={vps.partition} usual={networksOf(vps)} {hint} label={old === null ? shared.address : say.newAddress} {sending} bind:network={wish.network} bind:address={wish.address} bind:bridge />
+  {#if hasMac}<Field name="mac" class="field mono" autocapitalize="off" label={say.mac} hint={say.anyMac} {sending} bind:value={wish.mac} />{/if}
+  <p>{say.addressApplies[vps.engine]}</p>
+  {#if old !== null}<Remark>{say.phonesLose(old.address)} {removed === null ? '' : say.cardGoes(removed.name, removed.mac)}</Remark>{/if}
+</DialogForm>
