@@ -66,14 +66,14 @@ pub fn decode_state<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> 
 }
 
 /// Encodes a command for another host, within the limit of a payload.
-pub fn encode_wish<T: Serialize>(wish: &T) -> Option<Vec<u8>> {
-    encode_state(wish).ok().filter(|bytes| bytes.len() <= MAX_PAYLOAD)
+pub fn encode_command<T: Serialize>(command: &T) -> Option<Vec<u8>> {
+    encode_state(command).ok().filter(|bytes| bytes.len() <= MAX_PAYLOAD)
 }
 
 /// Decodes a command of another host; the whole slice must be used.
-pub fn decode_wish<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    let (wish, used) = bincode::serde::decode_from_slice(bytes, configuration()).ok()?;
-    (used == bytes.len()).then_some(wish)
+pub fn decode_command<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let (command, used) = bincode::serde::decode_from_slice(bytes, configuration()).ok()?;
+    (used == bytes.len()).then_some(command)
 }
 
 const fn state_configuration() -> bincode::config::Configuration<

@@ -166,8 +166,8 @@ impl Site {
                 let is_away =
                     |other| !around.states.contains_key(&other) || around.cut.contains(&(*host, other));
                 let rescue = users::rescue(&mut self.prng, state, is_away);
-                let wish = rescue.or_else(|| users::wish(&mut self.prng, state, &hosts));
-                self.requests.extend(wish.map(|wish| (*host, Request::Submit(Box::new(wish)))));
+                let command = rescue.or_else(|| users::command(&mut self.prng, state, &hosts));
+                self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
             if self.prng.chance(5) {
                 let down = self.prng.up_to(Duration::from_secs(60));

@@ -18,7 +18,7 @@ const PACKAGE_STATE: &str = "/var/lib/palisade";
 pub const UNREADABLE: &str = "the engine service cannot read the order";
 const RESTART: &str = "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
 
-/// Gives orders to the engine service of this host.
+/// Sends requests to the engine service of this host.
 #[derive(Debug, Clone)]
 pub struct Client {
     directory: PathBuf,
@@ -52,7 +52,8 @@ impl Client {
         &self.directory
     }
 
-    /// Gives an order and waits for its result, without a time limit. Dropping the future cancels it.
+    /// Sends a request and waits for its result, without a time limit. Dropping the future cancels
+    /// it.
     pub async fn order(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         self.order_with_progress(order, |_| {}).await
     }

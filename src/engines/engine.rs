@@ -1,4 +1,4 @@
-//! Engines run virtual servers. They know nothing of epochs, leases or the order of orders.
+//! Engines run virtual servers. They know nothing of epochs, leases or the order of requests.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -76,7 +76,7 @@ pub(crate) trait VpsEngine: Send + Sync {
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem>;
 
     /// Puts all that a server needs to run into a draft.
-    fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem>;
+    fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem>;
 
     /// Starts a server that does not run. Its bridges exist. Its volume is not trusted.
     fn start(
@@ -95,7 +95,7 @@ pub(crate) trait VpsEngine: Send + Sync {
         place: &InstanceDir,
         store: &dyn VolumeStore,
         point: PointId,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem>;
 
     /// Removes what a server that has ended left outside its folder.

@@ -1,4 +1,4 @@
-//! The engine service: the only part of Palisade that needs root. It takes the typed orders of
+//! The engine service: the only part of Palisade that needs root. It takes the typed requests of
 //! [`engine_protocol`] over a local socket, and drives engines and stores.
 //!
 //! It knows nothing of the log, and trusts neither its host nor an image nor a snapshot. It can be

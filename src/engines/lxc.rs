@@ -54,8 +54,8 @@ impl VpsEngine for Lxc {
         Ok(())
     }
 
-    fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
-        images::fill(draft, filling, work)
+    fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+        images::fill(draft, source, context)
     }
 
     fn start(
@@ -111,18 +111,18 @@ impl VpsEngine for Lxc {
         place: &InstanceDir,
         store: &dyn VolumeStore,
         point: PointId,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
         let container = Container::find(place);
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
-            return store.snapshot(place.vps, point, None, work);
+            return store.snapshot(place.vps, point, None, context);
         };
         // Most of a snapshot's time goes into writing what is cached, and calls can go on
         // meanwhile.
         if let Some(volume) = store.volume(place.vps)? {
             File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
         }
-        store.snapshot_paused(place.vps, point, &|instant| cgroups.while_frozen(instant), work)
+        store.snapshot_paused(place.vps, point, &|instant| cgroups.while_frozen(instant), context)
     }
 
     fn clean_up(&self, _: &InstanceDir) {}

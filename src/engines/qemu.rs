@@ -59,8 +59,8 @@ impl VpsEngine for Qemu {
         processor(definition).map(drop)
     }
 
-    fn fill(&self, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
-        image::fill(draft, filling, work)
+    fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+        image::fill(draft, source, context)
     }
 
     fn start(
@@ -90,13 +90,13 @@ impl VpsEngine for Qemu {
         place: &InstanceDir,
         store: &dyn VolumeStore,
         point: PointId,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
         // The store looks at its room first.
         Machine::find(place).inspect(|machine| machine.recover());
-        let mut copy_disk = |target: &Path| copy::disk(place, &volume.join(DISK), target, work);
-        store.snapshot(place.vps, point, Some(&mut copy_disk), work)
+        let mut copy_disk = |target: &Path| copy::disk(place, &volume.join(DISK), target, context);
+        store.snapshot(place.vps, point, Some(&mut copy_disk), context)
     }
 
     fn clean_up(&self, place: &InstanceDir) {

@@ -1,7 +1,7 @@
 //! The service: its socket, its threads and its end.
 //!
 //! ```text
-//! socket ─> connection ─> checks ─> fences ─> turns ─> orders ─> engines, stores
+//! socket ─> connection ─> checks ─> fences ─> locks ─> requests ─> engines, stores
 //!           one thread each                   leases <─ watchdog
 //! ```
 
@@ -43,7 +43,7 @@ use crate::records::held;
 use crate::stores::Pools;
 use crate::user::User;
 
-/// A host sends a few orders at a time, and one long one for each job.
+/// A host sends a few requests at a time, and one long one for each job.
 const MAX_CONNECTIONS: usize = 256;
 /// A host asks every 2 s which servers run.
 const IDLE_LIMIT: Duration = Duration::from_secs(15);
@@ -59,7 +59,7 @@ const ENGINES: [(EngineKind, &dyn VpsEngine); 2] = [(EngineKind::Lxc, &Lxc), (En
 pub enum Lifetime {
     /// On a signal.
     Endless,
-    /// Also once no order has come for 15 s and no leased server runs.
+    /// Also once no request has come for 15 s and no leased server runs.
     UntilIdle,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Service {
     pools: Pools,
     fences: Fences,
     leases: Arc<Leases>,
-    turns: ServerLocks,
+    locks: ServerLocks,
     meters: Meters,
     activity: Mutex<Activity>,
 }
@@ -102,7 +102,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         fences: Fences::new(directory.join(folder::FENCES)),
         leases,
         pools: Pools::open(&directory)?,
-        turns: ServerLocks::default(),
+        locks: ServerLocks::default(),
         meters: Meters::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
@@ -145,7 +145,7 @@ impl Service {
             return;
         }
         let Ok((stream, _)) = listener.accept() else {
-            // Probably out of files; running orders will close some.
+            // Probably out of files; running requests will close some.
             return thread::sleep(BACK_OFF);
         };
         if !connection::is_from(&stream, self.user) {
@@ -200,7 +200,7 @@ impl Places {
         ids.into_iter().map(|vps| self.of(vps)).collect()
     }
 
-    /// Ends what the orders of a killed service had begun.
+    /// Ends what the requests of a killed service had begun.
     fn recover(&self) {
         for place in self.all() {
             let Some(guest) = guest(&place) else { continue };

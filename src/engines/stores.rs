@@ -100,7 +100,7 @@ pub trait VolumeStore: Send + Sync {
     fn kind(&self) -> StoreKind;
 
     /// The pool's total and free space.
-    fn room(&self) -> Result<Capacity, Problem>;
+    fn capacity(&self) -> Result<Capacity, Problem>;
 
     /// The folder of the finished volume, if there is one. It is mounted.
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;

@@ -1,4 +1,4 @@
-//! The user of the host: it may give orders, and its rights limit which images are read.
+//! The user of the host: it may send requests, and its rights limit which images are read.
 
 use std::fs::File;
 use std::io;
@@ -40,7 +40,7 @@ impl User {
         Ok(Self { uid, gid: number("-g").unwrap_or(NO_GROUP) })
     }
 
-    /// Opens a regular file with the rights of this user. With root's rights, an order could copy
+    /// Opens a regular file with the rights of this user. With root's rights, a request could copy
     /// any file of the machine into a volume.
     pub(crate) fn open(self, path: &Path) -> io::Result<File> {
         let open = || {

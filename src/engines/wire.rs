@@ -1,5 +1,5 @@
 //! The messages on the service's socket: one JSON line each. A connection carries one request, any
-//! number of reports of progress, and one result. Closing it early cancels a long order.
+//! number of reports of progress, and one result. Closing it early cancels a long request.
 
 use std::io;
 use std::os::fd::OwnedFd;

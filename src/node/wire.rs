@@ -128,7 +128,7 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             unblock.set_by(actor_bytes(by));
             message.set_unblock(unblock);
         }
-        CommandBody::Compute(wish) => message.set_compute(codec::encode_wish(wish).unwrap_or_default()),
+        CommandBody::Compute(asked) => message.set_compute(codec::encode_command(asked).unwrap_or_default()),
         CommandBody::UnblockAddresses { networks } => {
             message.set_unblock_all(lists::unblock_all_message(networks));
         }
@@ -250,8 +250,8 @@ fn decode_body(
             (CommandBody::UnblockAddress { source, allow_seconds }, actor(unblock.get_by()))
         }
         Body::unblock_all(all) => (lists::unblock_all(&all)?, Actor::System),
-        Body::compute(wish) => (
-            CommandBody::compute(codec::decode_wish(&wish).ok_or(WireError::Field("compute"))?),
+        Body::compute(asked) => (
+            CommandBody::compute(codec::decode_command(&asked).ok_or(WireError::Field("compute"))?),
             Actor::System,
         ),
         Body::list(list) => (lists::list(&list)?, actor(list.get_by())),

@@ -142,18 +142,18 @@ impl Call {
     }
 
     /// Submits a wish that needs no task.
-    async fn submit_compute(self, status: StatusCode, wish: ComputeCommand) -> Result<Response, ApiError> {
-        respond::written(status, self.submit(CommandBody::compute(wish)).await?)
+    async fn submit_compute(self, status: StatusCode, command: ComputeCommand) -> Result<Response, ApiError> {
+        respond::written(status, self.submit(CommandBody::compute(command)).await?)
     }
 
     /// Submits a wish, and answers with the task that it has started.
-    async fn start(self, wish: ComputeCommand) -> Result<Response, ApiError> {
+    async fn start(self, command: ComputeCommand) -> Result<Response, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
         // A bridge that the log calls missing may have been set up a moment ago.
         let lacking = Vec::from_iter(ports.reads.views().compute.hosts_without_a_bridge());
         ask_for_bridges(&self.app, lacking).await;
-        let index = write.submit(&ports, CommandBody::compute(wish)).await?;
+        let index = write.submit(&ports, CommandBody::compute(command)).await?;
         let views = ports.reads.views();
         let job = views.compute.jobs().find(|job| job.command == write.id);
         let (task, vps) =

@@ -307,8 +307,8 @@ impl CommandBody {
     }
 
     /// The command for a wish about virtual servers.
-    pub fn compute(wish: ComputeCommand) -> Self {
-        Self::Compute(Box::new(wish))
+    pub fn compute(asked: ComputeCommand) -> Self {
+        Self::Compute(Box::new(asked))
     }
 
     /// The event that the command asks for, if it names one in full. Such a command travels between
@@ -412,7 +412,7 @@ impl CommandBody {
             {
                 CommandPriority::Necessary
             }
-            Self::Compute(wish) if wish.makes_a_server() => CommandPriority::Ordinary,
+            Self::Compute(asked) if asked.makes_a_server() => CommandPriority::Ordinary,
             Self::Mail(_)
             | Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }
@@ -562,7 +562,7 @@ impl Command {
                 Ok(events)
             }
             CommandBody::Mail(wanted) => super::mail::decide(model, self, *wanted, now),
-            CommandBody::Compute(wish) => super::compute::decide(model, self, *wish, now),
+            CommandBody::Compute(asked) => super::compute::decide(model, self, *asked, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
         }

@@ -41,7 +41,7 @@ pub enum Action {
     /// By [`EngineRequest::Start`], once a majority has confirmed the host's state, the lease is
     /// renewed, and that state still allows it: see [`may_start`].
     StartLeased(EngineRequest),
-    /// By two orders, the second whatever the first answers.
+    /// By two requests, the second whatever the first answers.
     Both(EngineRequest, EngineRequest),
     /// By [`EngineRequest::Probe`] and then [`EngineRequest::Snapshot`]. The step's result is that
     /// of the snapshot, with what the probe found.

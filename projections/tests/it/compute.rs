@@ -73,22 +73,25 @@ impl Cluster {
         self.world.submit(body).unwrap();
     }
 
-    fn ask(&mut self, wish: ComputeCommand) -> Result<Vec<Event>, Rejection> {
-        let mut command = self.world.command(1, 0, CommandBody::compute(wish));
+    fn ask(&mut self, command: ComputeCommand) -> Result<Vec<Event>, Rejection> {
+        let mut command = self.world.command(1, 0, CommandBody::compute(command));
         command.by.credential = self.credential;
         self.world.carry_out(command)
     }
 
     #[track_caller]
-    fn grant(&mut self, wish: ComputeCommand) -> Vec<Event> {
-        self.ask(wish).unwrap()
+    fn grant(&mut self, command: ComputeCommand) -> Vec<Event> {
+        self.ask(command).unwrap()
     }
 
-    /// Checks that a wish is refused with a code and a text that has these words.
+    /// Checks that a command is refused with a code and a text that has these words.
     #[track_caller]
-    fn refuse(&mut self, wish: ComputeCommand, code: &str, words: &str) {
-        let rejection = self.ask(wish.clone()).expect_err(&format!("{wish:?}"));
-        assert!(rejection.code() == code && rejection.to_string().contains(words), "{wish:?}: {rejection:?}");
+    fn refuse(&mut self, command: ComputeCommand, code: &str, words: &str) {
+        let rejection = self.ask(command.clone()).expect_err(&format!("{command:?}"));
+        assert!(
+            rejection.code() == code && rejection.to_string().contains(words),
+            "{command:?}: {rejection:?}"
+        );
     }
 
     fn report(&mut self, host: HostId, report: Report) -> Vec<Event> {
@@ -121,8 +124,8 @@ impl Cluster {
         }
     }
 
-    fn complete(&mut self, wish: ComputeCommand) {
-        self.grant(wish);
+    fn complete(&mut self, command: ComputeCommand) {
+        self.grant(command);
         self.work_until(None);
     }
 
@@ -160,12 +163,12 @@ impl Cluster {
         self.world.pass(31);
     }
 
-    fn duties(&self, host: HostId, running: &[Running]) -> Vec<PlannedAction> {
+    fn planned(&self, host: HostId, running: &[Running]) -> Vec<PlannedAction> {
         planned_actions(self.state(), host, Some(running))
     }
 
     fn actions(&self, host: HostId) -> Vec<Action> {
-        self.duties(host, &[]).into_iter().map(|duty| duty.action).collect()
+        self.planned(host, &[]).into_iter().map(|planned| planned.action).collect()
     }
 
     /// Why the newest job failed.

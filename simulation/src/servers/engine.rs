@@ -34,7 +34,7 @@ pub(super) struct Engine {
     back_at: Option<Duration>,
     /// Counts the ends of the service.
     pub(super) life: u32,
-    /// Orders for whose answer no process waits.
+    /// Requests for whose answer no process waits.
     pub(super) late: Vec<Flight>,
     pools: BTreeSet<String>,
     /// The highest epoch of each server, and whether it was wiped in it.
@@ -123,7 +123,7 @@ impl Engine {
         Ok(())
     }
 
-    /// The part of an order that stays when it is cut off.
+    /// The part of a request that stays when it is cut off.
     pub(super) fn begin(&mut self, order: &EngineRequest) -> Result<(), Problem> {
         match order {
             EngineRequest::MakeVolume { fence, .. } => {
@@ -155,7 +155,7 @@ impl Engine {
         }
     }
 
-    /// Carries an order out. A later epoch may have come since its beginning.
+    /// Carries a request out. A later epoch may have come since its beginning.
     pub(super) fn finish(&mut self, order: &EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
         self.begin(order)?;
         let missing = || problem(ProblemCode::Missing);

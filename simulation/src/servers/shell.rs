@@ -118,16 +118,16 @@ impl Site {
             self.report(host, Report::Survey(survey, LEASE_SECONDS));
         }
         let is_gone = |name: &&ActionKey| {
-            !matches!(name, ActionKey::Power(_)) && due.iter().all(|duty| duty.name != **name)
+            !matches!(name, ActionKey::Power(_)) && due.iter().all(|planned| planned.name != **name)
         };
         for name in tasks.keys().filter(is_gone).cloned().collect::<Vec<_>>() {
             if let Some(Task::Flies(flight)) = tasks.remove(&name) {
                 self.abandon(host, flight);
             }
         }
-        for duty in due {
-            let until = now + duty.after;
-            tasks.entry(duty.name.clone()).or_insert(Task::Waits(duty, until));
+        for planned in due {
+            let until = now + planned.after;
+            tasks.entry(planned.name.clone()).or_insert(Task::Waits(planned, until));
         }
     }
 
@@ -141,22 +141,22 @@ impl Site {
     ) -> Option<Task> {
         let now = around.now;
         Some(match task {
-            Task::Waits(duty, until) if until <= now => match duty.action {
-                Action::StartLeased(_) | Action::Transfer(_) => Task::Confirms(duty, now),
+            Task::Waits(planned, until) if until <= now => match planned.action {
+                Action::StartLeased(_) | Action::Transfer(_) => Task::Confirms(planned, now),
                 Action::Request(..) | Action::Both(..) | Action::Probed(..) | Action::Report(_) => {
-                    Task::Flies(self.launch(host, duty, now))
+                    Task::Flies(self.launch(host, planned, now))
                 }
             },
-            Task::Confirms(duty, since) if Some(since) <= leased_at => {
-                if matches!(&duty.action, Action::StartLeased(start) if !may_start(state, start)) {
+            Task::Confirms(planned, since) if Some(since) <= leased_at => {
+                if matches!(&planned.action, Action::StartLeased(start) if !may_start(state, start)) {
                     return None;
                 }
-                Task::Flies(self.launch(host, duty, now))
+                Task::Flies(self.launch(host, planned, now))
             }
-            // Without a service the order fails, and so a step uses up its attempts.
-            Task::Confirms(duty, _) if !self.engines.get(&host)?.is_up() => {
+            // Without a service the request fails, and so a step uses up its attempts.
+            Task::Confirms(planned, _) if !self.engines.get(&host)?.is_up() => {
                 let unreachable = problem(ProblemCode::EnginesUnreachable);
-                self.rest(host, duty.report(Err(unreachable)), now)
+                self.rest(host, planned.report(Err(unreachable)), now)
             }
             Task::Confirms(_, since) if since + CONFIRM_WITHIN <= now => return None,
             Task::Flies(mut flight) => match self.fly(host, &mut flight, around) {

@@ -80,7 +80,7 @@ pub(super) fn rescue(
     })
 }
 
-pub(super) fn wish(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<ComputeCommand> {
+pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<ComputeCommand> {
     let host = *prng.pick(hosts)?;
     let (servers, plans): (Vec<_>, Vec<_>) = (state.servers().collect(), state.plans().collect());
     let has_room = servers.len() < MOST_SERVERS;

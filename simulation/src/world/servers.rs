@@ -67,14 +67,14 @@ impl World {
 
     fn pass_on(&mut self, host: HostId, request: Request) {
         match request {
-            Request::Submit(wish) => {
-                let id = if let ComputeCommand::Report(_) = *wish {
+            Request::Submit(command) => {
+                let id = if let ComputeCommand::Report(_) = *command {
                     HOUSEKEEPING
                 } else {
                     CommandId::new(self.prng.bytes())
                 };
-                self.trace.line(self.now, format_args!("host {host}: {wish:?}"));
-                self.submit(host, id, CommandBody::Compute(wish));
+                self.trace.line(self.now, format_args!("host {host}: {command:?}"));
+                self.submit(host, id, CommandBody::Compute(command));
             }
             Request::Confirm(asked_at) => {
                 let ticket = self.workload.fresh_ticket();

@@ -23,11 +23,14 @@ const GPT_EFI: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3
 const CHAIN_LOADERS: [&[u8]; 2] = [b"\xfa\xb8\x00\x10\x8e\xd0\xbc\x00\xb0", b"Invalid partition table"];
 
 /// The disk of the draft is known to name no other file.
-pub(super) fn check(draft: &Path, work: &CallContext) -> Result<(), Problem> {
+pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> {
     let (what, file) = ("read the disk's partitions", "start");
     let mut read = program::command("qemu-img");
     read.current_dir(draft).args(["dd", "-f", "qcow2", "-O", "raw", "count=1"]);
-    program::run(read.args([format!("bs={START_BYTES}"), format!("if={DISK}"), format!("of={file}")]), work)?;
+    program::run(
+        read.args([format!("bs={START_BYTES}"), format!("if={DISK}"), format!("of={file}")]),
+        context,
+    )?;
     let start = fs::read(draft.join(file)).doing(what)?;
     records::remove(&draft.join(file)).doing(what)?;
     if has_efi_partition(&start) && !may_boot_from_bios(&start) {

@@ -29,15 +29,15 @@ pub(super) fn disk(
     place: &InstanceDir,
     disk: &Path,
     target: &Path,
-    work: &CallContext,
+    context: &CallContext,
 ) -> Result<(), Problem> {
     for _ in 0..MAX_ATTEMPTS {
         records::remove(target).doing("remove a spoilt copy")?;
         if let Some(machine) = Machine::find(place) {
-            let copied = of_running(&machine, disk, target, work);
+            let copied = of_running(&machine, disk, target, context);
             // QEMU closes its socket a moment before it ends.
             if copied.is_ok()
-                || work.check().is_err()
+                || context.check().is_err()
                 || !wait_for(super::QUICK_ANSWER, || machine.has_ended())
             {
                 return copied;
@@ -45,7 +45,7 @@ pub(super) fn disk(
         } else {
             let changed = || fs::metadata(disk).and_then(|found| found.modified()).doing("read the disk");
             let before = changed()?;
-            image::copy(records::open_plain(disk).doing("read the disk")?, target, work)?;
+            image::copy(records::open_plain(disk).doing("read the disk")?, target, context)?;
             if Machine::find(place).is_none() && changed()? == before {
                 return Ok(());
             }
@@ -55,11 +55,11 @@ pub(super) fn disk(
 }
 
 /// A backup job: QEMU copies a block before the guest overwrites it.
-fn of_running(machine: &Machine, disk: &Path, target: &Path, work: &CallContext) -> Result<(), Problem> {
+fn of_running(machine: &Machine, disk: &Path, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let connect = || Qmp::connect(&machine.place.folder, PATIENCE);
     // A killed service may have left a job.
     end_job(&connect)?;
-    image::make_disk(target, image::disk_bytes(disk)?, work)?;
+    image::make_disk(target, image::disk_bytes(disk)?, context)?;
     let file = File::options().read(true).write(true).open(target).doing("open the copy")?;
     let begin = || {
         let mut qmp = connect()?;
@@ -68,17 +68,17 @@ fn of_running(machine: &Machine, disk: &Path, target: &Path, work: &CallContext)
         let job = json!({"job-id": COPY, "device": DISK_NODE, "target": COPY, "sync": "full", "auto-dismiss": false});
         qmp.ask("blockdev-backup", job)
     };
-    let copied = begin().and_then(|_| follow(&connect, work));
+    let copied = begin().and_then(|_| follow(&connect, context));
     copied.and(end_job(&connect))?;
     file.sync_all().doing("write the copy")
 }
 
-fn follow(connect: &impl Fn() -> Result<Qmp, Problem>, work: &CallContext) -> Result<(), Problem> {
+fn follow(connect: &impl Fn() -> Result<Qmp, Problem>, context: &CallContext) -> Result<(), Problem> {
     loop {
-        work.check()?;
+        context.check()?;
         let job = job(&mut connect()?)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
         let figure = |name| job.get(name).and_then(Value::as_u64);
-        work.report(figure("current-progress").unwrap_or(0), figure("total-progress"));
+        context.report(figure("current-progress").unwrap_or(0), figure("total-progress"));
         if let Some(error) = job.get("error") {
             return Err(failed(format!("QEMU cannot copy the disk: {error}")));
         }

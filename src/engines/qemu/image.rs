@@ -24,62 +24,67 @@ const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
 /// Among the incompatible features of version 3.
 const EXTERNAL_DATA_FILE: u64 = 1 << 2;
 
-pub(super) fn fill(draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
-    if filling.password.is_some() {
+pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+    if source.password.is_some() {
         return Err(invalid(
             "the root password of a virtual machine cannot be set from outside; leave it out",
         ));
     }
-    match filling.contents {
+    match source.contents {
         Contents::Template(name) => {
             return Err(invalid(format!(
                 "the template {} is no virtual machine; give an image",
                 quoted(name)
             )));
         }
-        Contents::Image(path) => import(Path::new(path), draft, filling, work)?,
+        Contents::Image(path) => import(Path::new(path), draft, source, context)?,
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;
     // A snapshot is restored whatever it holds.
-    if has_kernel || matches!(filling.contents, Contents::Point { .. }) {
+    if has_kernel || matches!(source.contents, Contents::Point { .. }) {
         Ok(())
     } else {
-        boot::check(draft, work)
+        boot::check(draft, context)
     }
 }
 
-fn import(path: &Path, draft: &Path, filling: &VolumeSource<'_>, work: &CallContext) -> Result<(), Problem> {
-    let is_absent = |path: &Path, kind| filling.reader.open(path).is_err_and(|error| error.kind() == kind);
+fn import(
+    path: &Path,
+    draft: &Path,
+    source: &VolumeSource<'_>,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let is_absent = |path: &Path, kind| source.reader.open(path).is_err_and(|error| error.kind() == kind);
     if is_absent(&path.join(KERNEL), io::ErrorKind::NotADirectory) {
-        return copy(filling.reader.open_image(path)?, &draft.join(DISK), work);
+        return copy(source.reader.open_image(path)?, &draft.join(DISK), context);
     }
     for name in [KERNEL, INITRD] {
-        copy(filling.reader.open_image(&path.join(name))?, &draft.join(name), work)?;
+        copy(source.reader.open_image(&path.join(name))?, &draft.join(name), context)?;
     }
     if is_absent(&path.join(DISK), io::ErrorKind::NotFound) {
-        return make_disk(&draft.join(DISK), EMPTY_DISK_BYTES, work);
+        return make_disk(&draft.join(DISK), EMPTY_DISK_BYTES, context);
     }
-    copy(filling.reader.open_image(&path.join(DISK))?, &draft.join(DISK), work)
+    copy(source.reader.open_image(&path.join(DISK))?, &draft.join(DISK), context)
 }
 
-pub(super) fn make_disk(path: &Path, bytes: u64, work: &CallContext) -> Result<(), Problem> {
+pub(super) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Result<(), Problem> {
     let mut command = program::command("qemu-img");
-    program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), work)
+    program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), context)
         .map(drop)
 }
 
-pub(super) fn copy(source: File, target: &Path, work: &CallContext) -> Result<(), Problem> {
+pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let what = "copy the machine's files";
     let total = source.metadata().doing(what)?.len();
     let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);
     while done < total {
-        work.check()?;
+        context.check()?;
         match io::copy(&mut (&source).take(STEP_BYTES.min(total - done)), &mut target).doing(what)? {
             0 => break,
             bytes => done += bytes,
         }
-        work.report(done, Some(total));
+        context.report(done, Some(total));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Refuses the values of an order that could mean more than they should in a configuration file or
+//! Refuses the values of a request that could mean more than they should in a configuration file or
 //! on a command line. It is pure, and runs before anything else.
 
 use std::time::Duration;
@@ -16,8 +16,8 @@ const MAX_HOST_NAME: usize = 63;
 /// As Linux allows.
 const MAX_INTERFACE_NAME: usize = 15;
 
-pub(super) fn order(order: &EngineRequest) -> Result<(), Problem> {
-    match order {
+pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
+    match request {
         EngineRequest::Start(_, given)
         | EngineRequest::Reconfigure(_, given)
         | EngineRequest::TestBoot(_, given) => definition(given),

@@ -39,10 +39,10 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
     let result = match request(&mut reader) {
         Ok(Request::Order(order)) => carry_out(service, order, reader.get_ref()),
-        Ok(Request::Stream(side, shipment)) => {
+        Ok(Request::Stream(side, transfer)) => {
             let check_epoch = |fence| service.fences.admit_stream(fence);
             // The client waits for an answer, so the reader holds nothing more.
-            return streams::serve(reader.into_inner(), (side, &shipment), &service.pools, &check_epoch);
+            return streams::serve(reader.into_inner(), (side, &transfer), &service.pools, &check_epoch);
         }
         Err(error) => Err(invalid(format!("{UNREADABLE}: {error}"))),
     };
@@ -57,7 +57,7 @@ fn request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
     Ok(serde_json::from_slice(&line)?)
 }
 
-/// Runs the order on a thread of its own, and cancels it if the client hangs up.
+/// Runs the request on a thread of its own, and cancels it if the client hangs up.
 fn carry_out(
     service: &Arc<Service>,
     order: EngineRequest,
@@ -65,11 +65,11 @@ fn carry_out(
 ) -> Result<EngineResponse, Problem> {
     let latest = Arc::new(Mutex::new(None));
     let reported = Arc::clone(&latest);
-    let work = &CallContext::new(move |progress| *held(&reported) = Some(progress));
+    let context = &CallContext::new(move |progress| *held(&reported) = Some(progress));
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
-        let started =
-            thread::Builder::new().spawn_scoped(scope, move || finish.send(service.carry_out(order, work)));
+        let started = thread::Builder::new()
+            .spawn_scoped(scope, move || finish.send(service.carry_out(order, context)));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {
             let waited = finished.recv_timeout(REPORT);
@@ -78,7 +78,7 @@ fn carry_out(
             match waited {
                 Ok(result) => return result,
                 Err(RecvTimeoutError::Disconnected) => return Err(failed("the order's thread failed")),
-                Err(RecvTimeoutError::Timeout) if !is_sent || has_hung_up(stream) => work.cancel(),
+                Err(RecvTimeoutError::Timeout) if !is_sent || has_hung_up(stream) => context.cancel(),
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }

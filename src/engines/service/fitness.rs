@@ -1,4 +1,4 @@
-//! Orders that only look: what a pool holds, and whether this host could start a server.
+//! Requests that only look: what a pool holds, and whether this host could start a server.
 
 use std::fs;
 use std::sync::Arc;
@@ -24,14 +24,14 @@ impl Service {
         vps: VpsId,
         pool: &str,
         point: PointId,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<u64, Problem> {
         let snapshot = self.snapshots(vps, pool)?.into_iter().find(|snapshot| snapshot.point == point);
-        let cargo = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
-        self.pools.get(pool)?.estimate(&cargo, work)
+        let header = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        self.pools.get(pool)?.estimate(&header, context)
     }
 
-    pub(super) fn check(&self, needs: &Needs, work: &CallContext) -> Result<(), Problem> {
+    pub(super) fn check(&self, needs: &Needs, context: &CallContext) -> Result<(), Problem> {
         let Needs { vps, definition, point, is_memory_checked } = needs;
         self.store_for(definition)?;
         let free = self.free_bytes(&definition.pool)?;
@@ -40,7 +40,7 @@ impl Service {
         if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
             check_memory(definition.memory_bytes)?;
         }
-        point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, work))
+        point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, context))
     }
 
     /// The pool of a server, if its engine can run it here.
@@ -58,7 +58,7 @@ impl Service {
 
     /// It fails for a pool that has gone since it was opened, which a store may show as empty.
     pub(super) fn free_bytes(&self, pool: &str) -> Result<u64, Problem> {
-        let room = self.pools.get(pool)?.room();
+        let room = self.pools.get(pool)?.capacity();
         room.map(|room| room.free_bytes).map_err(|problem| unreadable(pool, &problem))
     }
 
@@ -73,7 +73,7 @@ impl Service {
         key: (VpsId, PointId),
         pool: &str,
         free: u64,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<(), Problem> {
         let ((vps, point), name) = (key, quoted(pool));
         if !self.points(vps, pool)?.contains(&point) {
@@ -82,7 +82,7 @@ impl Service {
             )));
         }
         let copied = match self.pools.get(pool)?.kind() {
-            StoreKind::Qcow2 => self.weigh(vps, pool, point, work)?,
+            StoreKind::Qcow2 => self.weigh(vps, pool, point, context)?,
             // The volume shares its data with the snapshot.
             StoreKind::Btrfs | StoreKind::Zfs => 0,
         };

@@ -1,4 +1,4 @@
-//! What each order does.
+//! What each request does.
 
 use std::fs;
 use std::sync::Arc;
@@ -21,12 +21,12 @@ use crate::{records, virtualization};
 impl Service {
     pub(super) fn carry_out(
         self: &Arc<Self>,
-        order: EngineRequest,
-        work: &CallContext,
+        request: EngineRequest,
+        context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        checks::order(&order)?;
+        checks::request(&request)?;
         let done = |()| EngineResponse::Done;
-        match order {
+        match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
@@ -34,41 +34,43 @@ impl Service {
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
             EngineRequest::Measure { vps, pool, point } => {
-                self.weigh(vps, &pool, point, work).map(EngineResponse::Bytes)
+                self.weigh(vps, &pool, point, context).map(EngineResponse::Bytes)
             }
-            EngineRequest::Check(needs) => self.check(&needs, work).map(done),
+            EngineRequest::Check(needs) => self.check(&needs, context).map(done),
             EngineRequest::Probe(vps, card) => {
                 Ok(EngineResponse::Tried { answers_sip: self.probe(vps, card.as_ref()) })
             }
             EngineRequest::MakePool { name, kind, site } => {
-                self.pools.make(&name, kind, &site, work).map(|()| EngineResponse::Survey(self.survey()))
+                self.pools.make(&name, kind, &site, context).map(|()| EngineResponse::Survey(self.survey()))
             }
             EngineRequest::MakeVolume { fence, pool, contents, password } => {
                 let cache = self.places.directory.join(folder::CACHE);
-                let filling = VolumeSource {
+                let source = VolumeSource {
                     contents: &contents,
                     password: password.as_ref(),
                     reader: self.user,
                     cache: &cache,
                 };
-                self.make_volume(fence, &pool, &filling, work).map(done)
+                self.make_volume(fence, &pool, &source, context).map(done)
             }
             EngineRequest::Start(fence, definition) => {
-                self.start(fence, &definition, work).map(EngineResponse::Started)
+                self.start(fence, &definition, context).map(EngineResponse::Started)
             }
             EngineRequest::Reconfigure(fence, definition) => {
-                self.reconfigure(fence, &definition, work).map(EngineResponse::Started)
+                self.reconfigure(fence, &definition, context).map(EngineResponse::Started)
             }
-            EngineRequest::TestBoot(fence, definition) => self.try_out(fence, definition, work),
+            EngineRequest::TestBoot(fence, definition) => self.try_out(fence, definition, context),
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
-            EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, work).map(EngineResponse::Started),
-            EngineRequest::Wipe(fence) => self.wipe(fence, work).map(done),
-            EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, work).map(done),
+            EngineRequest::SetMac(fence, mac) => {
+                self.set_mac(fence, mac, context).map(EngineResponse::Started)
+            }
+            EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
+            EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
             EngineRequest::Lease { millis, renewed, released } => {
-                // No order names a deleted server, whose lease has outlasted its wipe.
+                // No request names a deleted server, whose lease has outlasted its wipe.
                 let mut wiped =
                     self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
                 wiped.try_for_each(|(vps, _)| self.leases.forget_if_expired(vps))?;
@@ -87,27 +89,27 @@ impl Service {
         }
     }
 
-    /// Waits for an order's turn. A later epoch may have come meanwhile.
+    /// Waits for a request's lock. A later epoch may have come meanwhile.
     pub(super) fn lock(
         &self,
         fence: Fence,
-        lane: LockKind,
-        work: &CallContext,
+        kind: LockKind,
+        context: &CallContext,
     ) -> Result<ServerLock<'_>, Problem> {
         self.fences.admit(fence)?;
-        let turn = self.turns.take(fence.vps, lane, work)?;
-        self.fences.admit(fence).map(|_| turn)
+        let lock = self.locks.take(fence.vps, kind, context)?;
+        self.fences.admit(fence).map(|_| lock)
     }
 
     fn make_volume(
         &self,
         fence: Fence,
         pool: &str,
-        filling: &VolumeSource<'_>,
-        work: &CallContext,
+        source: &VolumeSource<'_>,
+        context: &CallContext,
     ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
-        let _turn = self.lock(fence, LockKind::Volume, work)?;
+        let _lock = self.lock(fence, LockKind::Volume, context)?;
         if let Some((_, folder)) = self.pools.find_volume(vps)? {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
                 return Ok(());
@@ -119,16 +121,16 @@ impl Service {
             )));
         }
         self.fences.note_volume(fence, Some(pool))?;
-        let from = match filling.contents {
+        let from = match source.contents {
             Contents::Point { of, point } => Some((*of, *point)),
             Contents::Template(_) | Contents::Image(_) => None,
         };
-        let draft = store.draft(vps, from, work);
-        // A store refuses a draft beside a finished volume, which is then not this order's.
+        let draft = store.draft(vps, from, context);
+        // A store refuses a draft beside a finished volume, which is then not this request's.
         let is_own = draft.is_ok() || store.volume(vps) == Ok(None);
         let made = draft.and_then(|draft| {
-            engine(store.kind().engine()).fill(&draft, filling, work)?;
-            work.check()?;
+            engine(store.kind().engine()).fill(&draft, source, context)?;
+            context.check()?;
             self.fences.admit(fence)?;
             store.finish(vps)
         });
@@ -141,8 +143,8 @@ impl Service {
         made.map(drop)
     }
 
-    fn start(&self, fence: Fence, definition: &RunConfig, work: &CallContext) -> Result<Running, Problem> {
-        let _turn = self.lock(fence, LockKind::Power, work)?;
+    fn start(&self, fence: Fence, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
+        let _lock = self.lock(fence, LockKind::Power, context)?;
         self.leases.allow_start(fence.vps)?;
         let place = self.places.of(fence.vps);
         if is_test_boot(&place) {
@@ -160,9 +162,9 @@ impl Service {
         &self,
         fence: Fence,
         definition: &RunConfig,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<Running, Problem> {
-        let _turn = self.lock(fence, LockKind::Power, work)?;
+        let _lock = self.lock(fence, LockKind::Power, context)?;
         let place = self.places.of(fence.vps);
         let guest = guest(&place).filter(|_| !is_test_boot(&place));
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
@@ -193,28 +195,30 @@ impl Service {
 
     /// It cannot be cancelled: a server that got its signal must also get its kill.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
-        let _turn = self.lock(fence, LockKind::Power, &CallContext::default())?;
+        let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
         let place = self.places.of(fence.vps);
         let stop = guest(&place).map(|guest| guest.stop(grace)).transpose()?;
         clean_up(&place);
         Ok(EngineResponse::Stopped(stop))
     }
 
-    fn set_mac(&self, fence: Fence, mac: Mac, work: &CallContext) -> Result<Running, Problem> {
-        let _turn = self.lock(fence, LockKind::Power, work)?;
+    fn set_mac(&self, fence: Fence, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
+        let _lock = self.lock(fence, LockKind::Power, context)?;
         let place = self.places.of(fence.vps);
         let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         guest.set_mac(mac)?;
         Ok(health::look(&place, guest.as_ref()))
     }
 
-    fn wipe(&self, fence: Fence, work: &CallContext) -> Result<(), Problem> {
+    fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
         let (vps, place) = (fence.vps, self.places.of(fence.vps));
         let kill = || guest(&place).map_or(Ok(()), |guest| guest.kill());
         // The first kill ends a stop or a trial that has the turn.
         self.fences.admit_wipe(fence).and_then(|_| kill())?;
-        let _turns =
-            (self.turns.take(vps, LockKind::Volume, work)?, self.turns.take(vps, LockKind::Power, work)?);
+        let _locks = (
+            self.locks.take(vps, LockKind::Volume, context)?,
+            self.locks.take(vps, LockKind::Power, context)?,
+        );
         let record = self.fences.admit_wipe(fence)?;
         kill()?;
         clean_up(&place);
@@ -235,8 +239,8 @@ impl Service {
 
     /// After a takeover, the host wipes a volume whose snapshot is answered with `Missing`. So that
     /// code is only for a volume that a readable pool lacks, never for a pool that is not mounted.
-    fn snapshot(&self, fence: Fence, point: PointId, work: &CallContext) -> Result<(), Problem> {
-        let _turn = self.lock(fence, LockKind::Volume, work)?;
+    fn snapshot(&self, fence: Fence, point: PointId, context: &CallContext) -> Result<(), Problem> {
+        let _lock = self.lock(fence, LockKind::Volume, context)?;
         let unproven =
             |problem: Problem| if problem.code == ProblemCode::Missing { failed(problem) } else { problem };
         if let Some((pool, _)) = self.fences.admit(fence)?.volume {
@@ -245,7 +249,7 @@ impl Service {
         let found = self.pools.find_volume(fence.vps).map_err(unproven)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
         engine(store.kind().engine())
-            .snapshot(&self.places.of(fence.vps), store.as_ref(), point, work)
+            .snapshot(&self.places.of(fence.vps), store.as_ref(), point, context)
             .map_err(unproven)
     }
 }

@@ -44,10 +44,10 @@ impl Service {
         &self,
         fence: Fence,
         mut definition: RunConfig,
-        work: &CallContext,
+        context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let _volume = self.lock(fence, LockKind::Volume, work)?;
-        let power = self.lock(fence, LockKind::Power, work)?;
+        let _volume = self.lock(fence, LockKind::Volume, context)?;
+        let power = self.lock(fence, LockKind::Power, context)?;
         let place = self.places.of(fence.vps);
         if guest(&place).is_some() {
             return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
@@ -56,8 +56,8 @@ impl Service {
         let marked = fs::create_dir_all(&place.folder).and_then(|()| fs::write(place.folder.join(TRIAL), ""));
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
         drop(power);
-        let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, work));
-        let _power = self.turns.take(fence.vps, LockKind::Power, &CallContext::default())?;
+        let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, context));
+        let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
         // Otherwise a start has replaced the trial.
         if is_test_boot(&place) {
             end_trial(&place)?;
@@ -79,14 +79,14 @@ fn watch(
     place: &InstanceDir,
     guest: &dyn Guest,
     definition: &RunConfig,
-    work: &CallContext,
+    context: &CallContext,
 ) -> Result<bool, Problem> {
     let (start, probe) = (Instant::now(), guest.sip_probe(definition.card.as_ref()));
     let (boot_limit, mut is_answered) = (engine(definition.engine).boot_limit(), false);
     let is_expected = definition.expects_sip && matches!(probe, Ok(Some(_)));
     let mut patience = is_expected.then(|| Patience::new(boot_limit));
     loop {
-        work.check()?;
+        context.check()?;
         if guest.has_ended() {
             let last_words = records::tail(&place.folder.join("console.log"));
             return Err(failed(format!("the server did not stay up. {last_words}")));

@@ -85,8 +85,8 @@ impl VolumeStore for Btrfs {
         StoreKind::Btrfs
     }
 
-    fn room(&self) -> Result<Capacity, Problem> {
-        files::room(&self.tree.home)
+    fn capacity(&self) -> Result<Capacity, Problem> {
+        files::capacity(&self.tree.home)
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
@@ -168,7 +168,7 @@ impl VolumeStore for Btrfs {
         let mut figures =
             table.lines().nth(1).unwrap_or_default().split_whitespace().map(|word| word.parse().ok());
         let (referenced_bytes, exclusive_bytes) = (figures.next().flatten(), figures.next().flatten());
-        Ok(VolumeSize { provisioned_bytes: self.room()?.total_bytes, referenced_bytes, exclusive_bytes })
+        Ok(VolumeSize { provisioned_bytes: self.capacity()?.total_bytes, referenced_bytes, exclusive_bytes })
     }
 
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {

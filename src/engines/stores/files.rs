@@ -125,7 +125,7 @@ pub(super) fn is_mounted(folder: &Path) -> bool {
 }
 
 /// The size of the file system of a folder.
-pub(super) fn room(folder: &Path) -> Result<Capacity, Problem> {
+pub(super) fn capacity(folder: &Path) -> Result<Capacity, Problem> {
     let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
     let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
     Ok(Capacity { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })

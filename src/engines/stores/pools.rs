@@ -152,7 +152,7 @@ impl Pools {
     /// The size of each usable pool.
     pub fn space(&self) -> Vec<Space> {
         let measure = |(pool, store): (String, Arc<dyn VolumeStore>)| {
-            let room = store.room().ok()?;
+            let room = store.capacity().ok()?;
             Some(Space { pool, total_bytes: room.total_bytes, free_bytes: room.free_bytes })
         };
         self.usable().into_iter().filter_map(measure).collect()

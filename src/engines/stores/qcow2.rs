@@ -70,7 +70,7 @@ impl Qcow2 {
         let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
         let need =
             data.unwrap_or_else(|| files::allocated(disk)).saturating_mul(copies).saturating_add(SPARE_BYTES);
-        let free = self.room()?.free_bytes;
+        let free = self.capacity()?.free_bytes;
         if need <= free {
             return Ok(());
         }
@@ -95,8 +95,8 @@ impl VolumeStore for Qcow2 {
         StoreKind::Qcow2
     }
 
-    fn room(&self) -> Result<Capacity, Problem> {
-        files::room(&self.tree.home)
+    fn capacity(&self) -> Result<Capacity, Problem> {
+        files::capacity(&self.tree.home)
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {

@@ -346,7 +346,7 @@ impl VolumeStore for Zfs {
         StoreKind::Zfs
     }
 
-    fn room(&self) -> Result<Capacity, Problem> {
+    fn capacity(&self) -> Result<Capacity, Problem> {
         let [used, free_bytes] = figures(&self.root, ["used", "available"])?;
         Ok(Capacity { total_bytes: used + free_bytes, free_bytes })
     }

@@ -116,7 +116,7 @@ fn note_cut(part: &Part<'_>, error: &io::Error) {
 /// The bytes that stay free after the snapshot is received. Fails if it does not fit.
 fn spare_bytes(part: &Part<'_>, header: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
     let estimate = estimate.saturating_add(part.store.overhead(header)?);
-    let (free, need) = (part.store.room()?.free_bytes, estimate.saturating_add(estimate / 5));
+    let (free, need) = (part.store.capacity()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {
         let (free, need) = (bytes_in_words(free), bytes_in_words(need));
         Problem::new(ProblemCode::NoSpace, format!("the target has {free} free, about {need} needed"))

@@ -27,7 +27,7 @@ use crate::runtime::handle::HostHandle;
 const QUESTION: &[u8] = b"engines:";
 /// How long a page waits for figures that are not in the log.
 const FIGURES_WITHIN: Duration = Duration::from_secs(4);
-/// How long an order that only looks may take.
+/// How long a request that only looks may take.
 pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(20);
 
 /// What other hosts may ask. None of it changes a virtual server.
@@ -82,7 +82,7 @@ impl EngineHost {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Gives an order that only looks.
+    /// Sends a request that only looks.
     pub(super) async fn query(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         let late =
             || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
@@ -141,7 +141,7 @@ impl EngineHost {
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.host.confirm().await.ok_or_else(unconfirmed)?;
         let order = self.lease_order(asked);
-        // An order without an answer may have begun a lease.
+        // A request without an answer may have begun a lease.
         let confirmed = std::mem::take(&mut *last).after(&order);
         self.query(order).await?;
         *last = confirmed;
@@ -168,21 +168,21 @@ impl EngineHost {
         }
     }
 
-    pub(super) async fn ship(&self, shipment: &TransferRequest) -> Result<Transfer, Problem> {
+    pub(super) async fn ship(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
         let report = |progress| {
-            self.progress().insert(shipment.job, progress);
+            self.progress().insert(transfer.job, progress);
         };
-        let sent = if shipment.to_host == self.this() {
-            streams::copy(&self.client, shipment, report).await
+        let sent = if transfer.to_host == self.this() {
+            streams::copy(&self.client, transfer, report).await
         } else {
             // From the first recovery point on, another host can take the server over.
             self.renew_leases().await?;
-            streams::ship(&self.client, || self.stream_to(shipment.to_host), shipment, report).await
+            streams::ship(&self.client, || self.stream_to(transfer.to_host), transfer, report).await
         };
         // The engine services know hosts only by their numbers.
         sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
             Some(rest) => {
-                Problem::new(problem.code, format!("target {}{rest}", self.name_of(shipment.to_host)))
+                Problem::new(problem.code, format!("target {}{rest}", self.name_of(transfer.to_host)))
             }
             None => problem,
         })

@@ -129,7 +129,7 @@ async fn carry_out(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration
     sleep(planned.after).await;
     let report = match &planned.action {
         Action::Report(report) => Some(report.clone()),
-        Action::Transfer(shipment) => planned.report_step(engines.ship(shipment).await.map(Output::Sent)),
+        Action::Transfer(transfer) => planned.report_step(engines.ship(transfer).await.map(Output::Sent)),
         Action::Request(order, secret) => {
             planned.report(execute(&engines, &planned, order.clone(), secret.clone()).await)
         }

@@ -201,12 +201,12 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     };
     let is_timed = form.at.is_some() && knows_first_runs(&call);
     let schedule = form.apply(&call, schedule)?;
-    let wish = if is_timed {
+    let command = if is_timed {
         ComputeCommand::StartScheduleAt { schedule, is_new: true }
     } else {
         ComputeCommand::AddSchedule(schedule)
     };
-    call.submit_compute(StatusCode::CREATED, wish).await
+    call.submit_compute(StatusCode::CREATED, command).await
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -221,12 +221,12 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let old_start = before.start_minute;
     let schedule = form.apply(&call, before)?;
     let is_timed = schedule.start_minute != old_start && knows_first_runs(&call);
-    let wish = if is_timed {
+    let command = if is_timed {
         ComputeCommand::StartScheduleAt { schedule, is_new: false }
     } else {
         ComputeCommand::ChangeSchedule(schedule)
     };
-    call.submit_compute(StatusCode::OK, wish).await
+    call.submit_compute(StatusCode::OK, command).await
 }
 
 /// Whether every host could read a first run. Until then the start time only places the slots.

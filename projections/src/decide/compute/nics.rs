@@ -140,7 +140,7 @@ impl Rules<'_> {
     /// The network of a request; `usual` is one that the server, or its original, is in.
     pub(super) fn network_for(
         &self,
-        wish: &NicRequest,
+        request: &NicRequest,
         partition: &str,
         usual: Option<&str>,
     ) -> Result<Option<&VpsNetwork>, Refused> {
@@ -149,20 +149,20 @@ impl Rules<'_> {
             let is_shared = network.partition == SYSTEM && self.rights.reaches(SYSTEM);
             network.partition == partition || is_shared || Some(*network) == usual
         };
-        if let Some(name) = &wish.network {
+        if let Some(name) = &request.network {
             let network = self.compute.network(name).filter(may_use);
             let advice = "is no network that this server can use; `palisade network list` shows them";
             return network.map(Some).ok_or_else(|| Refused::invalid("network", name, advice));
         }
         let mut usable = self.compute.networks().filter(may_use);
-        if let Some(address) = wish.address {
+        if let Some(address) = request.address {
             let advice = "is in no network that this server can use; `palisade network list` shows them";
             let network = usable.find(|network| network.range.contains(&address));
             return network
                 .map(Some)
                 .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice));
         }
-        match (usual, usable.next(), usable.next(), wish.mac) {
+        match (usual, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
             (None, Some(one), Some(other), _) => {
                 let advice = format!("is missing; choose one, such as {} or {}", one.name, other.name);

@@ -32,14 +32,14 @@ pub(super) struct Rules<'a> {
 pub(in crate::decide) fn decide(
     model: &Model,
     command: &Command,
-    wish: ComputeCommand,
+    asked: ComputeCommand,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     let credential = command.by.credential.as_ref();
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let rules = Rules { model, compute: &model.compute, rights, command, now };
-    let mut events = match wish {
+    let mut events = match asked {
         ComputeCommand::Report(report) => {
             allow(credential.is_none(), "only a host reports that").map(|()| rules.report(report))
         }

@@ -101,7 +101,7 @@ pub enum VpsState {
     Stopping,
     /// It stands still.
     Stopped,
-    /// Its engine refused the last order.
+    /// Its engine refused the last request.
     Failed,
     /// It gets another host.
     Moving,

@@ -45,7 +45,7 @@ impl Cluster {
     /// The request that the first host makes for the running `pbx`.
     fn request(&self) -> Option<EngineRequest> {
         let running = Running { vps: self.pbx, mac: Some(self.nic("pbx").mac), is_impaired: false };
-        let Action::Request(request, _) = self.duties(ONE, &[running]).pop()?.action else { return None };
+        let Action::Request(request, _) = self.planned(ONE, &[running]).pop()?.action else { return None };
         Some(request)
     }
 }

@@ -69,13 +69,13 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     cluster.replicate();
     let point = cluster.job().point();
     let restore = |card| ComputeCommand::Restore { point, name: Some("copy".to_owned()), card };
-    for wish in [
+    for command in [
         ComputeCommand::Move(cluster.pbx, Some(TWO)),
         cluster.takeover(false),
         ComputeCommand::Create(NewVps { host: Some(TWO), ..new("other") }),
         restore(Some(NicRequest::default())),
     ] {
-        cluster.refuse(wish, "bridge_missing", "host host2 has no bridge br0 for the network lan");
+        cluster.refuse(command, "bridge_missing", "host host2 has no bridge br0 for the network lan");
     }
     assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
@@ -92,8 +92,8 @@ fn a_server_that_has_lost_its_bridge_gets_a_start_that_is_no_restart() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
     let running = |is_impaired| [Running { vps: cluster.pbx, mac: None, is_impaired }];
-    assert_eq!(cluster.duties(ONE, &running(false)), []);
-    let [duty] = &cluster.duties(ONE, &running(true))[..] else { panic!() };
-    assert!(matches!(duty.action, Action::Request(EngineRequest::Start(..), _)) && !duty.is_restart);
-    assert!(cluster.duties(ONE, &[])[0].is_restart);
+    assert_eq!(cluster.planned(ONE, &running(false)), []);
+    let [planned] = &cluster.planned(ONE, &running(true))[..] else { panic!() };
+    assert!(matches!(planned.action, Action::Request(EngineRequest::Start(..), _)) && !planned.is_restart);
+    assert!(cluster.planned(ONE, &[])[0].is_restart);
 }

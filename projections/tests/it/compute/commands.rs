@@ -1,7 +1,7 @@
 //! The bytes of the commands about servers. A host sends them to a leader of another version, so a
 //! line of `golden/commands/compute.txt` is never changed; a new command gets a new line.
 
-use log_format::codec::{decode_wish, encode_wish};
+use log_format::codec::{decode_command, encode_command};
 
 use super::*;
 
@@ -116,8 +116,8 @@ fn commands() -> Vec<ComputeCommand> {
 fn no_command_changes_its_bytes_or_its_level() {
     let golden = include_str!("../../../golden/commands/compute.txt");
     let line = |command: ComputeCommand| {
-        let bytes = encode_wish(&command).unwrap();
-        assert_eq!(decode_wish(&bytes).as_ref(), Some(&command));
+        let bytes = encode_command(&command).unwrap();
+        assert_eq!(decode_command(&bytes).as_ref(), Some(&command));
         let (shown, hex) = (format!("{command:?}"), bytes.iter().map(|byte| format!("{byte:02x}")));
         let name = shown.split(['(', ' ']).next().unwrap();
         format!("{} {name} {}", command.level(), hex.collect::<String>())
@@ -137,8 +137,9 @@ fn no_command_changes_its_bytes_or_its_level() {
 fn every_command_and_report_has_a_sample() {
     let is_known = |start: &[usize]| {
         let start: Vec<u8> = start.iter().map(|number| u8::try_from(*number).unwrap()).collect();
-        (0..256)
-            .any(|zeros| decode_wish::<ComputeCommand>(&[start.clone(), vec![0; zeros]].concat()).is_some())
+        (0..256).any(|zeros| {
+            decode_command::<ComputeCommand>(&[start.clone(), vec![0; zeros]].concat()).is_some()
+        })
     };
     assert!(is_known(&[commands().len() - 1]) && !is_known(&[commands().len()]));
     assert!(is_known(&[0, reports().len() - 1]) && !is_known(&[0, reports().len()]));

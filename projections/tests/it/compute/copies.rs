@@ -189,7 +189,9 @@ fn a_point_goes_only_when_a_newer_one_is_whole_and_no_job_holds_it() {
 #[test]
 fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     let mut cluster = Cluster::new();
-    backups(Retention { daily: 2, ..last(2) }, false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    backups(Retention { daily: 2, ..last(2) }, false)
+        .into_iter()
+        .for_each(|command| drop(cluster.grant(command)));
     for _ in 0..15 {
         cluster.run("nightly");
         cluster.world.pass(8 * HOUR);
@@ -209,7 +211,7 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
 #[test]
 fn a_checked_dataset_tries_each_new_backup() {
     let mut cluster = Cluster::new();
-    backups(last(1), true).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    backups(last(1), true).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
     assert_eq!(
         (cluster.job().work, cluster.job().host()),
@@ -224,7 +226,7 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
     use BackupExclusion::{Always, Never, Next};
     for (exclusion, expected) in [(Never, [1, 2]), (Next, [0, 1]), (Always, [0, 0])] {
         let mut cluster = Cluster::new();
-        backups(last(5), false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+        backups(last(5), false).into_iter().for_each(|command| drop(cluster.grant(command)));
         cluster.grant(ComputeCommand::Change(
             cluster.pbx,
             VpsChange { exclusion: Some(exclusion), ..VpsChange::default() },

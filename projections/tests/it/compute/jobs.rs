@@ -51,7 +51,7 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::Create(new("other")));
     for seconds in [0, 2, 5, 10] {
-        assert_eq!(cluster.duties(ONE, &[])[0].after, Duration::from_secs(seconds));
+        assert_eq!(cluster.planned(ONE, &[])[0].after, Duration::from_secs(seconds));
         cluster.answer(trouble(ProblemCode::EnginesUnreachable));
     }
     assert_eq!(
@@ -92,13 +92,13 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     ));
     cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
-    let waits = |cluster: &Cluster| cluster.duties(TWO, &[])[0].after.as_secs();
+    let waits = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
     assert_eq!(waits(&cluster), 20 + 60 + 10, "a host that answers is not forced");
     cluster.refuse(cluster.takeover(false), "vps_busy", "(takeover)");
     cluster.lose(ONE);
     assert_eq!(cluster.due(), []);
     cluster.grant(cluster.takeover(true));
-    let wipe = cluster.duties(TWO, &[]).remove(0);
+    let wipe = cluster.planned(TWO, &[]).remove(0);
     cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
     assert_eq!(waits(&cluster), 0);
@@ -118,7 +118,7 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     assert_eq!(cluster.report(TWO, Report::Step { job, step, failures: 0, result }), []);
     cluster.lose(ONE);
     cluster.grant(cluster.takeover(true));
-    let wipe = cluster.duties(TWO, &[]).remove(0);
+    let wipe = cluster.planned(TWO, &[]).remove(0);
     cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
     assert!(matches!(cluster.actions(TWO)[..], [Action::Report(_)]));
@@ -132,7 +132,7 @@ fn a_takeover_starts_a_stopped_server_without_waiting() {
     let (vps, turn) = (cluster.pbx, cluster.vps("pbx").generation);
     cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Stopped(None) });
     cluster.take_over(false);
-    assert!(cluster.duties(TWO, &[])[0].after.is_zero());
+    assert!(cluster.planned(TWO, &[])[0].after.is_zero());
     cluster.work_until(None);
     assert!(cluster.vps("pbx").is_on && cluster.vps("pbx").place.host == TWO);
 }
@@ -223,9 +223,9 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.complete(cluster.takeover(false));
-    while let Some(duty) = cluster.duties(ONE, &[]).pop() {
+    while let Some(planned) = cluster.planned(ONE, &[]).pop() {
         assert_eq!(cluster.leases(ONE), (0, 0));
-        cluster.report(ONE, duty.report(Ok(EngineResponse::Done)).unwrap());
+        cluster.report(ONE, planned.report(Ok(EngineResponse::Done)).unwrap());
     }
     assert_eq!(cluster.leases(ONE), (0, 1));
     assert!(cluster.state().points().any(|point| point.keeper == SnapshotPurpose::Diverged));

@@ -109,7 +109,7 @@ fn a_server_keeps_its_lease_while_a_takeover_checks_its_target() {
 fn beside_a_host_of_level_4_only_events_and_steps_of_that_level_are_written() {
     let mut cluster = Cluster::at_level(Level::new(4));
     cluster.replicate();
-    backups(last(1), true).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    backups(last(1), true).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
     cluster.work_until(None);
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));

@@ -10,7 +10,7 @@ impl Cluster {
     /// A cluster that mails, whose dataset checks each backup and keeps so many.
     fn checking(keep: u16) -> Self {
         let mut cluster = Self::mailing();
-        backups(last(keep), true).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+        backups(last(keep), true).into_iter().for_each(|command| drop(cluster.grant(command)));
         cluster
     }
 

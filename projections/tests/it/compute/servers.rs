@@ -22,15 +22,15 @@ fn rename(vps: VpsId, name: &str) -> ComputeCommand {
 fn a_name_is_a_host_name_that_no_other_server_has() {
     let mut cluster = Cluster::new();
     for name in ["", "PBX", "-a", "a b", "a.b", "../a", "é", &"a".repeat(32)] {
-        for wish in
+        for command in
             [ComputeCommand::Create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)]
         {
-            cluster.refuse(wish, "invalid_value", "as in pbx-1");
+            cluster.refuse(command, "invalid_value", "as in pbx-1");
         }
     }
     let other = cluster.create(new(&"a".repeat(31)));
-    for wish in [ComputeCommand::Create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
-        cluster.refuse(wish, "already_exists", "'pbx'");
+    for command in [ComputeCommand::Create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
+        cluster.refuse(command, "already_exists", "'pbx'");
     }
     assert_eq!(cluster.grant(rename(cluster.pbx, "pbx")), []);
 }
@@ -298,7 +298,7 @@ fn each_command_needs_its_privilege() {
         ComputeCommand::RemoveSchedule("geo".to_owned()),
         ComputeCommand::RemovePoint(point),
     ];
-    for (privilege, wishes) in [
+    for (privilege, commands) in [
         ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop(pbx, None)]),
         ("vps.edit", edits.into()),
         ("vps.edit", vec![ComputeCommand::Restore { point, name: None, card: None }]),
@@ -321,7 +321,7 @@ fn each_command_needs_its_privilege() {
         ("replication.edit", copies.into_iter().chain(backups(last(1), false)).collect()),
         ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
-        wishes.into_iter().for_each(|wish| cluster.refuse(wish, "forbidden", privilege));
+        commands.into_iter().for_each(|command| cluster.refuse(command, "forbidden", privilege));
     }
     cluster.act_as("operator", &[]);
     cluster.grant(ComputeCommand::Stop(pbx, None));
@@ -341,22 +341,22 @@ fn a_partition_sees_and_names_only_its_own() {
         ("acme", "acme")
     );
     let restore = ComputeCommand::Restore { point: foreign.point(), name: Some("a".to_owned()), card: None };
-    for wish in [
+    for command in [
         ComputeCommand::Stop(pbx, None),
         clone_of(pbx, "a"),
         ComputeCommand::Delete(pbx),
         restore,
         ComputeCommand::Cancel(foreign.id),
     ] {
-        cluster.refuse(wish, "not_found", "in your partitions");
+        cluster.refuse(command, "not_found", "in your partitions");
     }
     let image = NewVps::named("a", Source::Image("/etc".to_owned()));
-    for wish in [
+    for command in [
         ComputeCommand::Move(own, Some(TWO)),
         ComputeCommand::Create(image),
         ComputeCommand::Run("geo".to_owned()),
     ] {
-        cluster.refuse(wish, "not_found", "partition system");
+        cluster.refuse(command, "not_found", "partition system");
     }
     cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another partition");
     cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
@@ -368,7 +368,7 @@ fn a_partition_sees_and_names_only_its_own() {
 fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() {
     let mut cluster = Cluster::new();
     let nic = cluster.nic("pbx");
-    backups(last(1), false).into_iter().for_each(|wish| drop(cluster.grant(wish)));
+    backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
     let restore = ComputeCommand::Restore {
         point: cluster.job().point(),
@@ -407,8 +407,8 @@ fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
     cluster.grant(ComputeCommand::AddSchedule(geo(2)));
     cluster.world.pass(86_400);
     let schedule = ComputeCommand::AddSchedule(Schedule { name: "more".to_owned(), ..geo(1) });
-    for wish in [ComputeCommand::Create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
-        cluster.refuse(wish, "license_expired", "palisade update-license");
+    for command in [ComputeCommand::Create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
+        cluster.refuse(command, "license_expired", "palisade update-license");
     }
     cluster.run("geo");
     cluster.complete(cluster.takeover(false));
@@ -421,7 +421,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     cluster.replicate();
     let pbx = cluster.pbx;
     cluster.act_as("administrator", &[]);
-    for (wish, asked, ended) in [
+    for (command, asked, ended) in [
         (ComputeCommand::Stop(pbx, None), "vps.stop", None),
         (ComputeCommand::Start(pbx), "vps.start", None),
         (set_mac(pbx, mac(1)), "vps.change", None),
@@ -431,7 +431,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         (ComputeCommand::Delete(pbx), "vps.delete", Some("vps.remove")),
         (ComputeCommand::Create(new("pbx")), "vps.add", Some("task.end")),
     ] {
-        cluster.grant(wish);
+        cluster.grant(command);
         let record = cluster.record().unwrap();
         assert_eq!((record.action, record.partitions), (asked, vec![SYSTEM.to_owned()]));
         assert!(record.actor.email.is_some() && record.targets.iter().any(|target| target.name == "pbx"));

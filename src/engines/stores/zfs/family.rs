@@ -29,13 +29,13 @@ pub(super) enum Role {
 }
 
 #[derive(Debug)]
-pub(super) struct Line {
+pub(super) struct Dataset {
     pub(super) name: String,
     pub(super) role: Role,
     pub(super) origin: Option<String>,
 }
 
-impl Line {
+impl Dataset {
     /// Whether it is the draft or the volume.
     pub(super) fn is_writable(&self) -> bool {
         matches!(self.role, Role::Draft | Role::Volume)
@@ -105,7 +105,7 @@ pub(super) enum Chore {
 pub(super) struct Family {
     /// The dataset above the lines, if it exists.
     pub(super) parent: Option<String>,
-    pub(super) lines: Vec<Line>,
+    pub(super) lines: Vec<Dataset>,
     /// The snapshots of all lines, oldest first.
     pub(super) marks: Vec<Mark>,
     /// The names of the snapshots, bookmarks and datasets of other programs.
@@ -143,7 +143,7 @@ impl Family {
                 });
             } else if let Some(role) = role_of(parent, name, properties.get(ROLE).copied()) {
                 let origin = text("origin").map(str::to_owned);
-                family.lines.push(Line { name: name.to_owned(), role, origin });
+                family.lines.push(Dataset { name: name.to_owned(), role, origin });
             } else {
                 family.foreign.push(name.to_owned());
             }
@@ -152,11 +152,11 @@ impl Family {
         family
     }
 
-    pub(super) fn line(&self, role: Role) -> Option<&Line> {
+    pub(super) fn line(&self, role: Role) -> Option<&Dataset> {
         self.lines.iter().find(|line| line.role == role)
     }
 
-    pub(super) fn line_of(&self, mark: &Mark) -> Option<&Line> {
+    pub(super) fn line_of(&self, mark: &Mark) -> Option<&Dataset> {
         self.named(&mark.line)
     }
 
@@ -185,7 +185,7 @@ impl Family {
         let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
         // A promoted clone takes over all snapshots of the line, which can then be destroyed.
         let heirs = idle().filter_map(|line| {
-            let is_needed = |clone: &&Line| clone.is_writable() || self.has_points(clone);
+            let is_needed = |clone: &&Dataset| clone.is_writable() || self.has_points(clone);
             self.clones_of(self.last_of(&line.name)?).find(is_needed)
         });
         let spent = idle().filter(|line| {
@@ -205,7 +205,7 @@ impl Family {
             format!("another program holds the dropped recovery point {name}; see `zfs holds {name}`")
         });
         let clones = dropped().flat_map(|mark| self.clones_of(mark)).filter(|line| line.role == Role::Spent);
-        held.chain(clones.map(|Line { name, .. }| {
+        held.chain(clones.map(|Dataset { name, .. }| {
             format!(
                 "{name} stays for another program's snapshots or bookmarks, and keeps a dropped recovery \
                  point; if they are not needed, run `zfs destroy -r {name}`"
@@ -213,7 +213,7 @@ impl Family {
         }))
     }
 
-    fn named(&self, name: &str) -> Option<&Line> {
+    fn named(&self, name: &str) -> Option<&Dataset> {
         self.lines.iter().find(|line| line.name == name)
     }
 
@@ -221,11 +221,11 @@ impl Family {
         self.marks.iter().filter(move |mark| mark.line == line)
     }
 
-    fn clones_of(&self, mark: &Mark) -> impl Iterator<Item = &Line> {
+    fn clones_of(&self, mark: &Mark) -> impl Iterator<Item = &Dataset> {
         self.lines.iter().filter(|line| line.origin.as_ref() == Some(&mark.name))
     }
 
-    fn has_points(&self, line: &Line) -> bool {
+    fn has_points(&self, line: &Dataset) -> bool {
         self.marks_of(&line.name).any(|mark| mark.snapshot().is_some())
     }
 

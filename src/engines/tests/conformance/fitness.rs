@@ -1,4 +1,4 @@
-//! Orders that only look, and what a wipe leaves.
+//! Requests that only look, and what a wipe leaves.
 
 use std::fs;
 

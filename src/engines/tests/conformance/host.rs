@@ -1,4 +1,4 @@
-//! A host with its engine service, and the values of orders.
+//! A host with its engine service, and the values of requests.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::fd::AsFd;
@@ -170,7 +170,7 @@ impl Host {
         self.order(order).unwrap()
     }
 
-    /// The order must fail with this code and these words.
+    /// The request must fail with this code and these words.
     #[track_caller]
     pub(crate) fn refuses(&self, order: EngineRequest, code: ProblemCode, words: &str) {
         let problem = self.order(order.clone()).unwrap_err();

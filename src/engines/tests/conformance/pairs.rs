@@ -57,7 +57,7 @@ fn containers(kind: StoreKind) -> Pair {
 
 fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Missing, "has no volume");
-    // Every order can be repeated.
+    // Every request can be repeated.
     for _ in 0..2 {
         host.ok(make(fence(1), contents.clone(), None));
         assert_eq!(host.start(1), running(1));

@@ -28,7 +28,7 @@ fn lease(millis: u64, number: u8, grace_seconds: u32) -> EngineRequest {
     EngineRequest::Lease { millis, renewed: vec![(vps(number), grace_seconds)], released: Vec::new() }
 }
 
-/// Sends an order, which is cancelled when the stream is dropped.
+/// Sends a request, which is cancelled when the stream is dropped.
 fn begin(host: &Host, order: &EngineRequest) -> UnixStream {
     let mut stream = connect(host);
     writeln!(stream, "{}", json!({"Order": order})).unwrap();

@@ -214,7 +214,7 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     b.drop_point(3).await;
     assert!(!spool.exists());
 
-    // A late order does not bring it back.
+    // A late request does not bring it back.
     let late = a.store.snapshot(VPS, point(3), None, &CallContext::default()).unwrap_err();
     assert!(late.detail.contains("is not taken again") && a.points() == [2, 4], "{late}");
 }

@@ -100,7 +100,7 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         let filler = b.client.directory().join("pools/main/mount/filler").display().to_string();
         sh(&format!(
             "fallocate -l {} {filler}; sync -f {filler}",
-            b.store.room().unwrap().free_bytes - 8 * MIB as u64
+            b.store.capacity().unwrap().free_bytes - 8 * MIB as u64
         ));
         refused(&b, good(), ProblemCode::NoSpace, "the target has ").await;
         refused(&b, good(), ProblemCode::NoSpace, "MiB free, about 19.2 MiB needed").await;

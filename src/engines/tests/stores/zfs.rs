@@ -202,13 +202,13 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
         std::fs::write(volume.join("more"), noise(1, 4 * MIB)).unwrap();
         let problem = host.store.snapshot(VPS, point(1), None, &CallContext::default()).unwrap_err();
-        let room = host.store.room().unwrap_err();
+        let room = host.store.capacity().unwrap_err();
         sh(&format!("mount -o remount,size=1G /mnt; zpool clear {zpool}"));
         let advice = format!("run `zpool clear {zpool}`");
         assert!(problem.detail.ends_with(&advice) && room.detail.ends_with(&advice), "{problem}; {room}");
         // The call that was left behind has to end first.
         let mut tries = tokio::time::interval(std::time::Duration::from_millis(50));
-        while host.store.room().is_err() {
+        while host.store.capacity().is_err() {
             tries.tick().await;
         }
         host.snapshot(2);
