@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
@@ -15,6 +15,7 @@ help:
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
 	@echo 'make test-hosting  searches for holes with real Asterisk and Kamailio; copies, moves and restores a telephone system on every store (as root)'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
+	@echo 'make test-upgrade  upgrades three hosts of an earlier package while a telephone system runs and is copied (as root)'
 	@echo 'make test-systems  Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot (as root)'
 	@echo 'make check    formatting, linters and advisories, without any test'
 	@echo 'make openapi  writes api/golden/openapi.json and the list of routes in docs/reference/api.md'
@@ -67,6 +68,11 @@ test-hosting: setup-test
 test-package: release
 	scripts/packages.sh mmdebstrap debian-archive-keyring python3 procps openssl
 	tests/package/run.py --dist target/dist $(TEST_PACKAGE)
+
+# Needs root. TEST_UPGRADE='--suite bookworm' passes options; `tests/package/servers.py --help` lists them.
+test-upgrade: release setup-test
+	scripts/packages.sh mmdebstrap debian-archive-keyring
+	tests/package/servers.py --dist target/dist $(TEST_UPGRADE)
 
 # Needs root. TEST_SYSTEMS='stores --only zfs' chooses steps; `tests/systems/run.py --help` lists them.
 test-systems: setup-test fast

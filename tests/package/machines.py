@@ -58,6 +58,13 @@ class Switch(Namespace):
         new.ip("route add default dev eth0")
         return new
 
+    def bridge(self, namespace: Namespace, name: str) -> None:
+        """Gives a namespace a bridge with a card on this switch."""
+        port = f"port{namespace.holder.pid}"
+        self.ip(f"link add {port} up master switch type veth peer name {name}-card netns {namespace.holder.pid}")
+        namespace.ip(f"link add {name} up type bridge")
+        namespace.ip(f"link set {name}-card up master {name}")
+
 
 def own_cgroup():
     """The folder of this process in the second version of control groups."""
@@ -66,18 +73,36 @@ def own_cgroup():
     return Path(mount + next(line[3:] for line in lines if line.startswith("0::")))
 
 
+def own_cgroups_v1() -> list[Path]:
+    """The folders of this process in the first version, if the kernel uses it."""
+    lines = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
+    return [Path(f"/sys/fs/cgroup/{controllers.removeprefix('name=')}{path}") for _, controllers, path in lines if controllers]
+
+
 class Machine:
     def __init__(self, name, address, base, folder, switch):
         self.name, self.address, self.root = name, address, folder / name
         self.network, self.process, self.init = switch.plug(address), None, None
         self.cgroup = own_cgroup() / f"palisade-test-{os.getpid()}-{name}"
+        self.cgroups = [self.cgroup]
         run(["cp", "--archive", "--reflink=auto", base, self.root])
         (self.root / "etc/hostname").write_text(f"{name}\n")
         switch.cleanup.callback(self.pull_the_plug)
 
+    def prepare_for_servers(self) -> None:
+        """From its next boot it has btrfs on /srv/pool, and can run containers."""
+        run(["truncate", "--size=4G", f"{self.root}.pool"])
+        run(["mkfs.btrfs", "--quiet", f"{self.root}.pool"])
+        self.cgroups += [folder / self.cgroup.name for folder in own_cgroups_v1()]
+
     def boot(self):
-        self.cgroup.mkdir()
-        self.process = subprocess.Popen([HERE / "boot.sh", self.root, self.cgroup, self.network.path], stdin=subprocess.DEVNULL)
+        for cgroup in self.cgroups:
+            cgroup.mkdir()
+            # In the first version, a new set has no processor and no memory.
+            for file in ("cpuset.cpus", "cpuset.mems"):
+                if cgroup != self.cgroup and (cgroup / file).exists():
+                    (cgroup / file).write_text((cgroup.parent / file).read_text())
+        self.process = subprocess.Popen([HERE / "boot.sh", self.root, self.network.path, *self.cgroups], stdin=subprocess.DEVNULL)
         wait(f"{self.name} boots", self.find_init)
         wait(f"{self.name} runs systemd", lambda: self.says("systemctl is-active basic.target") == "active\n")
 
@@ -102,7 +127,8 @@ class Machine:
         self.process, self.init = None, None
         if self.cgroup.exists():
             wait(f"{self.name} has no process", lambda: "populated 0" in (self.cgroup / "cgroup.events").read_text())
-            for folder, _, _ in os.walk(self.cgroup, topdown=False):
+        for cgroup in self.cgroups:
+            for folder, _, _ in os.walk(cgroup, topdown=False):
                 os.rmdir(folder)
 
     def command(self, script):

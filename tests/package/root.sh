@@ -4,7 +4,7 @@
 # Exit code 3: the mirror does not have the suite.
 set -euo pipefail
 suite=$1 root=$2
-later='libpcap0.8 nftables openssh-server openssh-client libpam-systemd man-db logrotate zsh fish'
+later='libpcap0.8 nftables openssh-server openssh-client libpam-systemd man-db logrotate zsh fish lxc btrfs-progs busybox-static'
 
 # shellcheck disable=SC2016 # A variable of apt.
 mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}

@@ -359,10 +359,10 @@ def play(story, base, dist):
     return len(steps)
 
 
-def root_of(suite):
+def root_of(suite, work=WORK):
     """A minimal system, made again when its recipe changes; None if the mirror lacks Debian 13."""
-    base, recipe = WORK / suite, HERE / "root.sh"
-    made = WORK / f"{suite}.recipe"
+    base, recipe = work / suite, HERE / "root.sh"
+    made = work / f"{suite}.recipe"
     if not made.exists() or made.read_text() != recipe.read_text():
         shutil.rmtree(base, ignore_errors=True)
         code = subprocess.run([recipe, suite, base], check=False).returncode

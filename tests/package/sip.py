@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """`sip.py registrar` refuses every password. `sip.py guess ADDRESS` guesses passwords there until it is
-ended, and `sip.py ask ADDRESS` prints whether one request is answered within two seconds."""
+ended, and `sip.py ask ADDRESS` prints whether one request is answered within two seconds.
+`sip.py phone ADDRESS` prints whether the reference guest there accepts the registration of a phone."""
 
+import hashlib
 import itertools
 import re
 import secrets
@@ -48,6 +50,21 @@ def guess(link):
             register(link, call, 2, f"Authorization: Digest {digest}")
 
 
+def is_registered(link: socket.socket) -> bool:
+    def md5(text: str) -> str:
+        return hashlib.md5(text.encode()).hexdigest()
+
+    call, uri = secrets.token_hex(8), f"sip:{link.getpeername()[0]}"
+    challenge = dict(re.findall(r'(realm|nonce|opaque)="([^"]*)"', register(link, call, 1)))
+    if "nonce" not in challenge:
+        return False
+    secret = md5(f"100:{challenge['realm']}:Kx7-100-vQ")
+    response = md5(f"{secret}:{challenge['nonce']}:00000001:{call}:auth:{md5(f'REGISTER:{uri}')}")
+    quoted = {**challenge, "username": "100", "uri": uri, "cnonce": call, "response": response}
+    digest = ", ".join(f'{name}="{value}"' for name, value in quoted.items())
+    return register(link, call, 2, f"Authorization: Digest {digest}, qop=auth, nc=00000001").startswith("SIP/2.0 200")
+
+
 with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
     if sys.argv[1] == "registrar":
         registrar(udp)
@@ -55,4 +72,7 @@ with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
     udp.settimeout(2)
     if sys.argv[1] == "guess":
         guess(udp)
-    print("answered" if register(udp, secrets.token_hex(8), 1) else "silence")
+    elif sys.argv[1] == "phone":
+        print("registered" if is_registered(udp) else "not registered")
+    else:
+        print("answered" if register(udp, secrets.token_hex(8), 1) else "silence")

@@ -1,0 +1,81 @@
+"""Compares what the lists of a host say at two times, while its jobs go on."""
+
+from dataclasses import dataclass, field
+from typing import Any
+
+Row = dict[str, Any]
+
+# What time, newer runs and a working guest change. A name stands for the end of a path.
+MOVING = (
+    ".age_seconds",
+    ".next_run_at",
+    ".last_run",
+    ".usual_duration_ms",
+    ".recovery.taken_at",
+    "backup dataset list.backups",
+    ".free_bytes",
+    ".storage.referenced_bytes",
+    ".storage.exclusive_bytes",
+    ".load",
+)
+
+
+def identity(row: Row) -> str:
+    """A point has a row for each host that holds it, and every host has a pool of the same name."""
+    name: str = row.get("id") or row.get("name") or row["address"]
+    return f"{name} on {row['host']['name']}" if "taken_at" in row or "location" in row else name
+
+
+@dataclass
+class Difference:
+    path: str
+    # The earlier row that has the value.
+    row: Row
+    before: Any
+    after: Any
+
+    def reason(self) -> str | None:
+        """Why the newer version says something else on purpose."""
+        if self.path.endswith(".recovery.goal_seconds") and (self.before, self.after) == (3720, 420):
+            return "a point with a cycle of minutes is late after two cycles and five minutes"
+        if self.path.endswith((".rate.warning", ".rate.cause")) and self.after is None and self.row["rate"]["duration_ms"] < 2000:
+            return "a copy that is over within two seconds has no rate warning"
+        if self.path.endswith(".answers_sip") and self.after is None and self.row["kind"] in ("replicate", "backup"):
+            return "a new source asks for SIP at each snapshot, which an old host shows as if it were a drill"
+        if self.path.endswith((".own", ".size_bytes")) and self.before is None:
+            return "an added member is null until the last host is upgraded"
+        return None
+
+    def __str__(self) -> str:
+        return f"{self.path} of {identity(self.row) if self.row else 'the list'}: {self.before!r}, then {self.after!r}"
+
+
+@dataclass
+class Comparison:
+    equal: int = 0
+    # Members that only the later list has.
+    added: set[str] = field(default_factory=set)
+    differences: list[Difference] = field(default_factory=list)
+
+    def compare(self, path: str, before: Any, after: Any, row: Row) -> None:
+        if path.endswith(MOVING):
+            return
+        if isinstance(before, dict) and isinstance(after, dict):
+            self.added |= after.keys() - before.keys()
+            for name, value in before.items():
+                self.compare(f"{path}.{name}", value, after.get(name, "(gone)"), row)
+        elif before and isinstance(before, list) and isinstance(before[0], dict) and isinstance(after, list):
+            self.compare_rows(path, before, after)
+        elif before == after:
+            self.equal += 1
+        else:
+            self.differences.append(Difference(path, row, before, after))
+
+    def compare_rows(self, path: str, before: list[Row], after: list[Row]) -> None:
+        """Rows may be added. Only a base may go, when a newer copy has replaced it."""
+        earlier, later = ({identity(row): row for row in rows} for rows in (before, after))
+        assert (len(earlier), len(later)) == (len(before), len(after)), f"{path}: two rows have one identity"
+        for name, row in earlier.items():
+            if name in later or row.get("kind") != "base":
+                self.compare(path, row, later.get(name, "(gone)"), row)
+        self.compare(f"{path} (order)", [name for name in earlier if name in later], [name for name in later if name in earlier], {})

@@ -1,0 +1,406 @@
+#!/usr/bin/env python3
+"""Upgrades three hosts, one after the other, while the reference guest runs and is copied every minute.
+
+No copy may fail for the versions, and every list must say afterwards what it said before.
+"""
+
+import argparse
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from lists import Comparison, Row
+from machines import HERE, Machine, Namespace, Switch, run, wait
+from run import SOURCE, WORK, has, manual, root_of
+
+# A version with virtual servers, each with one address and no limit for the processor.
+OLDER = "ab02513d"
+PBX, SECOND_ADDRESS = "10.77.0.20", "10.78.0.2"
+# The jobs that copy the reference guest every minute, and their commands.
+JOBS = {"offsite": "replication", "minutely": "backup job"}
+LISTS = ["vps list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list"]
+# With btrfs-progs 6.2, the older engine service refuses incremental copies of the guest, also from its own version.
+OLD_FAULT = "clone: did not find source subvol"
+RESTART = "systemctl restart palisade-engines"
+# Debian asks this script before the package restarts a service. It holds the first restart, that of
+# the engine service, until the test lets it go on; the answer 101 forbids it.
+POLICY = """#!/bin/sh
+case "$*" in *palisade-engines*restart*) touch /run/waits; read -r _ </run/go; exit {answer} ;; esac
+"""
+
+
+def rows(host: Machine, words: str) -> list[Row]:
+    return [json.loads(line) for line in host.sh(f"palisade {words} --format jsonl").splitlines()]
+
+
+def document(host: Machine, words: str) -> Row:
+    answer: Row = json.loads(host.sh(f"palisade {words} --format json"))
+    return answer
+
+
+def refusal(host: Machine, words: str) -> str:
+    said: str = host.sh(f"! palisade {words}")
+    print(f"    {host.name}: palisade {words}: {said.strip()}")
+    return said
+
+
+class Cluster:
+    """Three machines with a pool each, and a phone on each of two more switches."""
+
+    def __init__(self, cleanup: ExitStack, base: Path, options: argparse.Namespace) -> None:
+        folder = options.work / f"machines-{os.getpid()}"
+        folder.mkdir()
+        cleanup.callback(shutil.rmtree, folder)
+        self.options, switch, lan, other = options, Switch(cleanup), Switch(cleanup), Switch(cleanup)
+        self.hosts = [Machine(f"proc{n}", f"10.0.0.{n}", base, folder, switch) for n in (1, 2, 3)]
+        self.phone, self.other_phone = lan.plug("10.77.0.200"), other.plug("10.78.0.200")
+        self.records = options.work / f"{options.suite}.records"
+        shutil.rmtree(self.records, ignore_errors=True)
+        self.records.mkdir()
+        self.first_lists: dict[str, Row] = {}
+        self.old_engines = {host.name for host in self.hosts}
+        self.copies: Counter[str] = Counter()
+        self.judged: set[str] = set()
+        # The run goes on after these, and fails at its end.
+        self.faults: list[str] = []
+        self.guest = ""
+        for host in self.hosts:
+            lan.bridge(host.network, "br0")
+            other.bridge(host.network, "br1")
+            host.prepare_for_servers()
+            host.boot()
+
+    def wait_until_whole(self) -> None:
+        def is_whole(host: Machine) -> bool:
+            return len(re.findall(r"(leader|follower) +active .* enforcing", host.says("palisade cluster status"))) == 3
+
+        for host in self.hosts:
+            wait(f"{host.name} sees all hosts vote and enforce", lambda host=host: is_whole(host))
+
+    def lead(self, leader: Machine) -> None:
+        leader.says(f"palisade cluster transfer --to {leader.name}")
+        for host in self.hosts:
+            wait(f"{leader.name} leads", lambda host=host: re.search(f"{leader.name} .*leader", host.says("palisade cluster status")))
+
+    def registers(self, phone: Namespace, address: str) -> None:
+        wait(f"a phone registers at {address}", lambda: run([*phone.enter, HERE / "sip.py", "phone", address]) == "registered\n")
+
+    def asterisk(self) -> str:
+        """Its process, the time of its start, and its scheduling class."""
+        process: str = self.hosts[0].sh("id=$(pgrep -xo asterisk); echo $id $(cut -d' ' -f22 /proc/$id/stat) $(ps -o class= $id)")
+        return process
+
+    def guest_runs_on(self) -> None:
+        self.registers(self.phone, PBX)
+        assert self.asterisk() == self.guest, "Asterisk has been started again"
+
+    def runs(self, job: str) -> list[Row]:
+        found: list[Row] = document(self.hosts[0], f"{JOBS[job]} show {job}")["runs"]
+        return found
+
+    def copies_by_schedule(self, state: str) -> None:
+        """Waits until each job has begun and ended another run."""
+        known = {run["id"] for job in JOBS for run in self.runs(job)}
+        for job in JOBS:
+            wait(f"a run of {job}", lambda job=job: any(run["id"] not in known and run["ended_at"] and run["state"] != "skipped" for run in self.runs(job)))
+        self.judge_copies(state)
+        self.guest_runs_on()
+
+    def judge_copies(self, state: str, has_restarted: bool = False) -> None:
+        """Prints the copies that have ended since the last look. Only a restart may cut one."""
+        ended = [task for task in rows(self.hosts[0], "tasks --limit 200") if task["ended_at"] and task["id"] not in self.judged]
+        self.judged |= {task["id"] for task in ended}
+        lines: Counter[str] = Counter()
+        for task in reversed([task for task in ended if task["kind"] in ("replicate", "backup")]):
+            trouble = task["fallback_reason"] or (task["problem"] or {}).get("detail")
+            was_cut = task["attempt"] > 1 or task["resumed_from"]
+            is_old_fault = OLD_FAULT in (trouble or "") and task["to"]["name"] in self.old_engines
+            notes = [task["state"], task["sync"], was_cut and "cut and continued", f"the fault of {OLDER}: {OLD_FAULT}" if is_old_fault else trouble]
+            line = f"{task['kind']} {task['vps']['name']} from {task['host']['name']} to {task['to']['name']}: {', '.join(filter(None, notes))}"
+            lines[line] += 1
+            self.copies[task["state"] + (f" with the fault of {OLDER}" if is_old_fault else "")] += 1
+            # A restart can also cut off the answer to a copy that has arrived.
+            was_repeated = re.fullmatch(r"the target has recovery point \w+ already", trouble or "")
+            has_failed = task["state"] != "completed" or (trouble and not was_repeated)
+            if not is_old_fault and (has_failed or ((was_cut or was_repeated) and not has_restarted)):
+                self.faults.append(f"{state}: {line}")
+        for line, count in lines.items():
+            print(f"    {state}: {count} x {line}")
+
+    def read_lists(self) -> dict[str, Row]:
+        return {host.name: wait(f"{host.name} lists while no copy is at work", lambda host=host: lists_of(host)) for host in self.hosts}
+
+    def compare_lists(self, what: str, before: dict[str, Row]) -> None:
+        after, comparison = self.read_lists(), Comparison()
+        (self.records / f"{what}.json").write_text(json.dumps({"before": before, "after": after}, indent=1))
+        for host, lists in before.items():
+            for words, said in lists.items():
+                comparison.compare(words, said, after[host][words], {})
+        count = sum(map(len, before.values()))
+        print(f"    {what}: {count} lists, {comparison.equal} equal values, {len(comparison.differences)} differences")
+        print(f"        added members: {', '.join(sorted(comparison.added)) or 'none'}")
+        for line, times in Counter(found.reason() or f"UNEXPECTED: {found}" for found in comparison.differences).items():
+            print(f"        {times} x {line}")
+        self.faults += [f"{what}: {found}" for found in comparison.differences if not found.reason()]
+
+
+def lists_of(host: Machine) -> Row | None:
+    """By their commands; None if a copy was at work meanwhile."""
+    tasks = rows(host, "tasks --limit 200")
+    if any(not task["ended_at"] or task["cleaning_up"] for task in tasks):
+        return None
+    lists: Row = {words: rows(host, words) for words in LISTS}
+    for name in (vps["name"] for vps in lists["vps list"]):
+        lists[f"vps show {name}"] = document(host, f"vps show {name}")
+        lists[f"vps points {name}"] = rows(host, f"vps points {name}")
+    for kind in JOBS.values():
+        for show in (f"{kind} show {job['name']}" for job in lists[f"{kind} list"]):
+            runs = document(host, show)["runs"]
+            if not all(run["ended_at"] for run in runs):
+                return None
+            lists[show] = document(host, f"{show} --run {runs[-1]['id']}")
+    lists["tasks"] = rows(host, "tasks --limit 200")
+    return lists if lists["tasks"] == tasks else None
+
+
+def install_older(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    for host in cluster.hosts:
+        host.put(cluster.options.older)
+        host.sh(f"apt-get install -y ./{cluster.options.older.name} lxc btrfs-progs busybox-static; rm palisade_*.deb")
+    members = " ".join(f"--host {host.name}={host.address}:7100" for host in cluster.hosts)
+    one.sh(f"palisade cluster init --out new --device br0 {members}")
+    for host in cluster.hosts:
+        host.sh("mkdir own")
+        run(["cp", "--archive", one.root / "root/new" / host.name, host.root / "root/own"])
+        host.sh(f"palisade setup --from own/{host.name}; systemctl enable --now palisade")
+    cluster.wait_until_whole()
+    for host in cluster.hosts:
+        host.sh("palisade storage init --path /srv/pool")
+    print("    " + "; ".join(one.sh("palisade --version; btrfs --version | sed -n 1p; lxc-start --version").splitlines()))
+
+
+def start_guest(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    one.sh("palisade network add LAN 10.77.0.0/24 --bridge br0; palisade network add OTHER 10.78.0.0/24 --bridge br1")
+    run(["cp", "--recursive", "--dereference", "--no-preserve=mode", cluster.options.guest, one.root / "srv/image"])
+    one.sh(f"palisade vps create pbx --image /srv/image --network LAN --address {PBX} --grace 120 --root-password-stdin", "Vb7-kq2-Lm9x\n")
+    cluster.registers(cluster.phone, PBX)
+    cluster.guest = cluster.asterisk()
+    assert cluster.guest.split()[-1] == "TS", f"Asterisk has a special scheduling class: {cluster.guest}"
+
+
+def add_jobs(cluster: Cluster) -> None:
+    """They keep all that they make, so that no row may leave a list."""
+    one = cluster.hosts[0]
+    one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --vps pbx --no-measure")
+    one.sh("palisade backup dataset add vault --host proc3 --keep-last 64")
+    one.sh("palisade backup job add minutely --dataset vault --every 1m --vps pbx")
+
+
+def take_over_plain_server(cluster: Cluster, name: str, network: str, source: Machine, target: Machine) -> None:
+    """Its job stays, and leads back, so that the server can be copied again."""
+    source.sh(f"palisade vps create {name} --network {network} --memory 64M --grace 5 --host {source.name}")
+    for origin, to in ((source, target), (target, source)):
+        job = f"{name}-to-{to.name}"
+        origin.sh(f"palisade replication add {job} --to {to.name} --every 24h --vps {name} --no-measure; palisade replication pause {job}")
+        origin.sh(f"palisade replication run {job}; palisade replication run {job}")
+        if to is target:
+            has(target.sh(f"palisade vps takeover {name} --to {target.name}"), f"runs on {target.name}")
+
+
+def make_a_history(cluster: Cluster) -> None:
+    """More kinds of rows for the lists, all written by the older version."""
+    one, two, three = cluster.hosts
+    one.sh("palisade network add TRIALS 10.79.0.0/24")
+    take_over_plain_server(cluster, "early", "TRIALS", three, two)
+    one.sh("palisade vps drill early --on proc3")
+    one.sh("palisade vps set early --memory 96M --rule sweep=observe --bad-registrations-per-minute 30 --exclude-from-backup always")
+    one.sh("palisade vps clone early twin; palisade vps move twin --to proc1; palisade vps stop twin; palisade vps rename twin spare")
+    # The first copies are full.
+    for _ in range(2):
+        cluster.copies_by_schedule("all old")
+    cluster.first_lists = cluster.read_lists()
+    # For later servers, which would change the counts of a listed network.
+    one.sh("palisade network add LATER 10.81.0.0/24")
+
+
+def install_during_a_copy(host: Machine, source: Machine, target: Machine, keeps_engines: bool) -> None:
+    """The package restarts the services while one of them sends or receives a copy of about 16 s."""
+    name, asked = f"slow-{host.name}", target if host is source else source
+    # A new server on a new network, so that no row of a list changes.
+    asked.sh(f"palisade network add {name} 10.80.{host.name[-1]}.0/24; palisade vps create {name} --network {name} --memory 64M --host {source.name}")
+    asked.sh(f"palisade replication add {name} --to {target.name} --every 24h --vps {name} --limit-mbps 1 --no-measure; palisade replication pause {name}")
+    host.sh("mkfifo /run/go; install /dev/stdin /usr/sbin/policy-rc.d", POLICY.format(answer=101 if keeps_engines else 0))
+    with ThreadPoolExecutor() as background:
+        installed = background.submit(host.sh, manual("upgrade.md", "Upgrade one host"))
+        wait("the package is about to restart", lambda: installed.done() or not host.says("test -e /run/waits || echo no"))
+        try:
+            asked.sh(f"palisade replication run {name} --no-wait")
+            wait("the copy is at work", lambda: any(task["kind"] == "replicate" and task["done_bytes"] for task in rows(asked, f"tasks --vps {name}")))
+        finally:
+            host.sh("rm /usr/sbin/policy-rc.d; if [ -e /run/waits ]; then echo >/run/go; fi")
+        has(installed.result(), "Unpacking palisade", "\nactive\n")
+
+
+def upgrade(cluster: Cluster, host: Machine, slow_copy: tuple[Machine, Machine], keeps_engines: bool = False) -> None:
+    cluster.judge_copies(f"before {host.name}")
+    before = cluster.read_lists()
+    host.sh(manual("upgrade.md", "Before each host"))
+    host.put(*cluster.options.dist.glob("*.deb"), cluster.options.dist / "SHA256SUMS")
+    install_during_a_copy(host, *slow_copy, keeps_engines)
+    assert runs_installed_program(host, "palisade")
+    cluster.wait_until_whole()
+    cluster.guest_runs_on()
+    cluster.compare_lists(f"upgrade of {host.name}", before)
+    cluster.judge_copies(f"upgrade of {host.name}", has_restarted=True)
+    assert runs_installed_program(host, "palisade-engines") != keeps_engines
+    if not keeps_engines:
+        cluster.old_engines.remove(host.name)
+
+
+def runs_installed_program(host: Machine, unit: str) -> bool:
+    return not host.says(f"cmp /usr/bin/palisade /proc/$(systemctl show --value -p MainPID {unit})/exe")
+
+
+def code_of_refused_limit(host: Machine) -> str:
+    """The command prints only the sentence."""
+    ask = 'curl -sS --cacert /var/lib/palisade/keys/ca.pem --oauth2-bearer "$(cat /var/lib/palisade/data/local-token)" -X PATCH --json @-'
+    code: str = json.loads(host.sh(f"{ask} https://{host.address}:8443/api/v1/vps/pbx", '{"cpus": 1.5}'))["code"]
+    return code
+
+
+def work_with_both_versions(cluster: Cluster, state: str, new: Machine, old: Machine) -> None:
+    for age, leader, other in (("old", old, new), ("new", new, old)):
+        cluster.lead(leader)
+        has(refusal(new, "vps set pbx --cpus 1.5"), "version", "upgrade")
+        assert code_of_refused_limit(new) == "older_host"
+        take_over_plain_server(cluster, f"{other.name}-{leader.name}", "LATER", other, leader)
+        cluster.copies_by_schedule(f"{state}, {age} leader")
+
+
+def upgrade_the_target(cluster: Cluster) -> None:
+    """The guest is then replicated from an old host to a new one."""
+    _, two, three = cluster.hosts
+    upgrade(cluster, two, slow_copy=(three, two))
+    work_with_both_versions(cluster, "proc2 new", two, three)
+
+
+def upgrade_the_source(cluster: Cluster) -> None:
+    """The guest is then backed up from a new host to an old one."""
+    one, _, three = cluster.hosts
+    upgrade(cluster, one, slow_copy=(one, three))
+    work_with_both_versions(cluster, "proc3 old", one, three)
+
+
+def upgrade_the_last_but_for_its_engines(cluster: Cluster) -> None:
+    """As with the tarball, if the restart of the engine service is forgotten."""
+    _, two, three = cluster.hosts
+    upgrade(cluster, three, slow_copy=(three, two), keeps_engines=True)
+    three.sh("palisade replication run proc2-proc3-to-proc2")
+    cluster.copies_by_schedule("old engine service")
+
+
+def cpu_limit(host: Machine, name: str) -> int:
+    """What the kernel allows a server, in microseconds of each 100 ms."""
+    cgroup = f"*/lxc.payload.palisade-*-{document(host, f'vps show {name}')['id']}"
+    return int(host.sh(f"find /sys/fs/cgroup -path '{cgroup}/cpu.max' -o -path '{cgroup}/cpu.cfs_quota_us' | xargs cat").split()[0])
+
+
+def first_process(host: Machine, name: str) -> int:
+    cgroup = f"lxc.payload.palisade-.*-{document(host, f'vps show {name}')['id']}"
+    return min(map(int, host.sh(f"{{ grep -ls '{cgroup}' /proc/[0-9]*/cgroup || true; }} | cut -d/ -f3").split()))
+
+
+def restart_the_engines(cluster: Cluster) -> None:
+    three, name = cluster.hosts[2], "proc2-proc3"
+    before = first_process(three, name)
+    has(refusal(three, f"vps set {name} --cpus 1.5"), RESTART)
+    three.sh(RESTART)
+    wait("the limit is accepted", lambda: three.says(f"palisade vps set {name} --cpus 1.5") == f"changed {name}\n")
+    assert cpu_limit(three, name) == 150_000
+    assert first_process(three, name) == before, "the server has been started again"
+    cluster.judge_copies("restart of the engine service", has_restarted=True)
+    cluster.old_engines.remove(three.name)
+    cluster.copies_by_schedule("all new")
+    cluster.compare_lists("the whole upgrade", cluster.first_lists)
+
+
+def use_what_is_new(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    assert one.sh("palisade vps set pbx --cpus 1.5") == "changed pbx\n"
+    assert cpu_limit(one, "pbx") == 150_000
+    said = one.sh("palisade vps address add pbx --network OTHER")
+    has(said, f"pbx has {SECOND_ADDRESS} on ")
+    cluster.registers(cluster.other_phone, SECOND_ADDRESS)
+    cluster.copies_by_schedule("with a limit and a second card")
+
+
+STEPS: list[Callable[[Cluster], None]] = [
+    install_older,
+    start_guest,
+    add_jobs,
+    make_a_history,
+    upgrade_the_target,
+    upgrade_the_source,
+    upgrade_the_last_but_for_its_engines,
+    restart_the_engines,
+    use_what_is_new,
+]
+
+
+def play(cluster: Cluster) -> None:
+    for step in STEPS:
+        started = time.monotonic()
+        try:
+            step(cluster)
+        except (Exception, SystemExit):
+            for host in cluster.hosts:
+                print(f"--- {host.name}\n{host.says('journalctl -n 30; palisade cluster status; palisade vps list; palisade tasks')}")
+            raise
+        finally:
+            for host in cluster.hosts:
+                (cluster.records / f"{host.name}.log").write_text(host.says("journalctl -u palisade -u palisade-engines"))
+        print(f"{step.__name__} ... done, {time.monotonic() - started:.0f} s", flush=True)
+    print(f"    copies: {dict(cluster.copies)}")
+    for job in JOBS:
+        print(f"    runs of {job}: {dict(Counter(run['state'] for run in cluster.runs(job)))}")
+    assert not cluster.faults, "\n".join(cluster.faults)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--dist", type=Path, required=True, help="what `scripts/package.sh release` wrote")
+    parser.add_argument("--older", type=Path, help=f"palisade_{OLDER}.deb, from packed.sh; without it one is built, once")
+    parser.add_argument("--guest", type=Path, default=SOURCE / "target/tools/reference-guest", help="the OCI layout of the reference guest")
+    parser.add_argument("--suite", default="trixie", help="Debian's release (default: trixie)")
+    parser.add_argument("--work", type=Path, default=WORK, help="the folder for the machines, and for SUITE.records: their journals and lists")
+    options = parser.parse_args()
+    if os.geteuid() != 0:
+        parser.error("it needs root, for namespaces and control groups")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    options.work = options.work.resolve()
+    options.work.mkdir(parents=True, exist_ok=True)
+    if not options.older:
+        options.older = options.work / f"palisade_{OLDER}.deb"
+        if not options.older.exists():
+            subprocess.run([HERE / "packed.sh", OLDER, options.older], check=True)
+    base = root_of(options.suite, options.work)
+    assert base, f"the mirror does not have {options.suite}"
+    with ExitStack() as cleanup:
+        play(Cluster(cleanup, base, options))
+    print(f"{len(STEPS)} passed, 0 failed")
+
+
+if __name__ == "__main__":
+    main()
