@@ -45,7 +45,7 @@ pub enum JobKind {
     Restore {
         /// The point's virtual server.
         of: VpsId,
-        /// The point.
+        /// The recovery point or backup.
         point: PointId,
     },
     /// Stop a virtual server and remove it.

@@ -70,13 +70,13 @@ impl PointKept {
 /// Which backups of a virtual server stay. Each count takes those that the ones before it left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// So many of the newest.
+    /// How many of the newest backups stay.
     pub last: u16,
-    /// The newest of so many days.
+    /// For how many days the newest backup of each stays.
     pub daily: u16,
-    /// The newest of so many weeks.
+    /// For how many weeks the newest backup of each stays.
     pub weekly: u16,
-    /// The newest of so many months.
+    /// For how many months the newest backup of each stays.
     pub monthly: u16,
 }
 

@@ -81,7 +81,7 @@ impl Container {
     }
 
     /// Removes and adds cards, and returns those that have stayed. Ports are matched with cards by
-    /// their request, so no card stays behind a new one, and none stays if their numbers differ.
+    /// their order, so no card stays behind a new one, and none stays if their numbers differ.
     fn replace_cards(
         &self,
         init: &Process,

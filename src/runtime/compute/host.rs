@@ -73,7 +73,7 @@ impl EngineHost {
         self.host.identity.host
     }
 
-    /// Whether a host may do nothing with virtual servers.
+    /// Whether a host is sensor-only, and so may do nothing with virtual servers.
     pub(super) fn only_senses(&self, host: HostId) -> bool {
         self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
     }

@@ -12,9 +12,9 @@ use super::values::check_name;
 use crate::address::special;
 use crate::decide::Refused;
 
-/// Networks of a cluster: as many as there are VLANs.
+/// The most networks of a cluster: as many as there are VLANs.
 const MAX_NETWORKS: usize = 4_096;
-/// Bytes of the name of a network device.
+/// The longest name that Linux allows for a network device, in bytes.
 const LONGEST_BRIDGE: usize = 15;
 
 impl Compute {

@@ -19,7 +19,7 @@ use super::values::{
 };
 use crate::decide::{Refused, SYSTEM};
 
-/// Virtual servers of a cluster: the ids of all fit into the event of one run.
+/// The most virtual servers of a cluster. The ids of all must fit into the event of one run.
 pub(super) const MAX_SERVERS: usize = 3_000;
 
 impl<'a> Rules<'a> {

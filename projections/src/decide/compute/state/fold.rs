@@ -1,7 +1,6 @@
 //! Folds events into the state of virtual servers. It follows them, and decides nothing.
 
 use std::collections::{BTreeSet, VecDeque};
-
 use std::net::IpAddr;
 
 use log_format::event::{
@@ -24,7 +23,7 @@ const MAX_RUNS: usize = 50;
 const MAX_RETIRED: usize = 4_096;
 
 impl Compute {
-    /// Folds one event of the entry of this command and time.
+    /// Folds one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
             self.revision += 1;
