@@ -53,21 +53,21 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let measured = (!no_measure).then(|| read(&send(&job.host, "POST", "/links/measure", link)?));
             send(&job.host, "POST", "/schedules", form)?;
             match measured {
-                Some(Ok(link)) => say_measured(&link, Some(u64::from(*every) * 60)),
+                Some(Ok(link)) => print_link_rate(&link, Some(u64::from(*every) * 60)),
                 Some(Err(failure)) => println!("the link is not measured ({failure})"),
                 None => {}
             }
             schedule::say_next(job, "added")
         }
         Command::Measure { to, host } => {
-            say_measured(&read(&send(host, "POST", "/links/measure", json!({ "to": to }))?)?, None);
+            print_link_rate(&read(&send(host, "POST", "/links/measure", json!({ "to": to }))?)?, None);
             Ok(())
         }
         Command::Job(command) => schedule::run(command, "replication"),
     }
 }
 
-fn say_measured(link: &LinkMeasured, cycle_seconds: Option<u64>) {
+fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
     let (from, to, rate) = (plain(&link.from.name), plain(&link.to.name), &link.rate);
     let low =
         if rate.warning.is_none() { "" } else { ", less than the 25 Mbps that replication should have" };

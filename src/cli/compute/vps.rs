@@ -186,7 +186,7 @@ struct Changes {
     exclude_from_backup: Option<String>,
     /// The mode of a rule for attacks on this server: off, observe, enforce, or cluster for the
     /// cluster's setting
-    #[arg(long, value_name = "RULE=MODE", value_parser = rule)]
+    #[arg(long, value_name = "RULE=MODE", value_parser = rule_and_mode)]
     rule: Vec<(String, String)>,
     /// Bad registrations a minute that block a source here; 0: the cluster's setting
     #[arg(long, value_name = "N")]
@@ -197,7 +197,7 @@ fn grace(typed: &str) -> Result<u64, String> {
     typed.parse().or_else(|_| seconds(typed))
 }
 
-fn rule(typed: &str) -> Result<(String, String), &'static str> {
+fn rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
     let (rule, mode) = typed.split_once('=').ok_or("write a rule and its mode, such as sweep=observe")?;
     Ok((rule.to_owned(), mode.to_owned()))
 }

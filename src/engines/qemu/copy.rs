@@ -23,7 +23,7 @@ const COPY: &str = "copy";
 const MAX_ATTEMPTS: usize = 4;
 /// QEMU answers late while it flushes to a busy disk.
 const PATIENCE: Duration = Duration::from_secs(120);
-const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn disk(
     place: &InstanceDir,
@@ -85,7 +85,7 @@ fn follow(connect: &impl Fn() -> Result<Qmp, Problem>, context: &CallContext) ->
         if is_concluded(&job) {
             return Ok(());
         }
-        thread::sleep(BETWEEN_LOOKS);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -15,7 +15,7 @@ use super::leases::Leases;
 use super::{Places, guest};
 use crate::problem::Doing;
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn start(places: Places, leases: Arc<Leases>) -> Result<(), Problem> {
     Builder::new().spawn(move || watch(&places, &leases)).map(drop).doing("start the watchdog")
@@ -35,6 +35,6 @@ fn watch(places: &Places, leases: &Leases) {
             });
             stopping.extend(started.map(|stop| (vps, stop)));
         }
-        thread::sleep(BETWEEN_LOOKS);
+        thread::sleep(POLL_INTERVAL);
     }
 }
