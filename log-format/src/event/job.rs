@@ -70,7 +70,7 @@ pub enum JobKind {
     Takeover {
         /// Its new place.
         to: PoolRef,
-        /// The point.
+        /// The recovery point or backup.
         point: PointId,
         /// Whether the job does not wait for the former host.
         is_forced: bool,
@@ -79,7 +79,7 @@ pub enum JobKind {
     },
     /// Start a recovery point or a backup in isolation, and remove that copy again.
     Drill {
-        /// The point.
+        /// The recovery point or backup.
         point: PointId,
     },
 }
