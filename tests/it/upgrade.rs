@@ -144,6 +144,11 @@ fn a_data_directory_of_format_8_opens_completely() {
     opens_completely("format-8.tar.gz", &["StandingSeen", "StandingRemoved"]);
 }
 
+#[test]
+fn a_data_directory_of_format_9_opens_completely() {
+    opens_completely("format-9.tar.gz", &["options=[cpus/1.5]", "eth0/fd00:9::2,eth1/10.99.0.5"]);
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");

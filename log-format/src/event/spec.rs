@@ -106,6 +106,12 @@ impl VpsSpec {
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.list_fields_beside(self, out);
+    }
+
+    /// Lists the same fields as the other settings do, since the audit log compares them in order.
+    pub(super) fn list_fields_beside(&self, other: &Self, out: &mut Fields) {
+        let primary = self.addresses().next();
         out.string("vps", &self.name);
         out.string("partition", &self.partition);
         out.word("engine", self.engine.name());
@@ -113,21 +119,22 @@ impl VpsSpec {
         out.word("memory_bytes", self.memory_bytes);
         out.word("may_emulate", self.may_emulate);
         out.word("grace_seconds", self.grace_seconds);
-        if self.nics.is_empty() {
-            ["network", "address", "mac"].into_iter().for_each(|field| out.string(field, ""));
-        }
-        for nic in &self.nics {
-            for NicAddress { network, address } in &nic.addresses {
-                out.string("network", network);
-                out.string("address", &address.to_string());
-            }
-            out.string("mac", &nic.mac.to_string());
+        out.string("network", primary.map_or("", |own| &own.network));
+        out.string("address", &primary.map(|own| own.address.to_string()).unwrap_or_default());
+        out.string("mac", &self.nics.first().map(|nic| nic.mac.to_string()).unwrap_or_default());
+        if [self, other].iter().any(|spec| spec.addresses().nth(1).is_some()) {
+            let cards = || self.nics.iter().map(|nic| (nic.name(), nic));
+            out.list("cards", cards().map(|(name, nic)| format!("{name}/{}", nic.mac)));
+            let addresses = cards().flat_map(|(name, nic)| {
+                nic.addresses.iter().map(move |own| format!("{name}/{}", own.address))
+            });
+            out.list("addresses", addresses);
         }
         out.word("exclude_from_backup", self.exclusion.name());
         let modes = self.rules.modes.iter().map(|(rule, mode)| format!("{}/{}", rule.name(), mode.name()));
         out.list("rules", modes);
         out.list("bad_registrations_per_minute", self.rules.bad_registrations_per_minute.iter());
-        if !self.options.is_empty() {
+        if !self.options.is_empty() || !other.options.is_empty() {
             out.list("options", self.options.iter().map(|option| format!("{}/{option}", option.name())));
         }
     }

@@ -165,9 +165,9 @@ pub struct VpsChanged {
 impl VpsChanged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { vps, after, before, is_live } = self;
-        after.list_fields(out);
+        after.list_fields_beside(before, out);
         out.word("state", "before");
-        before.list_fields(out);
+        before.list_fields_beside(after, out);
         out.word("id", vps);
         out.word("live", is_live);
     }

@@ -93,8 +93,10 @@ impl<'a> Rules<'a> {
 
 fn network_of(vps: &Vps, address: IpAddr) -> Result<&str, Refused> {
     let own = vps.profile.addresses().find(|own| own.address == address);
+    let name = &vps.profile.name;
+    let advice = || format!("is no address of {name}; `palisade vps show {name}` lists them");
     own.map(|own| own.network.as_str())
-        .ok_or_else(|| Refused::NotFound("address of this server", address.to_string()))
+        .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }
 
 fn without(spec: &VpsSpec, address: IpAddr) -> VpsSpec {

@@ -44,7 +44,7 @@ impl Rules<'_> {
         number: u8,
     ) -> Result<(), Refused> {
         if VpsSpec::MAX_ADDRESSES <= spec.addresses().count() {
-            return Err(Refused::Full("addresses of one server", VpsSpec::MAX_ADDRESSES));
+            return Err(too_many(spec, "addresses", VpsSpec::MAX_ADDRESSES));
         }
         let address = self.choose_address(spec, network, request.address)?;
         if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
@@ -58,7 +58,7 @@ impl Rules<'_> {
         }
         let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
         let next = next.filter(|_| spec.nics.len() < VpsSpec::MAX_NICS);
-        let number = number.max(next.ok_or(Refused::Full("cards of one server", VpsSpec::MAX_NICS))?);
+        let number = number.max(next.ok_or_else(|| too_many(spec, "cards", VpsSpec::MAX_NICS))?);
         let mac =
             request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
         spec.nics.push(Nic { number, mac, addresses: vec![address] });
@@ -223,4 +223,9 @@ impl Rules<'_> {
             false => "a virtual server of another partition".to_owned(),
         }
     }
+}
+
+fn too_many(spec: &VpsSpec, what: &str, most: usize) -> Refused {
+    let detail = format!("{} has {most} {what}, which is the limit; remove an address first", spec.name);
+    Refused::Conflict("list_full", detail)
 }

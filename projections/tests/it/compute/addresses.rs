@@ -142,7 +142,7 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     };
     cluster.refuse(add("10.2.0.2"), "address_in_use", "pbx");
     cluster.refuse(add("10.9.0.2"), "invalid_value", "in no network");
-    cluster.refuse(ComputeCommand::RemoveAddress(pbx, ip("10.1.0.7")), "not_found", "10.1.0.7");
+    cluster.refuse(ComputeCommand::RemoveAddress(pbx, ip("10.1.0.7")), "invalid_value", "no address of pbx");
     cluster.refuse(
         ComputeCommand::AddAddress(pbx, NicRequest { mac: Some(mac(1)), ..within("wan") }),
         "invalid_value",

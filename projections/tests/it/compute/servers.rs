@@ -275,6 +275,28 @@ impl Cluster {
 }
 
 #[test]
+fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
+    let mut cluster = Cluster::new();
+    let limit = ComputeCommand::change(cluster.pbx, VpsChange::default(), vec![VpsOption::Cpus(Cpus(150))]);
+    let add = ComputeCommand::AddAddress(cluster.pbx, NicRequest::default());
+    for (command, expected) in [
+        (limit, ["options", "", "cpus/1.5"]),
+        (add, ["addresses", "eth0/10.1.0.2", "eth0/10.1.0.2, eth0/10.1.0.3"]),
+    ] {
+        cluster.grant(command);
+        let changes = cluster
+            .record()
+            .unwrap()
+            .changes
+            .into_iter()
+            .filter(|change| !["name", "customer"].contains(&change.field.as_str()));
+        let shown: Vec<_> =
+            changes.map(|change| [change.field, change.before.unwrap(), change.after.unwrap()]).collect();
+        assert_eq!(shown, [expected]);
+    }
+}
+
+#[test]
 fn each_command_needs_its_privilege() {
     let mut cluster = Cluster::new();
     cluster.replicate();
