@@ -64,6 +64,9 @@ impl Checks {
                 let is_far = newest.is_none_or(|slot| CLOCK_TOLERANCE < slot.since(reset.after));
                 holds(is_far, || format!("a claimed slot is free again: {reset:?}"))?;
                 self.slots.retain(|(name, slot)| !is_free(name, slot));
+            } else if let ComputeEvent::ScheduleRemoved(removed) = event {
+                // A later schedule of the same name is another one, and has claimed nothing.
+                self.slots.retain(|(name, _)| *name != removed.schedule);
             } else if let ComputeEvent::VpsMoved(moved) = event {
                 self.check_switch(moved.subject.id, engines)?;
             } else if let ComputeEvent::JobStarted(started) = event {
