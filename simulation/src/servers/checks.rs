@@ -24,6 +24,8 @@ pub(super) struct Checks {
     /// Servers that were taken from these hosts by force, and may still run there.
     forced: BTreeSet<(VpsId, HostId)>,
     slots: BTreeSet<(String, Timestamp)>,
+    /// The time from which each schedule was last told to go on.
+    resets: BTreeMap<String, Timestamp>,
     ended: BTreeSet<JobId>,
 }
 
@@ -56,12 +58,15 @@ impl Checks {
                     claimed.slot.is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
                 holds(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
             } else if let ComputeEvent::SlotsReset(reset) = event {
-                // A reset may free only slots that were claimed by a clock that ran far ahead.
+                // A reset may free slots only after a clock that ran far ahead has claimed one, or
+                // has reset the schedule.
                 let is_free =
                     |name: &String, slot: &Timestamp| *name == reset.schedule && reset.after < *slot;
                 let newest =
                     self.slots.iter().filter(|(name, slot)| is_free(name, slot)).map(|(_, slot)| *slot).max();
-                let is_far = newest.is_none_or(|slot| CLOCK_TOLERANCE < slot.since(reset.after));
+                let former =
+                    self.resets.insert(reset.schedule.clone(), reset.after).unwrap_or(Timestamp::ZERO);
+                let is_far = newest.is_none_or(|slot| CLOCK_TOLERANCE < slot.max(former).since(reset.after));
                 holds(is_far, || format!("a claimed slot is free again: {reset:?}"))?;
                 self.slots.retain(|(name, slot)| !is_free(name, slot));
             } else if let ComputeEvent::ScheduleRemoved(removed) = event {
