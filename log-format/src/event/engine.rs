@@ -8,7 +8,7 @@ use super::Fields;
 use super::named::named;
 
 named! {
-    /// What runs a virtual server.
+    /// The technology that runs a virtual server.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum EngineKind {
         /// A container.
@@ -19,7 +19,7 @@ named! {
 }
 
 named! {
-    /// What keeps the bytes of a virtual server.
+    /// The storage technology that holds the data of a virtual server.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum StoreKind {
         /// Subvolumes of btrfs.
@@ -32,7 +32,7 @@ named! {
 }
 
 impl StoreKind {
-    /// The engine that runs its volumes.
+    /// The engine that runs the volumes of this kind of store.
     pub const fn engine(self) -> EngineKind {
         match self {
             Self::Btrfs | Self::Zfs => EngineKind::Lxc,
@@ -41,12 +41,12 @@ impl StoreKind {
     }
 }
 
-/// Something that a host lacks.
+/// Software or setup that a host lacks, and the command that adds it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingPrerequisite {
     /// What is missing, such as `LXC is not installed`.
     pub what: String,
-    /// The command that brings it.
+    /// The shell command that installs or sets up the missing part.
     pub remedy: String,
 }
 
@@ -67,9 +67,9 @@ pub enum Virtualization {
     KvmDeviceMissing,
     /// `/dev/kvm` does not open.
     KvmPermissionDenied,
-    /// This module provides KVM without the processor's help.
+    /// The named kernel module provides KVM in software, without hardware support.
     SoftwareKvm(String),
-    /// A guest of one instruction failed with this error number.
+    /// A test guest that runs a single instruction failed with this `errno`.
     KvmRunFailed(i32),
 }
 
@@ -86,44 +86,45 @@ impl fmt::Display for Virtualization {
     }
 }
 
-/// A template of the catalogue, on one host.
+/// A template from which a host can create virtual servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Template {
-    /// Its name.
+    /// The template's name.
     pub name: String,
-    /// The engine that runs it.
+    /// The engine that runs servers made from the template.
     pub engine: EngineKind,
-    /// One sentence.
+    /// A one-sentence description of the template.
     pub about: String,
-    /// What the host lacks to build it.
+    /// What the host lacks to build the template; `None`: nothing.
     pub lack: Option<MissingPrerequisite>,
 }
 
 /// A host's storage for volumes and snapshots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pool {
-    /// Unique on its host.
+    /// The pool's name, unique on its host.
     pub name: String,
-    /// Its store.
+    /// The pool's storage technology.
     pub kind: StoreKind,
-    /// Its folder, file or dataset.
+    /// The pool's folder, loop file or ZFS dataset.
     pub location: String,
-    /// Why it cannot be used now.
+    /// The missing prerequisite that makes the pool unusable; `None`: the pool works.
     pub lack: Option<MissingPrerequisite>,
 }
 
 /// Where a new pool is made.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PoolSite {
-    /// In the folder of the engine service, if its file system suits the store.
+    /// In the engine service's own folder, if the file system there suits the kind of store.
     Default,
-    /// In a new sparse file of so many bytes.
+    /// In a new sparse loop file of this size, in bytes.
     Loop(u64),
     /// In an empty folder, or below a dataset of ZFS.
     Existing(String),
 }
 
-/// What a host's engine service can do. Nothing in it changes by itself, as free space does.
+/// The capabilities of a host's engine service. Values that change all the time, such as free
+/// space, are left out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostCapabilities {
     /// Every engine, with what the host lacks for it.
@@ -132,7 +133,7 @@ pub struct HostCapabilities {
     pub stores: Vec<(StoreKind, Option<MissingPrerequisite>)>,
     /// The result of the virtualization check.
     pub virtualization: Virtualization,
-    /// The catalogue.
+    /// The templates from which the host can create servers.
     pub templates: Vec<Template>,
     /// The pools, in the order of their creation.
     pub pools: Vec<Pool>,
@@ -141,11 +142,11 @@ pub struct HostCapabilities {
 /// How a virtual server was stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stop {
-    /// Whether it ended by itself within the grace period; otherwise it was killed.
+    /// Whether the server shut down within the grace period; otherwise it was killed.
     pub is_graceful: bool,
-    /// The grace period.
+    /// The seconds that the server was given to shut down before being killed.
     pub grace_seconds: u32,
-    /// From the signal to the end.
+    /// The milliseconds from the stop signal until the server had stopped.
     pub took_millis: u64,
 }
 
@@ -165,7 +166,7 @@ named! {
         Missing = "missing",
         /// An image, a password or another value is not acceptable.
         Invalid = "invalid",
-        /// The order is of an earlier epoch.
+        /// The request carries an outdated epoch (the counter of a server's changes of host).
         Fenced = "fenced",
         /// A pool is too full.
         NoSpace = "no_space",
@@ -184,10 +185,10 @@ named! {
     }
 }
 
-/// A failure, for programs and for people.
+/// A failure, with a code for programs and a message for people.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// Its kind.
+    /// The kind of failure.
     pub code: ProblemCode,
     /// What happened and what helps: one line without control characters.
     pub detail: String,
@@ -197,7 +198,8 @@ impl Problem {
     /// Maximum characters of the detail.
     pub const MAX_DETAIL: usize = 600;
 
-    /// Makes one bounded line of the detail, which may hold the output of other programs.
+    /// Creates a problem. `detail` may hold the output of other programs, so it is reduced to one
+    /// line of limited length.
     pub fn new(code: ProblemCode, detail: impl fmt::Display) -> Self {
         let detail = detail.to_string();
         let plain =

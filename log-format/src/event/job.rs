@@ -1,4 +1,5 @@
-//! Jobs: work of several steps on virtual servers and pools, and what it leaves to be removed.
+//! Events about jobs (multi-step work on virtual servers and pools), and about the volumes and
+//! snapshots that jobs leave for removal.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +12,9 @@ use crate::ids::{Epoch, JobId, PointId, RunId, VpsId};
 /// What a new virtual server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Source {
-    /// A template of the catalogue.
+    /// The template with this name.
     Template(String),
-    /// An image at this path on its host.
+    /// The image file at this path on the server's host.
     Image(String),
 }
 
@@ -22,28 +23,28 @@ pub enum Source {
 pub enum JobKind {
     /// Make a pool.
     MakePool {
-        /// Its store.
+        /// The new pool's storage technology.
         kind: StoreKind,
-        /// Where.
+        /// Where on the host the pool is created.
         site: PoolSite,
     },
     /// Make a virtual server.
     Create {
-        /// From what.
+        /// The template or image from which the server is created.
         source: Source,
-        /// Root's password. Its key is deleted when the job ends.
+        /// The encrypted root password. The key that decrypts it is deleted when the job ends.
         password: Option<Sealed>,
-        /// Whether another host may take the job up.
+        /// Whether another host may create the server if the chosen host stops answering.
         may_move: bool,
     },
-    /// Make a virtual server from another one.
+    /// Clone a virtual server.
     Clone {
-        /// The other one.
+        /// The server that is cloned.
         original: VpsId,
     },
     /// Make a virtual server from a recovery point.
     Restore {
-        /// The point's virtual server.
+        /// The server from which the recovery point was taken.
         of: VpsId,
         /// The recovery point or backup.
         point: PointId,
@@ -52,29 +53,29 @@ pub enum JobKind {
     Delete,
     /// Make a recovery point or a backup.
     Copy {
-        /// The run to which the job belongs.
+        /// The run of a schedule that started this job.
         run: RunId,
-        /// Where the point is kept.
+        /// The pool that receives the copy.
         to: PoolRef,
-        /// What keeps it.
+        /// Why the copy is kept: as a recovery point or as a backup.
         keeper: SnapshotPurpose,
-        /// The highest rate.
+        /// The bandwidth limit in Mbit/s; `None`: no limit.
         limit_mbps: Option<u32>,
     },
     /// Bring a virtual server to another host, with all its data.
     Move {
-        /// Its new place.
+        /// The host and pool to which the server moves.
         to: PoolRef,
     },
     /// Continue a virtual server from a recovery point on another host.
     Takeover {
-        /// Its new place.
+        /// The host and pool in which the server continues.
         to: PoolRef,
         /// The recovery point or backup.
         point: PointId,
-        /// Whether the job does not wait for the former host.
+        /// Whether the job proceeds without waiting for the former host to stop the server.
         is_forced: bool,
-        /// An administrator's note.
+        /// The administrator's reason for the takeover.
         reason: String,
     },
     /// Start a recovery point or a backup in isolation, and remove that copy again.
@@ -101,7 +102,7 @@ impl JobKind {
         }
     }
 
-    /// The place that gets a virtual server or its copy.
+    /// The target pool of a copy, a move or a takeover; `None` for other jobs.
     pub const fn target(&self) -> Option<&PoolRef> {
         if let Self::Copy { to, .. } | Self::Move { to } | Self::Takeover { to, .. } = self {
             Some(to)
@@ -111,18 +112,19 @@ impl JobKind {
     }
 }
 
-/// A job began. A move and a takeover begin a new epoch of their virtual server.
+/// A job began. A move or a takeover also raises its server's epoch, the counter of changes of
+/// host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobStarted {
     /// The job.
     pub job: JobId,
-    /// Its virtual server; `None` for a pool.
+    /// The virtual server that the job works on; `None` if the job creates a pool.
     pub subject: Option<Subject>,
-    /// The place of the server, of the new pool, or of the point of a drill.
+    /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
-    /// The work.
+    /// What the job does.
     pub work: JobKind,
-    /// Who asked for it.
+    /// The user or component that requested the job.
     pub by: Actor,
 }
 
@@ -148,24 +150,24 @@ impl JobStarted {
 }
 
 named! {
-    /// A step of a job. Each can be repeated.
+    /// A step of a job. Every step is safe to repeat.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Step {
         /// Make the pool.
         MakePool = "make_pool",
         /// Take a snapshot.
         Snapshot = "snapshot",
-        /// Send it.
+        /// Send the snapshot to the target host.
         Send = "send",
         /// Stop the virtual server.
         Stop = "stop",
         /// Take a snapshot of the stopped server.
         LastSnapshot = "last_snapshot",
-        /// Send that one.
+        /// Send the snapshot of the stopped server to the target host.
         LastSend = "last_send",
         /// Make the volume.
         MakeVolume = "make_volume",
-        /// Start it in isolation.
+        /// Test-boot the new volume without a network.
         Try = "try",
         /// Remove the volume.
         Wipe = "wipe",
@@ -173,9 +175,9 @@ named! {
         CheckTarget = "check_target",
         /// Take another snapshot while the server still runs.
         SecondSnapshot = "second_snapshot",
-        /// Send its changes, which proves that the last transfer will be short.
+        /// Send the changes in the second snapshot, which proves that incremental transfers work.
         SecondSend = "second_send",
-        /// Ask the target again, now that it has the data.
+        /// Ask the target again whether it could start the server, now that it has the data.
         RecheckTarget = "recheck_target",
         /// Start the server on the target, which owns it from this step on.
         Start = "start",
@@ -184,15 +186,15 @@ named! {
     }
 }
 
-/// A job has these steps, in place of those that its work had at level 4.
+/// Sets the steps of a job, replacing the default steps for its kind of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobPlanned {
     /// The job.
     pub job: JobId,
-    /// All its steps, also those that are done.
+    /// All steps of the job, including those already done.
     pub steps: Vec<Step>,
-    /// The failure for which the job turns back. It then has a new epoch, which fences the order
-    /// that failed.
+    /// The failure that makes the job roll back. The job then gets a new epoch, so that the failed
+    /// request can no longer take effect.
     pub cause: Option<Problem>,
 }
 
@@ -205,18 +207,19 @@ impl JobPlanned {
     }
 }
 
-/// What a step found.
+/// The result of a completed step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Output {
-    /// Nothing.
+    /// The step succeeded and has no data to report.
     Done,
     /// The snapshot has arrived.
     Sent(Transfer),
     /// The server was stopped.
     Stopped(Stop),
-    /// The former host did not answer, and its lease has run out.
+    /// The former host did not answer, and its lease (its time-limited right to run the server) has
+    /// expired.
     Lapsed,
-    /// Whether the server answered SIP: in isolation, or in service just before its snapshot.
+    /// Whether the server answered SIP, in a test boot or in service just before its snapshot.
     Tried(bool),
 }
 
@@ -227,7 +230,7 @@ pub struct JobStepDone {
     pub job: JobId,
     /// The step.
     pub step: Step,
-    /// What it found.
+    /// The step's result.
     pub output: Output,
 }
 
@@ -256,7 +259,7 @@ pub struct JobStepFailed {
     pub job: JobId,
     /// The step.
     pub step: Step,
-    /// Why.
+    /// Why the attempt failed.
     pub problem: Problem,
 }
 
@@ -269,12 +272,12 @@ impl JobStepFailed {
     }
 }
 
-/// Another host makes the virtual server of a job, in a new epoch.
+/// A job that creates a virtual server was handed to another host, under a new epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobHandedOver {
     /// The job.
     pub job: JobId,
-    /// The server's new place.
+    /// The host and pool in which the server is now created.
     pub to: PoolRef,
 }
 
@@ -288,11 +291,11 @@ impl JobHandedOver {
 /// How a job ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobOutcome {
-    /// All its work is done.
+    /// The job finished all its work.
     Completed,
-    /// It is undone, for this reason.
+    /// The job failed with this problem and was rolled back.
     Failed(Problem),
-    /// It is undone at this person's wish.
+    /// This person cancelled the job, and it was rolled back.
     Cancelled(Actor),
 }
 
@@ -307,14 +310,14 @@ impl JobOutcome {
     }
 }
 
-/// A job ended. The events beside this one say what follows from that.
+/// A job ended. Other events in the same log entry record the consequences.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobEnded {
     /// The job.
     pub job: JobId,
-    /// Its virtual server.
+    /// The virtual server that the job worked on; `None` if the job was to create a pool.
     pub subject: Option<Subject>,
-    /// How.
+    /// Whether the job completed, failed or was cancelled.
     pub ending: JobOutcome,
 }
 
@@ -332,25 +335,26 @@ impl JobEnded {
     }
 }
 
-/// The kind of a leftover.
+/// The kind of data that a host has to remove.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LeftoverKind {
-    /// A volume of this epoch.
+    /// The server's volume that was created in this epoch.
     Volume(Epoch),
-    /// A volume of this epoch with data that a takeover left behind. It becomes this snapshot.
+    /// The former host's volume after a takeover, with its epoch. It may hold newer data, so it is
+    /// saved as the given snapshot before removal.
     Diverged(Epoch, PointId),
     /// A snapshot.
     Snapshot(PointId),
 }
 
-/// Something that a host may hold and has to remove. Hosts remove nothing else.
+/// A volume or snapshot that a host has to remove if it exists. Hosts remove nothing else.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Leftover {
-    /// Where.
+    /// The host and pool that may hold the data.
     pub place: PoolRef,
-    /// Its virtual server.
+    /// The virtual server to which the data belongs.
     pub vps: VpsId,
-    /// What.
+    /// The volume or snapshot to remove.
     pub remains: LeftoverKind,
 }
 
@@ -365,17 +369,18 @@ impl Leftover {
     }
 }
 
-/// Hosts have something to remove. A snapshot among it is no recovery point any more.
+/// Volumes or snapshots were marked for removal. A marked snapshot no longer counts as a recovery
+/// point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftoversNoted {
-    /// The job that left it.
+    /// The job that left the data behind, if any.
     pub job: Option<JobId>,
-    /// At most [`Self::MAX`].
+    /// The volumes and snapshots to remove, at most [`Self::MAX`].
     pub leftovers: Vec<Leftover>,
 }
 
 impl LeftoversNoted {
-    /// Maximum leftovers of one event: about half of a payload.
+    /// The most leftovers in one event. That many fill about half of an event's maximum size.
     pub const MAX: usize = 400;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
@@ -384,10 +389,10 @@ impl LeftoversNoted {
     }
 }
 
-/// A host has removed a leftover.
+/// A host has removed a volume or snapshot that was marked for removal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftoverRemoved {
-    /// The leftover.
+    /// The volume or snapshot that was removed.
     pub leftover: Leftover,
 }
 

@@ -21,19 +21,20 @@ named! {
 /// The SMTP server that takes the cluster's mail.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailServer {
-    /// Its name or address.
+    /// The mail server's host name or IP address.
     pub host: String,
-    /// Its port.
+    /// The mail server's TCP port.
     pub port: u16,
-    /// The encryption.
+    /// How the connection is encrypted.
     pub encryption: Encryption,
-    /// The account; empty: the server asks for none.
+    /// The SMTP user name; empty if the server needs no authentication.
     pub user: String,
     /// The account's password.
     pub password: Option<Sealed>,
     /// The sender's e-mail address.
     pub from: String,
-    /// Whether the server may have a private address, because it was chosen at a host's shell.
+    /// Whether the server may have a private IP address. Only an administrator at a host's shell
+    /// can set such a server.
     pub may_be_inside: bool,
 }
 
@@ -74,14 +75,14 @@ impl MailServerSet {
 }
 
 named! {
-    /// The body that the webhook gets.
+    /// The format of the request body that is sent to the webhook.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum WebhookForm {
         /// All fields of the incident.
         Json = "json",
-        /// A sentence in `text`, for Slack and chats that follow it.
+        /// One sentence in the JSON field `text`, for Slack and compatible chat services.
         Slack = "slack",
-        /// A sentence in `content`.
+        /// One sentence in the JSON field `content`, for Discord.
         Discord = "discord",
     }
 }
@@ -89,21 +90,21 @@ named! {
 /// Which notifications are sent, and where.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notifications {
-    /// Off: only mails about a user's own account are sent.
+    /// Whether notifications are on. If not, only mails about a user's own account are sent.
     pub is_enabled: bool,
-    /// E-mail addresses that get every kind that is on.
+    /// The e-mail addresses that receive every enabled kind of notification.
     pub recipients: Vec<String>,
     /// Whether attacks are mailed as they happen.
     pub each_attack: bool,
-    /// Whether each day gets a summary.
+    /// Whether a summary of attacks is mailed each day.
     pub daily_summary: bool,
-    /// The minute of the day at which the summary of the day before is sent.
+    /// When the previous day's summary is sent, in minutes after local midnight.
     pub daily_minute: u16,
-    /// The IANA name of the zone for days and times.
+    /// The IANA name of the time zone in which mails show dates and times.
     pub time_zone: String,
-    /// Where links lead; empty: to the console of the host that sends.
+    /// The base URL of links in mails; if empty, the console URL of the sending host is used.
     pub console_url: String,
-    /// The body that the webhook gets.
+    /// The format of the request body that is sent to the webhook.
     pub webhook_form: WebhookForm,
 }
 
@@ -168,21 +169,21 @@ impl NotificationsSet {
     }
 }
 
-/// The notifications that one user wants, of those that are on.
+/// Which of the cluster's enabled notifications one user wants to receive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct MailChoice {
-    /// Attacks as they happen.
+    /// Whether the user wants a mail for each attack.
     pub each_attack: bool,
-    /// The daily summary.
+    /// Whether the user wants the daily summary.
     pub daily_summary: bool,
 }
 
-/// A user chose notifications.
+/// A user chose which notifications to receive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailChosen {
     /// The user.
     pub user: Person,
-    /// The choice.
+    /// The notifications that the user wants.
     pub choice: MailChoice,
 }
 
@@ -200,7 +201,8 @@ impl MailChosen {
 pub struct LoginMailOrdered {
     /// The user.
     pub user: Person,
-    /// The secret of the link that sets a password. Its key is deleted once the mail is sent.
+    /// The encrypted secret of the set-password link. The key that decrypts it is deleted once the
+    /// mail is sent.
     pub link: Option<Sealed>,
 }
 

@@ -1,5 +1,5 @@
-//! The options of a virtual server: one row for each. Events, commands and the engine service carry
-//! the same list, so a new option needs no new schema and no new command.
+//! The options of a virtual server, declared in one macro table. Events, commands and the engine
+//! service carry the same list, so a new option needs no new schema and no new command.
 
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
@@ -24,12 +24,13 @@ macro_rules! vps_options {
                 match self { $( Self::$variant(_) => stringify!($name), )+ }
             }
 
-            /// The level that a cluster needs before a server can have it.
+            /// The log format level that the cluster must reach before this option can be used.
             pub const fn level(&self) -> Level {
                 match self { $( Self::$variant(_) => Level::new($level), )+ }
             }
 
-            /// Whether it has the value that a server without it has. Setting that removes it.
+            /// Whether the option has its default value. Setting the default removes the option
+            /// from a server's list.
             pub fn is_default(&self) -> bool {
                 match self { $( Self::$variant(value) => *value == <$value>::default(), )+ }
             }
@@ -53,9 +54,9 @@ macro_rules! vps_options {
     };
 }
 
-// Rows are only added, at the end.
+// Add new options only at the end: the log encodes an option by its position.
 vps_options! {
-    /// The most processor time that it gets.
+    /// The server's CPU limit, as a number of processors.
     Cpus(Cpus) = cpus, level 7;
 }
 
@@ -73,7 +74,7 @@ impl VpsSpec {
 pub struct Cpus(pub u32);
 
 impl Cpus {
-    /// More than any host has.
+    /// The upper limit, 1,024 processors, which is more than any host has.
     pub const MAX: Self = Self(1_024 * 100);
 
     /// The number of processors, if it has no fraction.
@@ -81,7 +82,7 @@ impl Cpus {
         if self.0.is_multiple_of(100) { Some(self.0 / 100) } else { None }
     }
 
-    /// As JSON has it.
+    /// The number of processors as a decimal number, such as 1.5, for JSON.
     pub fn number(self) -> f64 {
         f64::from(self.0) / 100.0
     }
@@ -93,7 +94,7 @@ impl Display for Cpus {
     }
 }
 
-/// Text that is no number of processors.
+/// The error for text that is not a valid number of processors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("use a number of processors from 0.01 to 1024, such as 2 or 1.5, or 0 for no limit")]
 pub struct NoCpus;

@@ -1,6 +1,7 @@
 //! The events that take mails and webhook messages through the outbox.
 //!
-//! A message refers to its cause and does not copy it, so attack data stays erasable.
+//! A message refers to the event that caused it and holds no copy, so that attack data can still be
+//! erased.
 
 use std::net::IpAddr;
 
@@ -17,65 +18,66 @@ use crate::time::Timestamp;
 pub enum Topic {
     /// An attack, or the block that it caused.
     Attack {
-        /// The event.
+        /// The position of the causing event in its log entry.
         ordinal: u16,
-        /// The blocked address, or else the victim. Each gets one mail an hour.
+        /// The blocked address, or else the victim's. At most one mail an hour is sent about each
+        /// such address.
         group: IpAddr,
         /// Whether this mail reaches the rate limit, so that the next attacks get no mail.
         is_last: bool,
     },
     /// The attacks of one day.
     Summary {
-        /// Days since 1970-01-01, in the zone of the settings.
+        /// The summarised day, as days since 1970-01-01 in the configured time zone.
         day: u32,
     },
     /// A new API token.
     TokenCreated {
-        /// The event.
+        /// The position of the causing event in its log entry.
         ordinal: u16,
     },
-    /// An API token that ends soon.
+    /// An API token that expires soon.
     TokenEnds {
         /// The token.
         token: ApiTokenId,
-        /// Its name.
+        /// The token's name.
         name: String,
         /// When the token expires.
         until: Timestamp,
         /// Which warning this is: the token expires within this many days.
         days: u8,
     },
-    /// Log-in details.
+    /// A mail with a user's log-in details.
     Login {
-        /// The event.
+        /// The position of the causing event in its log entry.
         ordinal: u16,
-        /// The id of the key that seals the link for setting a password.
+        /// The id of the key that encrypts the set-password link.
         key: Option<SecretId>,
     },
     /// A change of a user's password, second factor, tokens or rights.
     Security {
-        /// The event.
+        /// The position of the causing event in its log entry.
         ordinal: u16,
     },
     /// The copy of a virtual server failed.
     ReplicationFailed {
-        /// The virtual server.
+        /// The name of the virtual server.
         server: Text,
-        /// Where it is copied to.
+        /// The host or backup dataset to which the server is copied.
         target: Text,
-        /// Why.
+        /// The error message of the failed copy.
         reason: Text,
     },
     /// The copy of a virtual server succeeded again after a failure.
     ReplicationRecovered {
-        /// The virtual server.
+        /// The name of the virtual server.
         server: Text,
-        /// Where it is copied to.
+        /// The host or backup dataset to which the server is copied.
         target: Text,
     },
-    /// An event that the webhook reports, or one about copies that is mailed.
+    /// An event that is sent to the webhook, or a mailed event about replication or backups.
     Incident {
-        /// The event.
+        /// The position of the causing event in its log entry.
         ordinal: u16,
     },
     /// A host reports that its firewall fails.
@@ -85,16 +87,17 @@ pub enum Topic {
         /// The last log entry that the host's kernel enforces. It distinguishes this failure from
         /// the next one.
         enforced: LogIndex,
-        /// Why.
+        /// The error message of the firewall failure.
         reason: Text,
     },
-    /// Abuse of a telephone system's accounts that no block stops. It needs level 6.
+    /// Abuse of a telephone system's accounts that blocking cannot stop. This variant needs log
+    /// format level 6.
     Abuse {
-        /// The event.
+        /// The position of the causing event in its log entry.
         ordinal: u16,
-        /// Its kind.
+        /// The kind of abuse.
         kind: Abuse,
-        /// The telephone system. Its next mail of this kind waits for a while.
+        /// The address of the abused telephone system. Mails are rate-limited per system and kind.
         system: IpAddr,
     },
 }
@@ -105,7 +108,7 @@ named! {
     pub enum Abuse {
         /// An account makes calls that suggest that its password is stolen.
         AccountFraud = "account-fraud",
-        /// Passwords are guessed from an address with working phones.
+        /// Passwords are being guessed from an address that legitimate phones also use.
         Guessing = "guessing",
     }
 }
@@ -139,9 +142,9 @@ pub enum Addressees {
 /// Messages were added to the outbox: one for each topic and addressee, numbered in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessagesQueued {
-    /// What they are about.
+    /// What the messages are about.
     pub topics: Vec<Topic>,
-    /// Where they go.
+    /// Where the messages are sent.
     pub to: Addressees,
 }
 
@@ -161,9 +164,9 @@ impl MessagesQueued {
 pub struct Attempt {
     /// The message.
     pub message: MessageNumber,
-    /// Counted from 1 for each message.
+    /// The number of the attempt, counted from 1 for each message.
     pub number: u32,
-    /// The host that makes it.
+    /// The host that makes the attempt.
     pub host: HostId,
 }
 
@@ -189,7 +192,7 @@ impl MessageClaimed {
     }
 }
 
-/// The server accepted a message.
+/// The mail server or the webhook accepted a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageSent {
     /// The attempt.
@@ -208,7 +211,7 @@ named! {
     pub enum FailureScope {
         /// The server accepts no messages now, so the whole queue waits.
         Server = "server",
-        /// This message waits; others go on.
+        /// Only this message is deferred; other messages are still sent.
         Message = "message",
         /// This message will never be accepted.
         Final = "final",
@@ -222,7 +225,7 @@ pub struct MessageFailed {
     pub attempt: Attempt,
     /// Whether the failure affects this message or the whole queue.
     pub setback: FailureScope,
-    /// Why, often in the server's words.
+    /// Why the attempt failed; often the receiving server's own error message.
     pub reason: Text,
 }
 
@@ -238,7 +241,7 @@ impl MessageFailed {
 /// An administrator asked for all waiting and failed messages to be retried now.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessagesRetried {
-    /// The number of these messages.
+    /// The number of messages that are retried.
     pub count: u64,
 }
 

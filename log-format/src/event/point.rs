@@ -1,4 +1,4 @@
-//! What becomes known of a recovery point or a backup after it was made.
+//! Events about an existing recovery point or backup: it was lost, measured or test-booted.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,18 +6,19 @@ use super::{Fields, PoolRef, Problem, SnapshotPurpose, Subject};
 use crate::ids::{HostId, PointId};
 use crate::time::Timestamp;
 
-/// A pool lacks a snapshot that the log names. The log forgets it, and no host deletes anything.
+/// A snapshot that the log lists is missing from its pool. It is dropped from the list; no host
+/// deletes anything.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PointLost {
-    /// Its virtual server.
+    /// The virtual server from which the snapshot was taken.
     pub subject: Subject,
     /// The snapshot.
     pub point: PointId,
-    /// Where it was.
+    /// The host and pool that held the snapshot.
     pub place: PoolRef,
-    /// Why it was kept.
+    /// Why the snapshot was kept.
     pub keeper: SnapshotPurpose,
-    /// When it was taken.
+    /// When the snapshot was taken.
     pub taken_at: Timestamp,
 }
 
@@ -32,12 +33,12 @@ impl PointLost {
     }
 }
 
-/// A host has counted the data of a snapshot.
+/// A host has measured the size of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PointMeasured {
     /// The snapshot.
     pub point: PointId,
-    /// All its data, also what it shares with other snapshots.
+    /// The snapshot's size in bytes, including data that it shares with other snapshots.
     pub bytes: u64,
 }
 
@@ -48,18 +49,18 @@ impl PointMeasured {
     }
 }
 
-/// A snapshot has passed or failed its start in isolation.
+/// A snapshot has passed or failed its check, a test boot without a network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PointChecked {
-    /// Its virtual server.
+    /// The virtual server from which the snapshot was taken.
     pub subject: Subject,
     /// The snapshot.
     pub point: PointId,
-    /// The host that has it.
+    /// The host that holds the snapshot.
     pub host: HostId,
-    /// Why it is kept.
+    /// Why the snapshot is kept.
     pub keeper: SnapshotPurpose,
-    /// Why it failed; `None`: it passed.
+    /// Why the check failed; `None`: it passed.
     pub problem: Option<Problem>,
 }
 

@@ -9,13 +9,13 @@ use crate::time::Timestamp;
 /// Why a snapshot is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotPurpose {
-    /// It is a recovery point of this replication job.
+    /// The snapshot is a recovery point of the replication job with this name.
     Replica(String),
-    /// It is a backup in this dataset.
+    /// The snapshot is a backup in the dataset with this name.
     Backup(String),
-    /// The next copy to this place needs it as its base.
+    /// The snapshot is the base of the next incremental copy to this pool.
     Base(PoolRef),
-    /// It has what the former host wrote after the recovery point of a takeover.
+    /// The snapshot saves what the former host wrote after the recovery point that a takeover used.
     Diverged,
 }
 
@@ -38,17 +38,17 @@ pub struct Point {
     pub vps: VpsId,
     /// The snapshot.
     pub id: PointId,
-    /// Where it is.
+    /// The host and pool that hold the snapshot.
     pub place: PoolRef,
-    /// Why it is kept.
+    /// Why the snapshot is kept.
     pub keeper: SnapshotPurpose,
-    /// When it was taken.
+    /// When the snapshot was taken.
     pub taken_at: Timestamp,
-    /// The server's settings at that time.
+    /// The server's settings when the snapshot was taken.
     pub profile: VpsSpec,
 }
 
-/// A pool holds a whole snapshot, and keeps it.
+/// A snapshot is complete in a pool, and is kept there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PointKept {
     /// The snapshot.
@@ -67,36 +67,37 @@ impl PointKept {
     }
 }
 
-/// Which backups of a virtual server stay. Each count takes those that the ones before it left.
+/// Which backups of a virtual server are kept. The counts apply in order, each to backups that the
+/// earlier counts did not keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
     /// How many of the newest backups stay.
     pub last: u16,
-    /// For how many days the newest backup of each stays.
+    /// The number of days for which one backup, the day's newest, is kept.
     pub daily: u16,
-    /// For how many weeks the newest backup of each stays.
+    /// The number of weeks for which one backup, the week's newest, is kept.
     pub weekly: u16,
-    /// For how many months the newest backup of each stays.
+    /// The number of months for which one backup, the month's newest, is kept.
     pub monthly: u16,
 }
 
-/// A place for backups.
+/// A backup destination: a pool with a retention rule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dataset {
-    /// Unique in the cluster.
+    /// The dataset's name, unique in the cluster.
     pub name: String,
-    /// Its pool.
+    /// The host and pool that hold the backups.
     pub place: PoolRef,
     /// Which backups stay.
     pub retention: Retention,
-    /// Whether each new backup is started in isolation.
+    /// Whether each new backup is checked by a test boot without a network.
     pub is_checked: bool,
 }
 
 /// A dataset was added or changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatasetDefined {
-    /// The dataset from now on.
+    /// The dataset's new settings.
     pub dataset: Dataset,
 }
 
@@ -116,7 +117,7 @@ impl DatasetDefined {
 /// A dataset was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatasetRemoved {
-    /// Its name.
+    /// The name of the removed dataset.
     pub name: String,
 }
 
@@ -129,48 +130,48 @@ impl DatasetRemoved {
 /// Where a schedule copies to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Destination {
-    /// It replicates to this host, and keeps so many recovery points there.
+    /// Replicate to this host, and keep this many recovery points of each server there.
     Host(HostId, u16),
-    /// It makes backups in this dataset.
+    /// Make backups in the dataset with this name.
     Dataset(String),
 }
 
-/// The virtual servers of a schedule.
+/// Which virtual servers a schedule copies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Selection {
-    /// All, also future ones.
+    /// All servers, including those created later.
     All,
-    /// Those of a partition.
+    /// The servers of the partition with this name.
     Partition(String),
-    /// These.
+    /// The servers with these ids.
     Listed(Vec<VpsId>),
 }
 
 /// A replication job or a backup job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
-    /// Unique among both kinds.
+    /// The schedule's name, unique among replication and backup jobs together.
     pub name: String,
-    /// Where it copies to.
+    /// The host or dataset that receives the copies.
     pub destination: Destination,
-    /// What it copies.
+    /// The virtual servers that are copied.
     pub selection: Selection,
-    /// Whether it runs by itself.
+    /// Whether the schedule runs automatically; `false`: it is paused.
     pub is_enabled: bool,
-    /// Its cycle, which divides a day.
+    /// The minutes between two runs. A day is a whole multiple of this interval.
     pub cycle_minutes: u16,
-    /// The minute of the day of one of its runs.
+    /// The time of one of the day's runs, in minutes after local midnight.
     pub start_minute: u16,
-    /// The IANA name of the zone of that minute.
+    /// The IANA name of the time zone of `start_minute`.
     pub time_zone: String,
-    /// The highest rate.
+    /// The bandwidth limit in Mbit/s; `None`: no limit.
     pub limit_mbps: Option<u32>,
 }
 
-/// A schedule was added or changed. That applies from its next slot.
+/// A schedule was added or changed. The settings apply from its next run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleDefined {
-    /// The schedule from now on.
+    /// The schedule's new settings.
     pub schedule: Schedule,
 }
 
@@ -198,14 +199,15 @@ impl ScheduleDefined {
     }
 }
 
-/// A schedule goes on from a time on the leader's clock, which the log's time may be ahead of.
+/// A schedule's run times (slots) restart from a time on the leader's clock. That clock is used
+/// because the log's timestamps may be ahead of real time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotsReset {
-    /// The schedule.
+    /// The schedule's name.
     pub schedule: String,
-    /// The slots after this time are free.
+    /// Only run times after this time can start a run.
     pub after: Timestamp,
-    /// Its first run, if the slots before that one are left out.
+    /// The time of the first run, if earlier run times are to be skipped.
     pub first: Option<Timestamp>,
 }
 
@@ -221,7 +223,7 @@ impl SlotsReset {
 /// A schedule was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleRemoved {
-    /// Its name.
+    /// The name of the removed schedule.
     pub schedule: String,
 }
 
@@ -231,12 +233,12 @@ impl ScheduleRemoved {
     }
 }
 
-/// Why a slot has no run.
+/// Why a scheduled run was skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Skip {
     /// The run before has not ended.
     StillRunning,
-    /// The slot was missed, and the next one is near.
+    /// The run's time was missed, and the next run is due soon.
     TooLate,
 }
 
@@ -250,20 +252,21 @@ impl Skip {
     }
 }
 
-/// A slot of a schedule is claimed, or an administrator asked for a run.
+/// A run of a schedule was started or skipped, at its scheduled time or on an administrator's
+/// request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunClaimed {
     /// The run.
     pub run: RunId,
-    /// Its schedule.
+    /// The schedule's name.
     pub schedule: String,
-    /// The time of its slot; `None`: it was asked for.
+    /// The scheduled time of the run; `None`: an administrator requested the run.
     pub slot: Option<Timestamp>,
-    /// Slots before it that had no leader.
+    /// How many earlier run times were missed because the cluster had no leader.
     pub missed: u32,
-    /// Why it does not run.
+    /// Why the run is skipped; `None`: it runs.
     pub skip: Option<Skip>,
-    /// The virtual servers that it copies, one after the other.
+    /// The virtual servers that the run copies, in order.
     pub servers: Vec<VpsId>,
 }
 
@@ -279,16 +282,16 @@ impl RunClaimed {
     }
 }
 
-/// The link of a schedule has become too slow, or is fast enough again.
+/// The network link to a schedule's target has become too slow, or is fast enough again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkJudged {
-    /// The schedule.
+    /// The schedule's name.
     pub schedule: String,
-    /// The name of its target.
+    /// The name of the target host or dataset.
     pub target: String,
     /// Whether the link is too slow.
     pub is_slow: bool,
-    /// The transfer that showed it.
+    /// The measurements of the transfer by which the link was judged.
     pub rate: Rate,
 }
 

@@ -10,7 +10,7 @@ use super::{EngineKind, Fields, Mac, Rule, RuleMode, VpsOption};
 /// An address of a virtual server, which no other server has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NicAddress {
-    /// The name of its network.
+    /// The name of the network to which the address belongs.
     pub network: String,
     /// The address.
     pub address: IpAddr,
@@ -19,16 +19,17 @@ pub struct NicAddress {
 /// A network card of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Nic {
-    /// The number in its name. It stays when another card is removed.
+    /// The N in the card's name `ethN`. It does not change when another card is removed.
     pub number: u8,
-    /// Its MAC address, which no other card has.
+    /// The card's MAC address, unique in the cluster.
     pub mac: Mac,
-    /// At least one. Their networks have the same bridge, which no other card of the server is on.
+    /// The card's addresses, at least one. Their networks share one bridge, which no other card of
+    /// the server uses.
     pub addresses: Vec<NicAddress>,
 }
 
 impl Nic {
-    /// The name that a container sees.
+    /// The interface name inside a container, such as `eth0`.
     pub fn name(&self) -> String {
         format!("eth{}", self.number)
     }
@@ -38,12 +39,12 @@ named! {
     /// When backup jobs leave a virtual server out.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
     pub enum BackupExclusion {
-        /// Never.
+        /// The server is never excluded from backups.
         #[default]
         Never = "never",
-        /// In the next run that would have it.
+        /// The server is excluded from the next backup run only.
         Next = "next",
-        /// Always.
+        /// The server is always excluded from backups.
         Always = "always",
     }
 }
@@ -51,56 +52,57 @@ named! {
 /// The rules of protection that differ from the cluster's for attacks on one virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct OwnRules {
-    /// Modes, in the order of the rules.
+    /// The rules whose mode is overridden, each with its mode, sorted by rule.
     pub modes: Vec<(Rule, RuleMode)>,
-    /// Bad registrations within a minute that trigger their rule.
+    /// How many rejected SIP registrations a minute count as an attack; `None`: the cluster's
+    /// limit.
     pub bad_registrations_per_minute: Option<u32>,
 }
 
 /// The settings of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsSpec {
-    /// Unique in the cluster.
+    /// The server's name, unique in the cluster.
     pub name: String,
-    /// The partition that owns it.
+    /// The partition (tenant) that owns the server.
     pub partition: String,
-    /// Its engine.
+    /// Whether the server is a container or a virtual machine.
     pub engine: EngineKind,
-    /// The template or the path of the image from which it descends.
+    /// The template name or image path from which the server was first created.
     pub origin: String,
-    /// Its memory.
+    /// The server's memory, in bytes.
     pub memory_bytes: u64,
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
-    /// How long it gets to stop by itself.
+    /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: u32,
-    /// Its network cards, in order of their numbers. The first is the primary one.
+    /// The server's network cards, sorted by number. The first is the primary card.
     pub nics: Vec<Nic>,
-    /// When backup jobs leave it out.
+    /// When backup jobs skip the server.
     pub exclusion: BackupExclusion,
-    /// Its own rules of protection.
+    /// The server's overrides of the cluster's protection rules.
     pub rules: OwnRules,
     /// The options that differ from their default: sorted, one of each kind.
     pub options: Vec<VpsOption>,
 }
 
 impl VpsSpec {
-    /// Maximum cards of one server.
+    /// The most network cards that one server can have.
     pub const MAX_NICS: usize = 8;
     /// Maximum addresses of one server, on all its cards together.
     pub const MAX_ADDRESSES: usize = 32;
 
-    /// The addresses of all its cards. The first is the primary one.
+    /// The addresses of all the server's cards. The first is the primary address.
     pub fn addresses(&self) -> impl Iterator<Item = &NicAddress> {
         self.nics.iter().flat_map(|nic| &nic.addresses)
     }
 
-    /// Whether one of its cards has this address.
+    /// Whether one of the server's cards has this address.
     pub fn has_address(&self, address: IpAddr) -> bool {
         self.addresses().any(|own| own.address == address)
     }
 
-    /// The addresses that it has and the other settings lack.
+    /// The addresses that are in `self` but not in `other`.
     pub fn addresses_beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = IpAddr> {
         self.addresses().map(|own| own.address).filter(|address| !other.has_address(*address))
     }
@@ -109,7 +111,8 @@ impl VpsSpec {
         self.list_fields_beside(self, out);
     }
 
-    /// Lists the same fields as the other settings do, since the audit log compares them in order.
+    /// Lists the fields of `self`, including optional ones that only `other` uses, because the
+    /// audit log compares the two lists by position.
     pub(super) fn list_fields_beside(&self, other: &Self, out: &mut Fields) {
         let primary = self.addresses().next();
         out.string("vps", &self.name);

@@ -1,5 +1,6 @@
 //! Schema 1 of the events that hold a [`VpsSpec`]: at most one card with one address, and no
-//! options. A server that fits into it is still written so, and hosts of level 4 can read that.
+//! options. A server that fits is still written in this schema, so that older hosts (log format
+//! level 4) can read it.
 //!
 //! Never edit these structs: a test decodes golden files of every schema.
 
@@ -62,7 +63,7 @@ pub(crate) struct PointKept1 {
     profile: VpsSpec1,
 }
 
-/// An event in schema 1, although its kind has a newer one.
+/// An event converted to the old schema 1, which older hosts can read.
 pub(super) enum SchemaOne {
     Added(VpsAdded1),
     Changed(Box<VpsChanged1>),
@@ -70,7 +71,7 @@ pub(super) enum SchemaOne {
 }
 
 impl SchemaOne {
-    /// `None`: the event holds no settings, or schema 1 has no room for them.
+    /// Converts an event to schema 1; `None` if it holds no server settings, or they do not fit.
     pub(super) fn of(event: &Event) -> Option<Self> {
         let Event::Compute(event) = event else { return None };
         if let ComputeEvent::VpsAdded(VpsAdded { vps, profile, place, is_on }) = &**event {

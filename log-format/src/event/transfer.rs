@@ -7,7 +7,7 @@ use super::named::named;
 use crate::ids::PointId;
 
 named! {
-    /// What held a transfer back.
+    /// The bottleneck that limited a transfer's speed.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Limiter {
         /// The network between the hosts.
@@ -16,23 +16,23 @@ named! {
         Source = "source",
         /// The target wrote too slowly.
         Target = "target",
-        /// The limit of the schedule.
+        /// The schedule's bandwidth limit.
         Limit = "limit",
-        /// There was too little data to tell.
+        /// Too little data was sent to identify the bottleneck.
         TooLittleData = "too_little_data",
     }
 }
 
-/// The measurements of a connection.
+/// The size, duration and bottleneck of a transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rate {
     /// Bytes of the stream that the target acknowledged.
     pub bytes: u64,
-    /// From the first byte to the last acknowledgement.
+    /// The milliseconds from the first byte to the last acknowledgement.
     pub millis: u64,
-    /// The part of that time with data in flight, and no window or buffer in the way.
+    /// The milliseconds in which data was in flight and no window or buffer limited the sender.
     pub busy_millis: u64,
-    /// What held it back.
+    /// The bottleneck of the transfer.
     pub limiter: Limiter,
 }
 
@@ -48,12 +48,12 @@ impl Rate {
 /// A snapshot has arrived whole at its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transfer {
-    /// The snapshot that both sides had; `None`: the copy was full.
+    /// The snapshot on which the incremental copy was based; `None`: it was a full copy.
     pub base: Option<PointId>,
-    /// Why the base is not the expected one.
+    /// Why the copy could not use the expected base snapshot; `None`: it could.
     pub fallback: Option<String>,
     /// Bytes of an earlier attempt that were verified and not sent again.
     pub resumed_from: u64,
-    /// The measurements.
+    /// The size, duration and bottleneck of the transfer.
     pub rate: Rate,
 }

@@ -13,7 +13,7 @@ use crate::ids::{HostId, VpsId};
 pub struct PoolRef {
     /// The host.
     pub host: HostId,
-    /// The pool.
+    /// The pool's name on that host.
     pub pool: String,
 }
 
@@ -24,14 +24,15 @@ impl PoolRef {
     }
 }
 
-/// A host's engine service can do something else than before.
+/// The capabilities of a host's engine service have changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSurveyed {
     /// The host.
     pub host: HostId,
-    /// `None`: the service does not answer.
+    /// The service's capabilities; `None`: the service does not answer.
     pub survey: Option<HostCapabilities>,
-    /// How long its replicated servers run on without a majority; 0: without an end.
+    /// The seconds for which the host keeps replicated servers running after it loses contact with
+    /// the cluster's majority; 0: no limit.
     pub lease_seconds: u32,
 }
 
@@ -53,22 +54,22 @@ impl HostSurveyed {
 /// A range of addresses on a bridge that has the same name on every host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsNetwork {
-    /// Unique in the cluster; capitals and small letters count as the same.
+    /// The network's name, unique in the cluster and case-insensitive.
     pub name: String,
-    /// The partition that owns it.
+    /// The partition (tenant) that owns the network.
     pub partition: String,
-    /// Its addresses.
+    /// The network's address range.
     pub range: IpNet,
-    /// The bridge.
+    /// The name of the Linux bridge to which the servers are attached.
     pub bridge: String,
-    /// The default route of its servers.
+    /// The default gateway of the network's servers.
     pub gateway: IpAddr,
-    /// Whether the addresses that no server has are decoys.
+    /// Whether unused addresses of the range serve as decoys that expose scanners.
     pub has_decoys: bool,
 }
 
 impl VpsNetwork {
-    /// The bridge of a network for which none is named. The name of a device has 15 bytes.
+    /// The default bridge name for a network, cut to the 15 bytes that Linux allows.
     pub fn default_bridge(name: &str) -> String {
         format!("pal-{name:.11}").to_ascii_lowercase()
     }
@@ -77,7 +78,7 @@ impl VpsNetwork {
 /// A network was added or changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkDefined {
-    /// The network from now on.
+    /// The network's new settings.
     pub network: VpsNetwork,
 }
 
@@ -96,7 +97,7 @@ impl NetworkDefined {
 /// A network without servers was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkRemoved {
-    /// Its name.
+    /// The name of the removed network.
     pub name: String,
 }
 
@@ -106,14 +107,14 @@ impl NetworkRemoved {
     }
 }
 
-/// A virtual server as an event names it.
+/// The id, name and partition by which an event refers to a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
-    /// Its identity.
+    /// The server's id.
     pub id: VpsId,
-    /// Its name at that time.
+    /// The server's name at the time of the event.
     pub name: String,
-    /// Its partition.
+    /// The partition (tenant) that owns the server.
     pub partition: String,
 }
 
@@ -124,17 +125,17 @@ impl Subject {
     }
 }
 
-/// A virtual server holds its name, addresses and MAC addresses. The job in the same entry
-/// makes it.
+/// A virtual server was added, which reserves its name, addresses and MAC addresses. A job started
+/// in the same log entry creates it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsAdded {
-    /// Its identity.
+    /// The new server's id.
     pub vps: VpsId,
-    /// Its settings.
+    /// The new server's settings.
     pub profile: VpsSpec,
-    /// Where it lives.
+    /// The host and pool that hold the server.
     pub place: PoolRef,
-    /// Whether it runs once it is made.
+    /// Whether the server is started once it has been created.
     pub is_on: bool,
 }
 
@@ -154,11 +155,11 @@ impl VpsAdded {
 pub struct VpsChanged {
     /// The virtual server.
     pub vps: VpsId,
-    /// From now on.
+    /// The new settings.
     pub after: VpsSpec,
-    /// Until now.
+    /// The previous settings.
     pub before: VpsSpec,
-    /// Whether the MAC address applies at once.
+    /// Whether the MAC address is changed at once, while the server runs.
     pub is_live: bool,
 }
 
@@ -173,14 +174,14 @@ impl VpsChanged {
     }
 }
 
-/// A virtual server is to run, or to stand still.
+/// A start or a stop of a virtual server was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsPowerSet {
     /// The virtual server.
     pub subject: Subject,
-    /// Whether it is to run.
+    /// Whether the server should run.
     pub is_on: bool,
-    /// The grace period of this stop.
+    /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: u32,
 }
 
@@ -193,14 +194,14 @@ impl VpsPowerSet {
     }
 }
 
-/// What an engine shows of a virtual server.
+/// The state of a virtual server, as its engine reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// It runs, with this MAC address.
+    /// The server runs, with this MAC address if it has one.
     Running(Option<Mac>),
-    /// It stands still; `None`: no order stopped it.
+    /// The server is stopped. Holds how the stop went; `None` if no request stopped it.
     Stopped(Option<Stop>),
-    /// The last order failed.
+    /// The last request to the engine failed.
     Failed(Problem),
 }
 
@@ -209,7 +210,7 @@ pub enum Condition {
 pub struct VpsObserved {
     /// The virtual server.
     pub subject: Subject,
-    /// Its condition.
+    /// The state that the engine reported.
     pub condition: Condition,
 }
 
@@ -233,14 +234,15 @@ impl VpsObserved {
     }
 }
 
-/// A virtual server lives on another host.
+/// A virtual server now belongs to another host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsMoved {
     /// The virtual server.
     pub subject: Subject,
-    /// From now on.
+    /// The server's new host and pool.
     pub to: PoolRef,
-    /// The server that has the MAC address of its recovery point, so that it got another one.
+    /// If the moved server got a new MAC address: the name of the server that now uses the MAC
+    /// address stored in the recovery point.
     pub mac_held_by: Option<String>,
 }
 

@@ -1,4 +1,5 @@
-//! Mails about abuse that no block stops: a stolen account, and guessing among working phones.
+//! Mails about abuse that blocking cannot stop: a stolen account, and password guessing from an
+//! address that legitimate phones also use.
 
 use std::net::IpAddr;
 

@@ -108,7 +108,8 @@ impl Writer<'_> {
             .link("Set your password", self.url(&format!("/set-password#{secret}")))
     }
 
-    /// Adds who asked for an entry's change, from where, and at which host.
+    /// Adds to a mail who requested the change in this log entry, from which address and at which
+    /// host.
     fn with_caller(&self, mut mail: RenderedMail, entry: &Envelope) -> RenderedMail {
         for recorded in &entry.events {
             if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {

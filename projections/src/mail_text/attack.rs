@@ -17,7 +17,7 @@ use crate::read::describe_attack;
 pub(super) const LAST: &str = "Many attacks arrive at once, so the next ones get no mail of their own for a \
     while. They are blocked all the same, and are in the attack log and the daily summary.";
 
-/// What an attack and its block have in common.
+/// The details that both an attack event and a block event carry.
 #[derive(Clone, Copy)]
 struct Facts {
     source: IpAddr,

@@ -1,4 +1,4 @@
-//! One mail of each kind with invented facts, to look at and to test a mail server with.
+//! One mail of each kind with invented data, for previews and for testing a mail server.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -28,7 +28,7 @@ impl Writer<'_> {
         mail.link("Open the console", self.url("/replication"))
     }
 
-    /// The mail about an event of this entry that concerns a link, a check or a lost point.
+    /// The mail about a slow network link, a test boot or a lost snapshot; `None` for other events.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
@@ -105,7 +105,7 @@ impl Writer<'_> {
     }
 }
 
-/// A point's kind in a title and in a sentence, and its page in the console.
+/// The words for a snapshot's purpose in a title and in a sentence, and its console page.
 const fn words_for(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
     match keeper {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),

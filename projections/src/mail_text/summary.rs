@@ -18,14 +18,14 @@ const ROWS_SHOWN: usize = 100;
 /// The most rows that are counted in memory; further attacks count only in the total.
 const MAX_ROWS: usize = 500_000;
 
-/// Attacker, method and victim.
+/// The key of a table row: attacker's address, attack method and victim's address.
 pub(super) type Row = (IpAddr, AttackKind, IpAddr);
 
 /// The attacks of one day.
 #[derive(Debug, Clone, Default)]
 pub struct DayOfAttacks {
     pub(super) attacks: u64,
-    /// The rows with the most blocks, with the attacker's country and the blocks.
+    /// The rows with the most blocks, each with the attacker's country and the number of blocks.
     pub(super) rows: Vec<(Row, (Option<Country>, u64))>,
     pub(super) rows_left_out: usize,
 }

@@ -15,55 +15,58 @@ use engine_protocol::{
     Contents, EngineRequest, EngineResponse, Fence, Needs, NicConfig, RunConfig, Running, TransferRequest,
 };
 
-/// Beyond lease and grace period: for the kill, and for clocks of different speed.
+/// Extra time that a takeover waits after lease and grace period, for killing the server and for
+/// clock drift.
 const MARGIN: Duration = Duration::from_secs(10);
 /// Seconds before the second, third and fourth attempt at a step.
 const RETRY_SOON: [u64; 3] = [2, 5, 10];
-/// The same for a scheduled copy, for which no person waits.
+/// Seconds before each retry of a step of a scheduled copy; longer, since no person is waiting.
 const RETRY_LATER: [u64; 3] = [30, 120, 300];
 
-/// Names an action. One that is at work is dropped once its name is no longer among the actions.
+/// Identifies an action. A running action is cancelled once its key is no longer planned.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ActionKey {
-    /// An attempt at a step of a job, after so many failed ones.
+    /// An attempt at a step of a job, with the number of earlier failed attempts.
     Step(JobId, Step, u8),
-    /// The state of a virtual server. It is never dropped, since its answer tells how a stop went.
+    /// Starting, stopping or reconfiguring a server. This action is never cancelled, since its
+    /// answer says how a stop went.
     Power(VpsId),
-    /// A leftover.
+    /// Removing a volume or snapshot that is marked for removal.
     Clear(Leftover),
 }
 
 /// How an action is done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// By a request. The secret is root's password for [`EngineRequest::MakeVolume`].
+    /// Send a request to the engine service. The secret is the root password for
+    /// [`EngineRequest::MakeVolume`].
     Request(EngineRequest, Option<Sealed>),
-    /// By [`EngineRequest::Start`], once a majority has confirmed the host's state, the lease is
-    /// renewed, and that state still allows it: see [`may_start`].
+    /// Send [`EngineRequest::Start`], once a majority has confirmed the host's state, the lease is
+    /// renewed, and that state still allows the start: see [`may_start`].
     StartLeased(EngineRequest),
-    /// By two requests, the second whatever the first answers.
+    /// Send two requests in order; the second is sent even if the first fails.
     Both(EngineRequest, EngineRequest),
-    /// By [`EngineRequest::Probe`] and then [`EngineRequest::Snapshot`]. The step's result is that
-    /// of the snapshot, with what the probe found.
+    /// Send [`EngineRequest::Probe`] and then [`EngineRequest::Snapshot`]. The step's result is
+    /// that of the snapshot, plus whether the probe got a SIP answer.
     Probed(EngineRequest, EngineRequest),
-    /// By a transfer, once the lease is renewed.
+    /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
-    /// By telling this.
+    /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
 }
 
 /// Something that a host has to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedAction {
-    /// Its name.
+    /// The key that identifies the action.
     pub name: ActionKey,
-    /// How long to wait before it, by the host's own clock.
+    /// How long to wait before starting the action, by the host's own clock.
     pub after: Duration,
-    /// How it is done.
+    /// The requests or the report that make up the action.
     pub action: Action,
-    /// Of [`ActionKey::Power`]: the generation of the server that it follows.
+    /// For [`ActionKey::Power`]: the server's generation for which the action was planned.
     pub generation: u64,
-    /// Of a start: whether the log says that the server runs, so that it has ended by itself.
+    /// Whether the action restarts a server that stopped by itself while the log shows it running.
     pub is_restart: bool,
 }
 
@@ -72,7 +75,7 @@ impl PlannedAction {
         Self { name, after: Duration::ZERO, action, generation: 0, is_restart: false }
     }
 
-    /// The report on the answer to its last request; `None`: the action is tried again later.
+    /// Turns the engine's answer into a report to the cluster; `None`: the action is retried later.
     pub fn report(&self, answer: Result<EngineResponse, Problem>) -> Option<Report> {
         match &self.name {
             ActionKey::Step(..) => self.report_step(answer.map(|answer| {
@@ -113,7 +116,8 @@ impl PlannedAction {
     }
 }
 
-/// The actions of a host whose engines run these servers; `None`: that is not known.
+/// The actions that a host has to perform now. `running` lists the servers that its engines run;
+/// `None`: that is not known.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let steps = compute.open_jobs().filter_map(|job| step(compute, job, host));
     let own = compute.servers().filter(|vps| vps.place.host == host);
@@ -122,14 +126,17 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     steps.chain(powers).chain(own.filter_map(|(leftover, _)| clear(compute, leftover))).collect()
 }
 
-/// The leases that a host renews once a majority has confirmed this state.
+/// The request that renews a host's leases (time-limited permissions to run replicated servers).
+/// Send it only once a majority has confirmed this state.
 pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> EngineRequest {
-    // A takeover that fails at the check of its target must not have cost the server its lease.
+    // A takeover ends the lease only from its stop step on, so that a failed check of the target
+    // leaves the server running.
     let takes = |job: &Job| matches!(job.work, JobKind::Takeover { .. }) && !job.is_before(Step::Stop);
     let is_taken = |vps: &Vps| compute.open_jobs().any(|job| job.vps() == Some(vps.id) && takes(job));
     let own = compute.servers().filter(|vps| vps.place.host == host && !is_taken(vps));
     let (leased, free): (Vec<_>, Vec<_>) = own.partition(|vps| compute.is_leased(vps));
-    // An old lease would stay for ever, and refuse the first start if the server comes back.
+    // Release the leases of servers that moved away: an expired lease would stay for ever, and
+    // block the first start if the server came back.
     let has_left = |vps: &&Vps| {
         let is_here = |(left, _): (&Leftover, _)| (left.vps, left.place.host) == (vps.id, host);
         vps.former_place.as_ref().is_some_and(|place| place.host == host) && !compute.leftovers().any(is_here)
@@ -141,22 +148,23 @@ pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> EngineRequest 
     }
 }
 
-/// Ends the leases of a host that has none, once a majority has confirmed this state.
+/// The request that releases the leases of all servers of a host that does not use leases. Send it
+/// only once a majority has confirmed this state.
 pub fn release(compute: &Compute, host: HostId) -> EngineRequest {
     let released = compute.servers().filter(|vps| vps.place.host == host).map(|vps| vps.id).collect();
     EngineRequest::Lease { millis: 0, renewed: Vec::new(), released }
 }
 
-/// Whether the state from which [`lease`] was just computed allows the request of an
-/// [`Action::StartLeased`]. A takeover may have begun since the action did; then the server got no
-/// lease, and an engine that has never had one for it would run it without an end.
+/// Whether the state from which [`lease`] was just computed still allows an
+/// [`Action::StartLeased`]. If a takeover has begun meanwhile, the server got no lease, and an
+/// engine that never had a lease for it would run it with no time limit.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
     matches!(start, EngineRequest::Start(given, _) if fence(compute, given.vps) == Some(*given))
 }
 
-/// How long a takeover waits for a silent host until the server is surely stopped.
+/// How long a takeover must wait until an unreachable host has certainly stopped the server.
 pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
-    // Its host has confirmed the stop, and starts it again only with a majority.
+    // The server's host has confirmed the stop, and needs a majority to start it again.
     if !vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_)) {
         return Duration::ZERO;
     }
@@ -164,7 +172,7 @@ pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
     Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + MARGIN
 }
 
-/// The transfer that a job wants now. A target accepts no other.
+/// The snapshot transfer that a job's current step needs. A target host accepts no other.
 pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest> {
     let (vps, to) = (job.vps()?, job.work.target().filter(|_| compute.awaited_by(job).is_none())?);
     let (point, expected_base) = if job.step()? == Step::LastSend {
@@ -233,7 +241,8 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => EngineRequest::Check(needs(compute, job, vps()?)?),
         (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, vps()?.profile.grace_seconds),
-        // Also without a lease: the renewal releases one that is left from an earlier stay here.
+        // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
+        // from an earlier stay on this host.
         (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_order(compute, vps()?))),
         (Step::Start, _) => {
             let result = Ok(Output::Done);
@@ -242,7 +251,8 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Wipe, _) => EngineRequest::Wipe(own()?),
         (Step::MakeVolume, _) => return make_volume(job),
         (Step::Try, _) => {
-            // The point goes when its server is deleted meanwhile.
+            // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
+            // settings.
             let point = compute.tried_by(job);
             let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
             let mut definition = run_config(compute, profile, &job.at.pool);
@@ -342,7 +352,7 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Plan
             EngineRequest::Reconfigure(fence, run_config(compute, &vps.profile, &vps.place.pool)),
             None,
         ),
-        // It runs under the lease that it has, so mending it needs no majority.
+        // The server already runs under its lease, so repairing it needs no majority.
         (true, Some(running), _) if running.is_impaired => Action::Request(start_order(compute, vps), None),
         (true, Some(_), Some(nic)) if vps.is_mac_live => {
             Action::Request(EngineRequest::SetMac(fence, nic.mac), None)
@@ -368,13 +378,13 @@ fn clear(compute: &Compute, leftover: &Leftover) -> Option<PlannedAction> {
     let Leftover { place, vps, remains } = leftover.clone();
     let action = match remains {
         LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),
-        // Its successor may run, so it gets no grace.
+        // The server may already run on its new host, so this old instance is killed at once.
         LeftoverKind::Diverged(epoch, point) => Action::Both(
             EngineRequest::Stop(Fence { vps, epoch }, 0),
             EngineRequest::Snapshot(Fence { vps, epoch }, point),
         ),
         LeftoverKind::Snapshot(point) => {
-            // A transfer may have it as its base, and a volume may be made from it.
+            // Keep the snapshot while a job may use it as a transfer's base or to create a volume.
             let uses = |job: &Job| {
                 job.reads() == Some(vps)
                     && matches!(

@@ -11,7 +11,7 @@ use super::account_text::named;
 use super::event_text::{counted, did};
 use crate::decide::link_mbps;
 
-/// `host` names a host.
+/// Describes the event in one sentence. `host` returns the display name of a host.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) -> String {
     match event {

@@ -6,7 +6,7 @@ use super::account_text::named;
 use super::event_text::counted;
 use super::protection::sentence::quoted;
 
-/// `host` names the host of an attempt.
+/// Describes the event in one sentence. `host` returns the name of the host that made an attempt.
 pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> String {
     match event {
         MailEvent::ServerSet(set) => match &set.after {

@@ -52,14 +52,15 @@ impl<'a> Rules<'a> {
         Ok(self.readdress(vps, after))
     }
 
-    /// A job that makes or moves a server has checked its target for the addresses at its start.
+    /// Finds a server whose addresses may be changed. It is refused while a job creates, moves or
+    /// deletes it, since a job checks its target against the addresses only at its start.
     fn vps_at_rest(&self, id: VpsId) -> Result<&'a Vps, Refused> {
         let vps = self.vps(id, Privilege::VpsEdit)?;
         self.need_free(vps, |job| job.holds_power() || job.is_switching()).map(|()| vps)
     }
 
-    /// The network of a request, if the server's host can connect it. A server may get more
-    /// addresses in a network that it is in.
+    /// The network in which a request wants an address, if the server's host has its bridge. A
+    /// server may always get more addresses in a network that it already uses.
     fn usable_network(
         &self,
         vps: &Vps,
@@ -106,7 +107,7 @@ fn without(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
     spec
 }
 
-/// Attacks on a server show its name, as those on any named telephone system.
+/// The events that give each address of a server the server's name, so that attacks show it.
 pub(super) fn name_all_endpoints(spec: &VpsSpec) -> Vec<Event> {
     name_endpoints(spec, spec.addresses().map(|own| own.address))
 }

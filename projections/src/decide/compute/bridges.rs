@@ -1,7 +1,7 @@
 //! Which hosts have the bridge of a network, and whether hosts may make it.
 //!
-//! A host that makes a bridge takes the gateway's address. On the administrator's network that is
-//! the address of the real router, so a bridge is made only for a network of the cluster's own.
+//! A host that creates a bridge gives it the gateway's address. On an existing network that address
+//! belongs to the real router, so hosts create bridges only for cluster-internal networks.
 
 use std::collections::BTreeMap;
 
@@ -16,23 +16,25 @@ use crate::decide::Member;
 /// What is known of the bridge of one network.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Bridges {
-    /// Whether the network is the cluster's own; `None`: not all hosts have reported.
+    /// Whether the network is cluster-internal, so hosts create its bridge; `None`: not all hosts
+    /// have reported.
     pub(super) is_own: Option<bool>,
     pub(super) states: BTreeMap<HostId, BridgeState>,
 }
 
 impl Compute {
     /// The most networks in one report of a host. Each causes up to two events, and a log entry
-    /// holds 1,024.
+    /// holds 1,024 events.
     pub const MAX_BRIDGES_REPORTED: usize = 256;
 
-    /// Whether a network is the cluster's own; `None`: not all hosts have reported on it.
+    /// Whether a network is cluster-internal, so hosts create its bridge; `None`: not all hosts
+    /// have reported on it.
     pub fn is_own(&self, network: &VpsNetwork) -> Option<bool> {
         self.bridges_of(network)?.is_own
     }
 
-    /// Whether hosts wait for a network's bridge, and never make it. Below level 5 they cannot
-    /// report on bridges, so there each host judges by its own routes.
+    /// Whether hosts must wait for a network's bridge instead of creating it. Below log format
+    /// level 5 hosts cannot report bridges, so each host decides from its own routes.
     pub fn awaits_bridge(&self, network: &VpsNetwork) -> bool {
         self.has_level_5() && self.is_own(network) != Some(true)
     }
@@ -87,7 +89,8 @@ impl Rules<'_> {
     pub(super) fn observe_bridges(&self, seen: Vec<(VpsNetwork, BridgeState)>) -> Vec<Event> {
         let (host, mut events) = (self.command.origin.host, Vec::new());
         for (network, state) in seen.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
-            // The network may have been added again with another bridge since the host looked.
+            // The network may have been added again with another bridge since the host made its
+            // report.
             if self.compute.network(&network.name) != Some(&network) {
                 continue;
             }
@@ -102,14 +105,15 @@ impl Rules<'_> {
         events
     }
 
-    /// Whether a network is the cluster's own; `None`: a host that could disprove it has not
+    /// Whether a network is cluster-internal; `None`: a host that could disprove that has not
     /// reported yet.
     fn classify(&self, network: &VpsNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
         let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
         if any(BridgeState::Other) || any(BridgeState::NotABridge) {
             return Some(false);
         }
-        // A silent host may have a bridge that the administrator named, but hardly a `pal-…`.
+        // An inactive host may have a bridge that the administrator named, but hardly one with the
+        // default name `pal-…`, so only a named bridge makes us wait for inactive hosts.
         let is_named = network.bridge != VpsNetwork::default_bridge(&network.name);
         let is_awaited = |member: &Member| {
             member.role != HostRole::SensorOnly

@@ -1,4 +1,5 @@
-//! What the start of a point in isolation proves, and the mails about checks and lost points.
+//! Evaluates checks (test boots of recovery points and backups), and queues the mails about failed
+//! checks and lost snapshots.
 
 use log_format::event::{
     ComputeEvent, Event, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem, ProblemCode,
@@ -10,9 +11,9 @@ use super::rules::Rules;
 use super::state::Compute;
 
 impl Compute {
-    /// Whether a copy of this point has to answer SIP: its server did when this point was taken, or
-    /// at an earlier one that is still kept. The second case is a telephone system that had died
-    /// before it was copied.
+    /// Whether a test boot of this snapshot must answer SIP: true if its server did when this or an
+    /// older kept snapshot was taken. Older ones count so that a telephone system that had died
+    /// before the copy is noticed.
     pub fn expects_sip(&self, point: &Point) -> bool {
         let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
         own_and_older.any(|peer| self.answered_sip(peer))
@@ -22,7 +23,7 @@ impl Compute {
         self.facts(point).is_some_and(|facts| facts.answered_sip)
     }
 
-    /// The point that a drill starts, unless it is gone.
+    /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
     pub fn tried_by(&self, job: &Job) -> Option<&Point> {
         let JobKind::Drill { point } = job.work else { return None };
         self.point(job.vps()?, point, &job.at)
@@ -30,7 +31,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// The problem of a copy that stayed up, but whose telephone system did not answer.
+    /// The problem to report if a test boot stayed up but did not answer SIP, although it should.
     pub(super) fn lost_sip(&self, job: &Job) -> Option<Problem> {
         let is_silent = job.output_of(Step::Try) == Some(&Output::Tried(false));
         let point =
@@ -45,7 +46,8 @@ impl Rules<'_> {
         Some(Problem::new(ProblemCode::EngineFailed, detail))
     }
 
-    /// Marks the point of a drill that ends. A new backup now displaces older ones.
+    /// Records the result of an ending drill on its snapshot. If that is the newest backup, the
+    /// retention rule now removes older backups.
     pub(super) fn conclude_check(
         &self,
         job: &Job,
@@ -56,7 +58,7 @@ impl Rules<'_> {
         let Some(point) = self.compute.tried_by(job) else { return };
         let verdict = match ending {
             JobOutcome::Completed => Some(None),
-            // A point that has passed stays good when a later check cannot even start it.
+            // A snapshot that has passed a check stays good if a later check cannot even boot it.
             JobOutcome::Failed(problem)
                 if self.compute.has_passed(point) == Some(true) && !is_about_the_copy(job, problem) =>
             {
@@ -84,8 +86,8 @@ impl Rules<'_> {
             .then(|| PointChecked { subject, point: point.id, host, keeper, problem }.into())
     }
 
-    /// One mail for the events of an entry: when points are lost, when a server's checks begin to
-    /// fail, and when they pass again.
+    /// Queues one mail if these events show that snapshots were lost, or that a server's checks
+    /// have begun to fail or pass again.
     pub(super) fn mail_findings(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
             let Event::Compute(event) = event else { return false };
@@ -98,7 +100,8 @@ impl Rules<'_> {
         self.mail(vec![Topic::Incident { ordinal }])
     }
 
-    /// Whether the check before this one failed, among the same server's points in the same place.
+    /// Whether the previous check failed, among this server's snapshots with the same host and
+    /// purpose.
     fn has_failed_last(&self, checked: &PointChecked) -> bool {
         let is_peer = |point: &&Point| point.keeper == checked.keeper && point.place.host == checked.host;
         let peers = self.compute.points_of(checked.subject.id).iter().filter(is_peer);

@@ -11,48 +11,48 @@ use log_format::event::{
 use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
-/// An address for a virtual server, with its card. The cluster chooses what is not given.
+/// A requested address and network card for a virtual server. The cluster chooses missing values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NicRequest {
-    /// Its network.
+    /// The name of the network.
     pub network: Option<String>,
-    /// Its address.
+    /// The IP address.
     pub address: Option<IpAddr>,
-    /// Its MAC address.
+    /// The card's MAC address.
     pub mac: Option<Mac>,
 }
 
 /// A virtual server to be made. The cluster chooses what is not given.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewVps {
-    /// Its name.
+    /// The server's name.
     pub name: String,
-    /// What it is made from.
+    /// The template or image from which the server is created.
     pub source: Source,
-    /// Root's password.
+    /// The encrypted root password.
     pub password: Option<Sealed>,
-    /// Its partition.
+    /// The partition (tenant) that will own the server.
     pub partition: Option<String>,
-    /// Its host.
+    /// The host that will run the server.
     pub host: Option<HostId>,
-    /// Its pool.
+    /// The name of the pool that will hold the server's volume.
     pub pool: Option<String>,
-    /// Its engine.
+    /// Whether the server is a container or a virtual machine.
     pub engine: Option<EngineKind>,
-    /// Its memory.
+    /// The server's memory, in bytes.
     pub memory_bytes: Option<u64>,
-    /// How long it gets to stop by itself.
+    /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: Option<u32>,
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
-    /// Its network card.
+    /// The server's first network card and address.
     pub card: NicRequest,
-    /// Whether it starts once it is made.
+    /// Whether the server is started once it has been created.
     pub is_on: bool,
 }
 
 impl NewVps {
-    /// A running server with nothing else chosen.
+    /// A request for a server that is started at once and has default settings.
     pub fn named(name: &str, source: Source) -> Self {
         Self {
             name: name.to_owned(),
@@ -74,34 +74,34 @@ impl NewVps {
 /// New settings of a virtual server; those that are not given stay.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct VpsChange {
-    /// Its name.
+    /// The server's new name.
     pub name: Option<String>,
-    /// Its MAC address.
+    /// The new MAC address of the primary card.
     pub mac: Option<Mac>,
-    /// Whether that applies at once.
+    /// Whether the MAC address is changed at once, while the server runs.
     pub is_live: bool,
-    /// Its memory.
+    /// The server's new memory size, in bytes.
     pub memory_bytes: Option<u64>,
-    /// How long it gets to stop by itself.
+    /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: Option<u32>,
-    /// When backup jobs leave it out.
+    /// When backup jobs skip the server.
     pub exclusion: Option<BackupExclusion>,
-    /// Its own rules of protection.
+    /// The server's overrides of the cluster's protection rules.
     pub rules: Option<OwnRules>,
 }
 
-/// What a host says about its own work. One that comes late or twice changes nothing.
+/// A host's report about its own work. A late or duplicate report changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
-    /// What its engine service can do, and its lease in seconds.
+    /// The capabilities of the host's engine service, and the host's lease time in seconds.
     Survey(Option<HostCapabilities>, u32),
     /// The condition of a virtual server.
     Condition {
         /// The server.
         vps: VpsId,
-        /// The [`Vps::generation`](super::Vps::generation) that the host followed.
+        /// The [`Vps::generation`](super::Vps::generation) on which the host acted.
         turn: u64,
-        /// Its condition.
+        /// The state that the engine reported.
         condition: Condition,
     },
     /// The result of a step.
@@ -110,33 +110,33 @@ pub enum Report {
         job: JobId,
         /// The step.
         step: Step,
-        /// The failed attempts before this one.
+        /// The number of earlier failed attempts at this step.
         failures: u8,
-        /// The result.
+        /// The step's output, or why it failed.
         result: Result<Output, Problem>,
     },
-    /// A leftover is gone.
+    /// The host has removed a volume or snapshot that was marked for removal.
     Cleared {
-        /// The leftover.
+        /// The volume or snapshot that was removed.
         leftover: Leftover,
-        /// Whether a diverged volume was there, and has become a snapshot.
+        /// Whether a volume left by a takeover existed and was saved as a snapshot.
         is_kept: bool,
     },
-    /// The leader asks for what is due: a slot, the next task of a run, or the end of a job whose
+    /// The leader's timer tick. It starts a scheduled run or a run's next copy, or ends a job whose
     /// host is inactive.
     Due,
-    /// What it has of the bridges of these networks.
+    /// The state of each network's bridge on the reporting host.
     Bridges(Vec<(VpsNetwork, BridgeState)>),
-    /// One of its pools lacks snapshots that the log names.
+    /// Snapshots that the log lists are missing from a pool of the reporting host.
     Lost {
-        /// Their virtual server.
+        /// The virtual server from which the snapshots were taken.
         vps: VpsId,
-        /// The pool.
+        /// The pool's name.
         pool: String,
-        /// The snapshots.
+        /// The missing snapshots.
         points: Vec<PointId>,
     },
-    /// The bytes of a snapshot that it holds.
+    /// The measured size, in bytes, of a snapshot on the reporting host.
     Measured(VpsId, PointId, u64),
 }
 
@@ -147,18 +147,18 @@ pub enum ComputeCommand {
     Report(Report),
     /// Make a pool.
     MakePool {
-        /// Its host.
+        /// The host on which the pool is created.
         host: HostId,
-        /// Its name.
+        /// The pool's name.
         name: String,
-        /// Its store.
+        /// The pool's storage technology.
         kind: StoreKind,
-        /// Where.
+        /// Where on the host the pool is created.
         site: PoolSite,
     },
     /// Add a network.
     AddNetwork(VpsNetwork),
-    /// Turn the decoys of a network on or off.
+    /// Set whether the named network's unused addresses serve as decoys.
     SetDecoys(String, bool),
     /// Remove a network.
     RemoveNetwork(String),
@@ -166,54 +166,54 @@ pub enum ComputeCommand {
     Create(NewVps),
     /// Make a virtual server from another one, on the same host.
     Clone {
-        /// The other one.
+        /// The server that is cloned.
         original: VpsId,
         /// The clone's name.
         name: String,
-        /// Its network card.
+        /// The clone's primary network card and address.
         card: NicRequest,
-        /// The replication job that includes it.
+        /// The name of a replication job to which the clone is added.
         replicate: Option<String>,
-        /// When backup jobs leave it out.
+        /// When backup jobs skip the clone.
         exclusion: BackupExclusion,
     },
     /// Make a virtual server from a backup or a recovery point, on the host that has it.
     Restore {
-        /// The point.
+        /// The backup or recovery point to restore.
         point: PointId,
-        /// Its name; `None`: the one that it had.
+        /// The restored server's name; `None`: the original's name.
         name: Option<String>,
-        /// Its network card; `None`: it gets none.
+        /// The restored server's primary network card; `None`: it gets no network.
         card: Option<NicRequest>,
     },
     /// Change a virtual server.
     Change(VpsId, VpsChange),
     /// Start a virtual server.
     Start(VpsId),
-    /// Stop it, with this grace period or its own.
+    /// Stop a virtual server, with this grace period in seconds or else its configured one.
     Stop(VpsId, Option<u32>),
-    /// Delete it with its recovery points. Its backups stay.
+    /// Delete a virtual server and its recovery points. Its backups are kept.
     Delete(VpsId),
-    /// Move it to this host; `None`: to the one before.
+    /// Move a virtual server to this host; `None`: back to its previous host.
     Move(VpsId, Option<HostId>),
-    /// Continue it from a recovery point.
+    /// Continue a virtual server on another host, from a recovery point there.
     Takeover {
         /// The virtual server.
         vps: VpsId,
-        /// The host with the point.
+        /// The host that holds the recovery point and takes the server over.
         to: HostId,
-        /// The point; `None`: the newest.
+        /// The recovery point; `None`: the newest.
         point: Option<PointId>,
-        /// Whether its host is known to be off.
+        /// Whether the administrator confirms that the server's current host is switched off.
         is_forced: bool,
-        /// A note.
+        /// The administrator's reason for the takeover.
         reason: String,
     },
-    /// Start its newest recovery point on this host in isolation.
+    /// Test-boot a server's newest recovery point on this host, without a network.
     Drill(VpsId, HostId),
-    /// Start a backup or a recovery point in isolation.
+    /// Test-boot a backup or a recovery point, without a network.
     Check(PointId),
-    /// Remove a point from every pool that has it.
+    /// Remove a backup or a recovery point from every pool that has it.
     RemovePoint(PointId),
     /// Undo a job that has not ended.
     Cancel(JobId),
@@ -221,51 +221,54 @@ pub enum ComputeCommand {
     AddSchedule(Schedule),
     /// Change a schedule.
     ChangeSchedule(Schedule),
-    /// Remove a schedule; a replication job with its recovery points.
+    /// Remove a schedule. For a replication job, its recovery points are removed too.
     RemoveSchedule(String),
     /// Run a schedule now.
     Run(String),
     /// Add a dataset.
     AddDataset(Dataset),
-    /// Remove a dataset; whether with its backups.
+    /// Remove a dataset. The flag says whether its backups are removed too.
     RemoveDataset(String, bool),
-    /// Add or change a schedule, whose next run is the one at its start time.
+    /// Add or change a schedule, and skip all runs until its configured start time.
     StartScheduleAt {
         /// The schedule.
         schedule: Schedule,
-        /// Whether it is added.
+        /// Whether the schedule is added rather than changed.
         is_new: bool,
     },
     /// Make a virtual server with these options.
     CreateWith(NewVps, Vec<VpsOption>),
     /// Change a virtual server, and set these options.
     ChangeWith(VpsId, VpsChange, Vec<VpsOption>),
-    /// Give it another address: on its card on that network's bridge, or on a new card.
+    /// Give a server another address, on its card on that network's bridge or on a new card.
     AddAddress(VpsId, NicRequest),
-    /// Take an address from it. A card goes with its last address.
+    /// Remove an address from a server. A card is removed with its last address.
     RemoveAddress(VpsId, IpAddr),
-    /// Replace one of its addresses.
+    /// Replace one of a server's addresses.
     ChangeAddress(VpsId, IpAddr, NicRequest),
 }
 
 impl ComputeCommand {
-    /// The oldest command that makes this server, so that an older leader can decide a plain one.
+    /// Builds `Create`, or `CreateWith` only if options are set, so that a leader of an older
+    /// version can handle the plain case.
     pub fn create(new: NewVps, mut options: Vec<VpsOption>) -> Self {
         options.retain(|option| !option.is_default());
         if options.is_empty() { Self::Create(new) } else { Self::CreateWith(new, options) }
     }
 
-    /// The oldest command that holds this change.
+    /// Builds `Change`, or `ChangeWith` only if options are set, so that a leader of an older
+    /// version can handle the plain case.
     pub fn change(vps: VpsId, change: VpsChange, options: Vec<VpsOption>) -> Self {
         if options.is_empty() { Self::Change(vps, change) } else { Self::ChangeWith(vps, change, options) }
     }
 
-    /// Whether it asks for a further server, which can wait while the leader's disk is nearly full.
+    /// Whether the command adds a server. Such commands can wait while the leader's disk is nearly
+    /// full.
     pub(crate) const fn makes_a_server(&self) -> bool {
         matches!(self, Self::Create(_) | Self::CreateWith(..) | Self::Clone { .. })
     }
 
-    /// The level that all hosts need before it takes effect.
+    /// The log format level that all hosts need before this command is accepted.
     pub fn level(&self) -> Level {
         match self {
             Self::Report(

@@ -1,5 +1,5 @@
-//! What follows from the end of a job. All of it is in one entry, so a job is done or undone at
-//! once; what hosts then have to remove is noted as leftovers.
+//! The events that follow from the end of a job. They share one log entry, so a job completes or
+//! rolls back atomically. Data that hosts must then remove is recorded as leftovers.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,8 @@ use super::rules::{Decided, Rules};
 use super::state::Vps;
 use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 
-/// Snapshots that a source keeps for each target. The second serves when the newest is lost.
+/// How many base snapshots for incremental copies a source host keeps per target. The second is
+/// used if the newest is lost.
 const BASES: usize = 2;
 
 pub(super) fn snapshot(point: &Point) -> Leftover {
@@ -58,7 +59,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Ends a job.
+    /// The events that end a job with this outcome, including clean-up and mails.
     pub(super) fn end(&self, job: &Job, ending: JobOutcome) -> Vec<Event> {
         let mut events =
             vec![JobEnded { job: job.id, subject: job.subject.clone(), ending: ending.clone() }.into()];
@@ -114,14 +115,15 @@ impl Rules<'_> {
             JobKind::Move { to } => {
                 events.extend((!job.has_switched()).then(|| moved(vps, to)));
                 leftovers.push(left(&job.at, vps.id, self.remains_at_source(job)));
-                // Only a base in common with the new host is of use at the former one.
+                // The former host keeps only the base snapshots that it shares with the new host.
                 let is_spent =
                     |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
                 leftovers.extend(points.filter(|point| point.place == job.at).filter(is_spent).map(snapshot));
             }
             JobKind::Takeover { to, point, .. } => {
                 events.extend(self.continue_from(vps, to, *point));
-                // Stopping a server is the way to prepare its takeover.
+                // Administrators stop a server to prepare its takeover, so a stopped one is started
+                // again.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
                 events
                     .extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
@@ -130,8 +132,9 @@ impl Rules<'_> {
         }
     }
 
-    /// Each card gets the MAC address that it had at the recovery point, to which licences inside
-    /// are bound, unless another server has taken it. The server keeps its present IP addresses.
+    /// The events that move a server to the host of a recovery point. Each card gets back the MAC
+    /// address stored in that point, since software licences are bound to it, unless another server
+    /// has taken it. The IP addresses stay as they are.
     fn continue_from(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         let mut mac_held_by = None;
@@ -159,7 +162,8 @@ impl Rules<'_> {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 leftovers.push(left(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
             }
-            // No host has seen a job that ends in the entry of its start.
+            // A job that ends in the log entry that starts it never reached a host, so nothing is
+            // left.
             JobKind::Copy { .. } if self.compute.job(job.id).is_none() => {}
             JobKind::Copy { to, .. } => {
                 let target = job.result_of(Step::Snapshot).map(|_| to);
@@ -169,7 +173,8 @@ impl Rules<'_> {
             }
             JobKind::Move { to } | JobKind::Takeover { to, .. } => {
                 events.extend(job.has_switched().then(|| moved(vps, &job.at)));
-                // While an older volume is in the way, the job has made none.
+                // While the target still has an older volume to remove, this job has created no
+                // volume there.
                 if self.compute.awaited_by(job).is_none() {
                     leftovers.push(left(to, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
@@ -177,8 +182,8 @@ impl Rules<'_> {
         }
     }
 
-    /// Keeps a new point, and drops those for which it leaves no room now that it is whole. A backup
-    /// that is checked displaces others only when its check ends.
+    /// Records a new snapshot, and marks those beyond the retention limit for removal. A backup
+    /// that gets a test boot displaces older ones only after that check.
     fn keep(&self, job: &Job, point: Point, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
         let dataset = self.compute.dataset_of(&point);
         let check = dataset.filter(|dataset| dataset.is_checked).map(|_| self.try_point(&point));
@@ -210,8 +215,8 @@ impl Rules<'_> {
         events.extend(checking);
     }
 
-    /// Those of a server's backups, the newest first, that their dataset does not keep. The newest
-    /// one that has passed its check stays in any case, or else the newest one that has not failed.
+    /// The backups in `all` (newest first) that the dataset's retention rule does not keep. The
+    /// newest one that passed its check is always kept, or else the newest unchecked one.
     pub(super) fn surplus_backups(
         &self,
         dataset: &Dataset,
@@ -233,7 +238,7 @@ impl Rules<'_> {
     }
 }
 
-/// What a job needs only while it is at work.
+/// The temporary snapshots and volumes of a job, which are removed when it ends.
 fn scaffolding(job: &Job) -> Vec<Leftover> {
     let Some(vps) = job.reads() else { return Vec::new() };
     match &job.work {

@@ -1,4 +1,4 @@
-//! Jobs and runs, as the log has them.
+//! The state of jobs and of schedule runs, computed from the log.
 
 use std::time::Duration;
 
@@ -17,61 +17,62 @@ use super::steps;
 pub struct StepResult {
     /// The step.
     pub step: Step,
-    /// Its end.
+    /// When the step ended.
     pub at: Timestamp,
-    /// What it found.
+    /// The step's result.
     pub output: Output,
 }
 
-/// Work of several steps. Its next step follows from this state alone.
+/// Multi-step work on a virtual server or a pool. The next step follows from this state alone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
-    /// Its identity.
+    /// The job's id.
     pub id: JobId,
-    /// The command that started it.
+    /// The command that started the job.
     pub command: CommandId,
-    /// Its virtual server.
+    /// The virtual server that the job works on; `None` if the job creates a pool.
     pub subject: Option<Subject>,
-    /// That server's settings at the start.
+    /// The server's settings when the job started.
     pub profile: Option<VpsSpec>,
-    /// That server's epoch during the job; of a move, from its stop on.
+    /// The server's epoch (its counter of changes of host) during the job. For a move, it applies
+    /// from the stop step on.
     pub epoch: Epoch,
-    /// The place of the server, of the new pool, or of the point of a drill.
+    /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
-    /// The work.
+    /// What the job does.
     pub work: JobKind,
-    /// Who asked for it.
+    /// The user or component that requested the job.
     pub by: Actor,
-    /// Its start.
+    /// When the job started.
     pub started_at: Timestamp,
-    /// Its steps, if the log names them.
+    /// The steps from a `JobPlanned` event; `None`: the default steps for this kind of job.
     pub planned: Option<Vec<Step>>,
-    /// Why a move turns back to its source.
+    /// The failure that makes a move roll back to its source host.
     pub cause: Option<Problem>,
     /// The steps that are done, in order.
     pub done: Vec<StepResult>,
-    /// The failed attempts at the next step.
+    /// The number of failed attempts at the current step.
     pub failures: u8,
-    /// Why the last of them failed.
+    /// Why the last attempt at the current step failed.
     pub problem: Option<Problem>,
-    /// The server that had the MAC address of its recovery point at a takeover.
+    /// If a takeover had to assign a new MAC address: the name of the server that uses the old one.
     pub mac_held_by: Option<String>,
-    /// When and how it ended.
+    /// When and how the job ended; `None`: it is still running.
     pub end: Option<(Timestamp, JobOutcome)>,
 }
 
 impl Job {
-    /// All its steps.
+    /// All steps of the job, in order.
     pub fn steps(&self) -> &[Step] {
         self.planned.as_deref().unwrap_or_else(|| steps::unplanned(&self.work, &self.at))
     }
 
-    /// The step that is due; `None` once it has ended.
+    /// The job's current step; `None` once the job has ended.
     pub fn step(&self) -> Option<Step> {
         self.open_steps().next().filter(|_| self.end.is_none())
     }
 
-    /// Whether this is one of its steps, and not yet due.
+    /// Whether `step` comes after the job's current step.
     pub fn is_before(&self, step: Step) -> bool {
         self.open_steps().skip(1).any(|later| later == step)
     }
@@ -80,24 +81,24 @@ impl Job {
         self.steps().iter().copied().filter(|step| self.result_of(*step).is_none())
     }
 
-    /// The result of a step, if it is done.
+    /// The record of a step, if that step is done.
     pub fn result_of(&self, step: Step) -> Option<&StepResult> {
         self.done.iter().find(|done| done.step == step)
     }
 
-    /// What a step found, if it is done.
+    /// The output of a step, if that step is done.
     pub fn output_of(&self, step: Step) -> Option<&Output> {
         self.result_of(step).map(|done| &done.output)
     }
 
-    /// Whether it is a move whose target has become the server's owner.
+    /// Whether the job is a move whose target host already owns the server.
     pub fn has_switched(&self) -> bool {
         matches!(self.work, JobKind::Move { .. })
             && self.planned.is_some()
             && self.output_of(Step::MakeVolume).is_some()
     }
 
-    /// The host that does the step that is due.
+    /// The host that performs the current step.
     pub fn host(&self) -> HostId {
         use Step::{CheckTarget, MakeVolume, RecheckTarget, Start, StopAtTarget};
         match (self.work.target(), self.step()) {
@@ -106,12 +107,12 @@ impl Job {
         }
     }
 
-    /// Its virtual server.
+    /// The id of the virtual server that the job works on.
     pub fn vps(&self) -> Option<VpsId> {
         self.subject.as_ref().map(|subject| subject.id)
     }
 
-    /// The virtual server whose volume or snapshots it reads.
+    /// The virtual server whose volume or snapshots the job reads.
     pub fn reads(&self) -> Option<VpsId> {
         if let JobKind::Clone { original: of } | JobKind::Restore { of, .. } = self.work {
             Some(of)
@@ -120,7 +121,7 @@ impl Job {
         }
     }
 
-    /// The recovery point or backup from which it makes a volume.
+    /// The recovery point or backup from which the job creates a volume.
     pub const fn source_point(&self) -> Option<PointId> {
         if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::Drill { point } =
             self.work
@@ -131,37 +132,37 @@ impl Job {
         }
     }
 
-    /// The name of its first snapshot.
+    /// The id of the job's first snapshot.
     pub const fn point(&self) -> PointId {
         PointId::new(self.id.get())
     }
 
-    /// The name of the snapshot with which a move proves its incremental transfer.
+    /// The id of a move's second snapshot, which proves that incremental transfers work.
     pub fn second_point(&self) -> PointId {
         PointId::new(self.id.get().map(|byte| byte ^ 0x55))
     }
 
-    /// The name of the snapshot of its stopped server.
+    /// The id of the snapshot that a move takes after it has stopped the server.
     pub fn last_point(&self) -> PointId {
         PointId::new(self.id.get().map(|byte| !byte))
     }
 
-    /// The identity of the isolated copy of a drill.
+    /// The server id of the temporary copy that a drill test-boots.
     pub const fn drill_copy_id(&self) -> VpsId {
         VpsId::new(self.id.get())
     }
 
-    /// The run to which it belongs.
+    /// The run of a schedule that started this job, if any.
     pub const fn run(&self) -> Option<RunId> {
         if let JobKind::Copy { run, .. } = self.work { Some(run) } else { None }
     }
 
-    /// Whether it makes its virtual server.
+    /// Whether the job creates its virtual server: a create, a clone or a restore.
     pub const fn is_making(&self) -> bool {
         matches!(self.work, JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. })
     }
 
-    /// Whether it gives its virtual server another host.
+    /// Whether the job is a move or a takeover, which give the server another host.
     pub const fn is_switching(&self) -> bool {
         matches!(self.work, JobKind::Move { .. } | JobKind::Takeover { .. })
     }
@@ -172,14 +173,14 @@ impl Job {
         self.is_making() || self.work == JobKind::Delete || (self.is_switching() && !is_before_stop)
     }
 
-    /// Its transfers so far.
+    /// The job's completed transfers.
     pub fn transfers(&self) -> impl Iterator<Item = &Transfer> {
         self.done
             .iter()
             .filter_map(|done| if let Output::Sent(sent) = &done.output { Some(sent) } else { None })
     }
 
-    /// How long it took, or has taken until now.
+    /// How long the job took, or has taken until now.
     pub fn duration(&self, now: Timestamp) -> Duration {
         self.end.as_ref().map_or(now, |(at, _)| *at).since(self.started_at)
     }
@@ -188,42 +189,43 @@ impl Job {
 /// One run of a schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
-    /// Its identity.
+    /// The run's id.
     pub id: RunId,
-    /// The command that started it.
+    /// The command that started the run.
     pub command: CommandId,
-    /// The time of its slot; `None`: it was asked for.
+    /// The scheduled time of the run; `None`: an administrator requested the run.
     pub slot: Option<Timestamp>,
-    /// Slots before it that had no leader.
+    /// How many earlier run times were missed because the cluster had no leader.
     pub missed: u32,
-    /// Why it did not run.
+    /// Why the run was skipped; `None`: it was not.
     pub skip: Option<Skip>,
-    /// Its destination and highest rate, as they were at its start.
+    /// The schedule's destination and bandwidth limit (Mbit/s) when the run started.
     pub settings: (Destination, Option<u32>),
-    /// Its start.
+    /// When the run started.
     pub started_at: Timestamp,
-    /// The virtual servers that wait for their turn.
+    /// The virtual servers that have yet to be copied.
     pub waiting: Vec<VpsId>,
-    /// Its jobs, in order. They are forgotten with the run, or earlier in a large cluster.
+    /// The run's copy jobs, in order. In a large cluster a job may be dropped from the state before
+    /// its run is.
     pub jobs: Vec<JobId>,
-    /// The sums of those that have ended.
+    /// The totals over the run's ended jobs.
     pub tally: Tally,
-    /// Its end.
+    /// When the run ended; `None`: it is still running.
     pub ended_at: Option<Timestamp>,
 }
 
-/// The sums of a run's jobs.
+/// The totals over the ended copy jobs of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Tally {
-    /// Those that made their point.
+    /// The number of jobs that completed their copy.
     pub completed: usize,
-    /// Those that failed.
+    /// The number of jobs that failed.
     pub failed: usize,
-    /// Those that were cancelled.
+    /// The number of jobs that were cancelled.
     pub cancelled: usize,
-    /// Those whose point failed its first check.
+    /// The number of jobs whose copy failed its first test boot.
     pub failed_checks: usize,
-    /// Their transfers together, with the limiter of the largest.
+    /// The sum of all the jobs' transfers, with the bottleneck of the largest transfer.
     pub rate: Option<Rate>,
     largest: u64,
 }
@@ -252,20 +254,20 @@ impl Tally {
     }
 }
 
-/// Where a run is in its life.
+/// The progress or outcome of a schedule's run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunState {
-    /// It copies.
+    /// The run is still copying servers.
     Running,
-    /// Every server has its point.
+    /// Every server was copied.
     Completed,
-    /// Some have, or a point failed its check.
+    /// Only some servers were copied, or a copy failed its test boot.
     CompletedWithErrors,
-    /// None has.
+    /// No server was copied, and at least one copy failed.
     Failed,
-    /// Its jobs were cancelled.
+    /// The run's jobs were cancelled.
     Cancelled,
-    /// It did not run.
+    /// The run was skipped.
     Skipped,
 }
 
@@ -284,7 +286,7 @@ impl RunState {
 }
 
 impl Run {
-    /// Its state.
+    /// The run's progress or outcome.
     pub const fn state(&self) -> RunState {
         match self.tally {
             _ if self.skip.is_some() => RunState::Skipped,
@@ -296,7 +298,7 @@ impl Run {
         }
     }
 
-    /// Whether none of its jobs is at work.
+    /// Whether none of the run's jobs is in progress.
     pub const fn is_idle(&self) -> bool {
         self.jobs.len() <= self.tally.ended()
     }

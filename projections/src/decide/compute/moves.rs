@@ -1,4 +1,4 @@
-//! What a move does between its steps.
+//! The decisions between the steps of moving a virtual server to another host.
 //!
 //! ```text
 //! check ─ snapshot, send ─ snapshot, send ─ check ─ stop ─ snapshot, send ─ volume ─ start
@@ -24,22 +24,22 @@ pub(super) fn moved(vps: &Vps, to: &PoolRef) -> Event {
 }
 
 impl Rules<'_> {
-    /// What follows from a step of a move that goes on.
+    /// The events that follow a completed step of a move that is not finished yet.
     pub(super) fn go_on_moving(&self, job: &Job, done: Step) -> Vec<Event> {
         let (JobKind::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
         else {
             return Vec::new();
         };
         if done == Step::SecondSend {
-            // Each snapshot of a machine takes the room of its disk.
+            // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
             let first = [&job.at, to].map(|place| left(place, vps.id, LeftoverKind::Snapshot(job.point())));
             return self.note(Some(job.id), first.into());
         }
-        // The target has to own the server before it starts it, or that server would have no lease.
+        // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter((done == Step::MakeVolume).then(|| moved(vps, to)))
     }
 
-    /// Why a move is undone although this step of it is done.
+    /// The reason to roll a move back although the step `done` succeeded, if there is one.
     pub(super) fn move_fails(&self, job: &Job, done: Step) -> Option<Problem> {
         let (vps, to) = (self.compute.vps(job.vps()?)?, self.host_name(job.work.target()?.host));
         let (name, source) = (&vps.profile.name, self.host_name(job.at.host));
@@ -61,9 +61,9 @@ impl Rules<'_> {
         }
     }
 
-    /// A step on the target has failed for good, after the target became the owner. The move turns
-    /// back only from a start that the engine itself refused: after any other failure the server
-    /// may run there, and a start at the source would make two.
+    /// Handles a step that failed for good after the target became the server's owner. The move
+    /// rolls back only if the engine itself refused the start: after any other failure the server
+    /// may be running there, and starting it at the source would run it twice.
     pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
         if job.step() != Some(Step::Start) || may_pass(problem.code) {
             return self.end(job, JobOutcome::Completed);
@@ -82,7 +82,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Names host and server in the problem that a check of the target has found.
+    /// Adds the names of host and server to a problem found by a check of the target host.
     pub(super) fn explained(&self, job: &Job, problem: Problem) -> Problem {
         let is_check = matches!(job.step(), Some(Step::CheckTarget | Step::RecheckTarget));
         let Some(subject) = job.subject.as_ref().filter(|_| is_check) else { return problem };

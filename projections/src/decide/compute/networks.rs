@@ -1,4 +1,4 @@
-//! The rules for networks, and their decoys.
+//! The rules for networks, and for their decoys: unused addresses that expose scanners.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -18,7 +18,8 @@ const MAX_NETWORKS: usize = 4_096;
 const LONGEST_BRIDGE: usize = 15;
 
 impl Compute {
-    /// The parts of networks with decoys in which there is no server, gateway or host.
+    /// The unused address ranges of all networks that have decoys on: no server, gateway or host is
+    /// in them.
     pub fn decoys(&self, hosts: &[IpAddr]) -> Vec<IpNet> {
         let mut taken: BTreeSet<IpAddr> = self.addresses().chain(hosts.iter().copied()).collect();
         taken.extend(&self.retired);
@@ -45,7 +46,7 @@ impl Compute {
         self.servers_with_address().map(|(address, _)| address)
     }
 
-    /// The network of each address of a server, as far as it still exists.
+    /// The network of each address of a server; networks that no longer exist are skipped.
     pub fn networks_of(&self, spec: &VpsSpec) -> impl Iterator<Item = &VpsNetwork> {
         spec.addresses().filter_map(|own| self.network(&own.network))
     }
@@ -127,7 +128,7 @@ impl<'a> Rules<'a> {
         Ok(vec![NetworkRemoved { name }.into()])
     }
 
-    /// A network of the caller's partitions.
+    /// Finds a network by name, among the partitions that the caller may access.
     pub(super) fn network(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
         let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.partition));
         network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))

@@ -1,4 +1,4 @@
-//! Addresses and MAC addresses: each has one owner.
+//! Assigns IP and MAC addresses to virtual servers, so that no address is used twice.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -20,13 +20,13 @@ impl Compute {
             .range
             .hosts()
             .filter(|address| is_usable(network.range, *address) && !taken.contains(address));
-        // The phones of a deleted server still call its address, so that one is given out last.
+        // Phones keep contacting a deleted server's address, so such addresses are assigned last.
         let first = free.next()?;
         [first].into_iter().chain(free).find(|address| !self.retired.contains(address)).or(Some(first))
     }
 }
 
-/// What a copy of a server does with the addresses and MAC addresses of the original.
+/// Whether a clone or a restored server keeps the IP and MAC addresses of the original.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OldAddresses {
     Replaced,
@@ -34,8 +34,8 @@ pub(super) enum OldAddresses {
 }
 
 impl Rules<'_> {
-    /// Gives a server an address on its card on that network's bridge, or on a new card. A new
-    /// card has at least this number.
+    /// Gives a server an address, on its card on that network's bridge or on a new card. A new
+    /// card's number is at least `number`.
     pub(super) fn give_address(
         &self,
         spec: &mut VpsSpec,
@@ -65,7 +65,8 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// The wanted address, or the next free one. The server may not be in the log yet.
+    /// Validates the wanted address, or picks the next free one. The addresses in `spec` count as
+    /// taken, since that server may not be in the log yet.
     pub(super) fn choose_address(
         &self,
         spec: &VpsSpec,
@@ -95,7 +96,7 @@ impl Rules<'_> {
     }
 
     /// The settings of a clone or a restored server: cards with the old numbers, and an address in
-    /// each of the old networks. The request is for the primary one.
+    /// each of the old networks. `request` applies to the primary address.
     pub(super) fn with_cards_like(
         &self,
         old: &VpsSpec,
@@ -121,7 +122,8 @@ impl Rules<'_> {
         let kept = reuse(&spec, primary, first, network);
         let (address, mac) = (request.address.or(kept.address), request.mac.or(kept.mac));
         self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
-        // A copy that was put on another bridge must not reach the old one by its second address.
+        // A copy whose primary card was put on another bridge drops that card's other addresses, so
+        // that it cannot reach the old bridge.
         let has_left = self.compute.network(&first.network).is_some_and(|old| old.bridge != network.bridge);
         for (card, own) in former.filter(|(card, _)| !has_left || card.number != primary.number) {
             if let Some(network) = self.former_network(&own.network, &old.partition) {
@@ -132,12 +134,14 @@ impl Rules<'_> {
         Ok(spec)
     }
 
-    /// The network of an original or a backup, unless another partition has its name by now.
+    /// Finds a network that the original server used, unless the name now belongs to a network of
+    /// another partition.
     fn former_network(&self, name: &str, partition: &str) -> Option<&VpsNetwork> {
         self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
     }
 
-    /// The network of a request; `usual` is one that the server, or its original, is in.
+    /// Chooses the network for a requested address. `usual` is the default: a network that the
+    /// server or its original already uses.
     pub(super) fn network_for(
         &self,
         request: &NicRequest,
@@ -190,7 +194,7 @@ impl Rules<'_> {
         })
     }
 
-    /// Refuses a MAC address that is no card's, or that another server has.
+    /// Refuses a MAC address that is invalid for a network card, or that another server has.
     pub(super) fn check_mac(&self, mac: Mac, own: Option<VpsId>) -> Result<Mac, Refused> {
         if let Some(flaw) = mac.flaw() {
             return Err(Refused::invalid(
@@ -204,7 +208,8 @@ impl Rules<'_> {
         })
     }
 
-    /// A free, locally administered address. With 40 random bits, the first attempt succeeds.
+    /// A free, locally administered MAC address. With 40 random bits, the first attempt almost
+    /// always succeeds.
     pub(super) fn new_mac(&self, beside: &[Nic]) -> Mac {
         let attempts = (0..=u8::MAX).map(|attempt| {
             let [a, b, c, d, e, ..] = self.fresh(&[b'm', attempt]);
@@ -216,7 +221,7 @@ impl Rules<'_> {
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }
 
-    /// The name of a server, if the caller may know it.
+    /// Describes a server for an error message, by name only if the caller may see it.
     fn shown(&self, vps: &Vps) -> String {
         match self.rights.reaches(&vps.profile.partition) {
             true => format!("the virtual server {}", vps.profile.name),

@@ -14,8 +14,8 @@ use engine_protocol::bytes_in_words;
 
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
-/// The smallest and the largest loop file. btrfs makes no smaller file system, and no file system
-/// holds a larger file.
+/// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
+/// maximum is beyond what file systems can hold.
 const LOOP_BYTES: (u64, u64) = (256 << 20, 1 << 50);
 
 /// What a virtual server needs of a host.
@@ -24,10 +24,10 @@ pub(super) struct Needs<'a> {
     pub(super) engine: EngineKind,
     pub(super) may_emulate: bool,
     pub(super) pool: Option<&'a str>,
-    /// The kind of store that its snapshots are in, which the pool must match.
+    /// The kind of store that holds the server's snapshots; the pool must be of the same kind.
     pub(super) store: Option<StoreKind>,
     pub(super) source: Option<&'a Source>,
-    /// Its cards, each of which needs a bridge.
+    /// The server's network cards, each of which needs a bridge on the host.
     pub(super) nics: &'a [Nic],
 }
 

@@ -1,5 +1,5 @@
 //! The list of recovery points and backups: what is known of each, and the rules that keep the list
-//! true to the pools.
+//! in line with the pools' contents.
 
 use log_format::event::{
     Dataset, Event, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured, PoolRef,
@@ -14,50 +14,51 @@ use super::rules::Rules;
 use super::state::Compute;
 use crate::decide::Calendar;
 
-/// Lost points in one entry; the host reports the others with its next comparison.
+/// The most lost snapshots that one log entry records; the host reports the rest next time.
 const MAX_STRUCK: usize = 256;
-/// Recovery points of a shorter cycle are not measured: counting would cost more than copying.
+/// The shortest schedule interval, in minutes, whose recovery points get their size measured. With
+/// shorter intervals, measuring would cost more than copying.
 const SHORTEST_MEASURED_CYCLE: u16 = 60;
 
-/// The result of a point's last start in isolation.
+/// The result of the last test boot of a recovery point or backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    /// When it ended.
+    /// When the test boot ended.
     pub at: Timestamp,
-    /// Why it failed; `None`: it passed.
+    /// Why the test boot failed; `None`: it passed.
     pub problem: Option<Problem>,
 }
 
-/// What is known of a point beside its origin.
+/// Further details of a recovery point or backup: its order, size and last check.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PointFacts {
-    /// A newer point has a higher number, also if a clock was wrong.
+    /// A sequence number that is higher for newer snapshots, even if a clock was wrong.
     pub order: u64,
-    /// Whether its server answered SIP when it was copied.
+    /// Whether the server answered SIP when the snapshot was taken.
     pub answered_sip: bool,
-    /// Its data, once that is counted.
+    /// The snapshot's size in bytes, once it has been measured.
     pub bytes: Option<u64>,
-    /// Its last check.
+    /// The result of the snapshot's last test boot.
     pub check: Option<Check>,
 }
 
 impl Compute {
-    /// What is known of a point.
+    /// The order, size and last check of a snapshot.
     pub fn facts(&self, point: &Point) -> Option<&PointFacts> {
         self.facts.get(&point.id)
     }
 
-    /// A point's last check. A base is never started, so it shows none.
+    /// The result of a snapshot's last test boot. A base for incremental copies never has one.
     pub fn check_of(&self, point: &Point) -> Option<&Check> {
         self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
     }
 
-    /// Whether a point has passed its last check; `None`: it had none.
+    /// Whether a snapshot passed its last test boot; `None`: it had none.
     pub(super) fn has_passed(&self, point: &Point) -> Option<bool> {
         self.check_of(point).map(|check| check.problem.is_none())
     }
 
-    /// Whether a point is being started in isolation.
+    /// Whether a test boot of this snapshot is in progress.
     pub fn is_being_checked(&self, point: PointId) -> bool {
         self.open_jobs().any(|job| job.work == JobKind::Drill { point })
     }
@@ -75,7 +76,7 @@ impl Compute {
         if let SnapshotPurpose::Backup(name) = &point.keeper { self.dataset(name) } else { None }
     }
 
-    /// The server of a point, under the last name that it had.
+    /// The server from which a snapshot was taken, under the last name that the server had.
     pub fn subject_of(&self, point: &Point) -> Subject {
         let deleted = || {
             let name = self.deleted.get(&point.vps).map_or(&point.profile.name, |gone| &gone.name).clone();
@@ -84,7 +85,7 @@ impl Compute {
         self.vps(point.vps).map_or_else(deleted, |vps| vps.subject())
     }
 
-    /// The points whose data a host has yet to count.
+    /// The snapshots whose size this host has yet to measure.
     pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &Point> {
         let is_wanted = |point: &&Point| match &point.keeper {
             SnapshotPurpose::Base(_) => false,
@@ -97,7 +98,7 @@ impl Compute {
         own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
     }
 
-    /// The job that made a point has the point's id.
+    /// The job that created a snapshot. Both have the same id.
     fn maker_of(&self, point: PointId) -> Option<&Job> {
         self.job(JobId::new(point.get()))
     }
@@ -123,7 +124,7 @@ impl Compute {
         }
     }
 
-    /// Takes points out of the list, and with the last one all that was kept for its sake.
+    /// Removes a server's matching snapshots from the list, and the records that only they needed.
     pub(super) fn forget_points(&mut self, vps: VpsId, is_gone: impl Fn(&Point) -> bool) {
         let Some(points) = self.points.get_mut(&vps) else { return };
         let gone: Vec<Point> = points.extract_if(.., |point| is_gone(point)).collect();
@@ -138,7 +139,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Strikes the points that a pool lacks, and ends the jobs that wanted to make a volume of one.
+    /// Records that snapshots are missing from a pool, and fails a job that needed one of them.
     pub(super) fn strike_points(&self, vps: VpsId, pool: &str, ids: &[PointId]) -> Vec<Event> {
         let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
         let there = self.compute.points_of(vps).iter().filter(|point| point.place == place);
@@ -150,7 +151,8 @@ impl Rules<'_> {
             events
                 .push(PointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
         }
-        // One job at most: several ends in one entry would each be decided without the others.
+        // End at most one job: each ending is computed from the state before this log entry, so
+        // several could conflict.
         let wanted = |job: &Job| {
             let is_there =
                 job.work.target().unwrap_or(&job.at) == &place && job.output_of(Step::MakeVolume).is_none();
@@ -162,7 +164,7 @@ impl Rules<'_> {
         events
     }
 
-    /// Says that a point is gone, and which one could serve in its place.
+    /// The error that says that a snapshot is lost, and names the newest remaining one.
     fn loss(&self, point: &Point, lost: &[PointId]) -> Problem {
         let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),

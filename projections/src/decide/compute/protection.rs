@@ -1,4 +1,5 @@
-//! Protection follows a server through a restore, and a server that loses it needs attention.
+//! Tracks which schedules replicate or back up a server, also across a restore, and finds servers
+//! that have lost that protection.
 
 use log_format::event::{BackupExclusion, Event, Point, Problem, Selection, SnapshotPurpose};
 use log_format::ids::{HostId, VpsId};
@@ -7,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::rules::Rules;
 use super::state::{Compute, ScheduleState, Vps};
 
-/// Where a server comes from, and the protection that it has had.
+/// The server from which a server was restored, and whether it ever had schedules and copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct History {
-    /// The id that it had before any restore.
+    /// The id that the server had before any restore.
     original: VpsId,
-    /// The server from whose backup it was made, if it can take that one's place.
+    /// The server from whose backup this one was restored, if this one can replace it.
     restored_from: Option<VpsId>,
     pub(super) had_job: bool,
     pub(super) had_replica: bool,
@@ -33,27 +34,29 @@ impl History {
 /// A deleted server whose backups remain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Deleted {
-    /// Its last name.
+    /// The server's name when it was deleted.
     pub(super) name: String,
-    /// The schedules that listed it, until a restored server has taken its place in them.
+    /// The names of the schedules that listed the server, until a restored server replaces it
+    /// there.
     pub(super) jobs: Vec<String>,
     history: History,
 }
 
-/// Why a server is less protected than it was, or than it seems.
+/// A gap in the replication or the backups of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exposure<'a> {
-    /// No job copies it any more.
+    /// No schedule copies the server any more.
     NoJob,
-    /// It runs on the target of this job, and no other one replicates it.
+    /// The server runs on the target host of the named job, and no other job replicates it.
     OnTarget(&'a str),
-    /// It has no recovery point any more, until this job runs.
+    /// The server has no recovery point any more, until the named job runs.
     NoRecoveryPoint(&'a str),
-    /// It has no backup any more, until this job runs.
+    /// The server has no backup any more, until the named job runs.
     NoBackup(&'a str),
-    /// The host with its recovery points lacks this bridge, and no other host could take over.
+    /// The host with the server's recovery points lacks this bridge, and no other host could take
+    /// the server over.
     NoBridge(HostId, &'a str),
-    /// The newest of its checked points in one place has failed.
+    /// The newest test-booted snapshot of the server in some pool has failed its check.
     CheckFailed(&'a Point, &'a Problem),
 }
 
@@ -72,7 +75,7 @@ impl Exposure<'_> {
 }
 
 impl Compute {
-    /// The worst gap in a server's protection. A server that never had a job has none.
+    /// The worst gap in a server's replication or backups. Never having had a schedule is no gap.
     pub fn exposure<'a>(&'a self, vps: &'a Vps) -> Option<Exposure<'a>> {
         let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
@@ -125,15 +128,15 @@ impl Compute {
         self.history_of(id).map_or(id, |history| history.original)
     }
 
-    /// Whether a point belongs to a living server: it is its own, or one of the deleted server of the
-    /// same name from which it was restored.
+    /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
+    /// of the same name from which it was restored.
     pub fn belongs_to(&self, point: &Point, vps: &Vps) -> bool {
         let is_former_self =
             |gone: &Deleted| gone.name == vps.profile.name && gone.history.original == vps.history.original;
         point.vps == vps.id || self.deleted.get(&point.vps).is_some_and(is_former_self)
     }
 
-    /// Whether a point's server is deleted, and had this name at its end or when it was copied.
+    /// Whether a snapshot's server is deleted, and had this name at deletion or in the snapshot.
     pub fn was_called(&self, point: &Point, name: &str) -> bool {
         self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
     }
@@ -155,12 +158,12 @@ impl Compute {
             || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())
     }
 
-    /// The newest server that was restored beside this one.
+    /// The newest server that was restored from a backup of this one and can replace it.
     fn successor_of(&self, id: VpsId) -> Option<&Vps> {
         self.servers().filter(|vps| vps.history.restored_from == Some(id)).max_by_key(|vps| vps.created_at)
     }
 
-    /// Folds the end of a restore.
+    /// Applies a completed restore: server `id` inherits the history of the original, `of`.
     pub(super) fn inherit(&mut self, id: VpsId, of: VpsId) {
         let (Some(vps), Some(theirs)) = (self.vps(id), self.history_of(of)) else { return };
         let mut history = History { original: theirs.original, ..vps.history };
@@ -174,7 +177,8 @@ impl Compute {
         self.servers.entry(id).and_modify(|vps| vps.history = history);
     }
 
-    /// Folds the removal of a server, before its schedules forget it.
+    /// Records a deleted server's name, history and schedules for a later restore. Call it before
+    /// the server is removed from its schedules.
     pub(super) fn remember_deleted(&mut self, id: VpsId) {
         let Some((name, history)) = self.vps(id).map(|vps| (vps.profile.name.clone(), vps.history)) else {
             return;
@@ -191,14 +195,14 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// A restored server takes the place of its deleted original in the schedules that listed that.
+    /// Puts a restored server into the schedules that listed its deleted original.
     pub(super) fn rejoin_jobs(&self, restored: &Vps, of: VpsId) -> Vec<Event> {
         let gone = self.compute.deleted.get(&of).filter(|_| self.compute.can_replace(restored, of));
         let plans = gone.into_iter().flat_map(|gone| &gone.jobs).filter_map(|name| self.compute.plan(name));
         plans.flat_map(|plan| self.replace_in(plan, of, restored.id)).collect()
     }
 
-    /// The same when the original is deleted only after the restore.
+    /// Replaces a deleted server in its schedules with the server restored from it earlier, if any.
     pub(super) fn hand_jobs_on(&self, deleted: &Vps) -> Vec<Event> {
         let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };
         self.compute

@@ -3,13 +3,13 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{Limiter, Rate};
 
-/// Below this rate a transfer gets a warning.
+/// A transfer below this rate, in Mbit/s, gets a warning.
 pub const LOW_MBPS: f64 = 25.0;
 /// Above this rate a slow link counts as recovered. The gap to [`LOW_MBPS`] prevents a mail at
 /// every small change.
 pub(super) const MENDED_MBPS: f64 = 27.5;
 
-/// Megabits a second.
+/// The rate, in Mbit/s, of `bytes` sent in `millis` milliseconds.
 pub fn mbps(bytes: u64, millis: u64) -> f64 {
     bytes as f64 * 8.0 / 1_000.0 / millis.max(1) as f64
 }

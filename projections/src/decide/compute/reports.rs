@@ -16,9 +16,10 @@ use super::placement::Needs;
 use super::rules::Rules;
 use super::state::Compute;
 
-/// Attempts after the first at a step whose trouble may pass.
+/// How often a step is retried after a transient failure.
 const RETRIES: u8 = 3;
-/// How long a job waits for a silent host: one that only restarts goes on by itself.
+/// How long a job waits for a host that does not answer. A host that merely restarts resumes the
+/// job.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl Rules<'_> {
@@ -54,7 +55,8 @@ impl Rules<'_> {
             .vps(id)
             .filter(|vps| vps.place.host == self.command.origin.host && vps.generation == turn)?;
         let is_same = match (&vps.condition.0, &condition) {
-            // The text may differ at every attempt, and each entry would bring the next attempt.
+            // Compare only the codes: the text may differ at every attempt, and each new log entry
+            // would trigger another attempt.
             (Condition::Failed(known), Condition::Failed(found)) => known.code == found.code,
             (known, found) => known == found,
         };
@@ -65,7 +67,7 @@ impl Rules<'_> {
     fn step(&self, job: &Job, step: Step, result: Result<Output, Problem>) -> Option<Vec<Event>> {
         let is_lapse = result == Ok(Output::Lapsed);
         let reporter = if is_lapse { job.work.target()?.host } else { job.host() };
-        // A host that reports trouble with the stop is alive, and so may its server be.
+        // A host that reports a failed stop is alive, so its server may still be running.
         let has_ended = matches!(job.work, JobKind::Takeover { is_forced, .. }
             if is_forced || self.compute.has_leases(job.at.host));
         let may_lapse = has_ended && step == Step::Stop && job.failures == 0;
@@ -90,7 +92,7 @@ impl Rules<'_> {
                 let problem = Problem::new(code, detail);
                 match job.failures < RETRIES && may_pass(code) {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
-                    // Its data is half gone, so only the way forward is left.
+                    // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
                     false if job.has_switched() => self.after_failed_start(job, problem),
                     false => self.end(job, JobOutcome::Failed(self.explained(job, problem))),
@@ -132,15 +134,16 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// The target of a job, if it has left the cluster. It gets no server and no point.
+    /// The target host of a job, if that host has been removed from the cluster.
     fn removed_target(&self, job: &Job) -> Option<HostId> {
         job.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
     }
 
-    /// Why a job cannot go on: a host that it waits for stays silent.
+    /// Why a job cannot continue: a host that it needs has not answered for too long.
     fn obstacle(&self, job: &Job) -> Option<Problem> {
         let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
-            // It outwaits its silent source, unless that has reported trouble with the stop.
+            // A takeover does not need its source host, unless that host has reported a failed
+            // stop.
             Some(to) => (Some(to.host), (0 < job.failures).then(|| job.host())),
             None => (self.removed_target(job), Some(job.host())),
         };
@@ -155,10 +158,11 @@ impl Rules<'_> {
         Some(Problem::new(ProblemCode::EnginesUnreachable, self.not_ready(host, &lack)))
     }
 
-    /// Takes up a job that cannot go on: another host does it, or it ends.
+    /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.
     fn rescue(&self, job: &Job) -> Option<Vec<Event>> {
         let problem = self.obstacle(job)?;
-        // A host that still has to remove an earlier attempt would refuse to after a later epoch.
+        // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
+        // later epoch, they would refuse that removal.
         let is_clean = |host| {
             let mut left = self.compute.leftovers.keys();
             !left.any(|leftover| (Some(leftover.vps), leftover.place.host) == (job.vps(), host))
@@ -174,7 +178,7 @@ impl Rules<'_> {
                     .concat(),
             );
         }
-        // A silent target may run the server that it owns already.
+        // A move is not rolled back once the target owns the server, which may be running there.
         let has_no_way_back = job.work == JobKind::Delete || job.has_switched();
         Some(self.end(job, if has_no_way_back { JobOutcome::Completed } else { JobOutcome::Failed(problem) }))
     }
@@ -185,7 +189,7 @@ impl Rules<'_> {
 }
 
 impl Compute {
-    /// Whether the log has this survey of a host.
+    /// Whether the log already records these capabilities and this lease time for the host.
     pub fn has_survey(&self, host: HostId, survey: Option<&HostCapabilities>, lease_seconds: u32) -> bool {
         let known = self.host(host).filter(|known| known.is_answering);
         known.map(|known| (&known.survey, known.lease_seconds))

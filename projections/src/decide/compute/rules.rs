@@ -14,13 +14,13 @@ use super::state::{Compute, Vps};
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rejection, Rights, Times};
 
-/// Jobs that people may have open at once.
+/// The number of running jobs at which further requests for a job are refused.
 const MAX_OPEN_JOBS: usize = 1_024;
 
 /// The events that follow from a command, or why it is refused.
 pub(super) type Decided = Result<Vec<Event>, Refused>;
 
-/// The circumstances of a command.
+/// The context in which a command is decided: the state, the caller's rights and the time.
 pub(super) struct Rules<'a> {
     pub(super) model: &'a Model,
     pub(super) compute: &'a Compute,
@@ -89,7 +89,8 @@ impl<'a> Rules<'a> {
         self.command.by.actor.clone()
     }
 
-    /// Bytes that no other entry and no other purpose has: the time of an entry is unique.
+    /// Derives 16 bytes for a new id. They are unique, since they hash `purpose` and the log
+    /// entry's unique time.
     pub(super) fn fresh(&self, purpose: &[u8]) -> [u8; 16] {
         let seed = Sha256::new()
             .chain_update(self.command.id.get())
@@ -99,7 +100,7 @@ impl<'a> Rules<'a> {
         bytes
     }
 
-    /// A virtual server on which the caller may use a privilege.
+    /// Finds a virtual server, and checks that the caller has this privilege for it.
     pub(super) fn vps(&self, id: VpsId, privilege: Privilege) -> Result<&'a Vps, Refused> {
         let vps = self.compute.vps(id).filter(|vps| self.rights.reaches(&vps.profile.partition));
         let vps = vps.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
@@ -111,7 +112,7 @@ impl<'a> Rules<'a> {
         self.model.hosts.name(host).map_or_else(|| host.to_string(), |name| name.visible())
     }
 
-    /// Since when a host has not answered; `None`: it does.
+    /// Since when a host has not answered; `None`: the host is active.
     pub(super) fn silent_since(&self, host: HostId) -> Option<Timestamp> {
         match self.model.host_state(host) {
             Some(HostState::Active) => None,
@@ -120,13 +121,14 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// A recent time of the log on the leader's clock. After a clock that was ahead, the log's time
-    /// stays in the future for weeks, and would make every point look new.
+    /// Converts a recent log timestamp to the leader's clock. After a clock ran ahead, log
+    /// timestamps can stay in the future for weeks, and would make every snapshot look new.
     pub(super) fn by_clock(&self, log: Timestamp) -> Timestamp {
         if self.now.is_log_ahead() { self.now.clock.before(self.now.log.since(log)) } else { log }
     }
 
-    /// An expired licence refuses what is new. What exists runs on, and is replicated and taken over.
+    /// Refuses additions once the licence has expired. Existing servers keep running, and are still
+    /// replicated and taken over.
     pub(super) fn need_license(&self) -> Result<(), Refused> {
         let license = self.model.license.current();
         if license.is_some_and(|license| license.state(self.now.log) == LicenseState::Expired) {
@@ -137,12 +139,14 @@ impl<'a> Rules<'a> {
         Ok(())
     }
 
-    /// The start of the one job of this entry.
+    /// The event that starts a job. A log entry can start only one, since the job's id derives from
+    /// the entry.
     pub(super) fn started(&self, subject: Option<Subject>, at: PoolRef, work: JobKind) -> JobStarted {
         JobStarted { job: JobId::new(self.fresh(b"job")), subject, at, work, by: self.by() }
     }
 
-    /// The same for a person, with the job's plan if it has one.
+    /// The events that start a requested job and, if needed, list its steps. Refuses if too many
+    /// jobs are running.
     pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: JobKind) -> Decided {
         if MAX_OPEN_JOBS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
@@ -159,7 +163,7 @@ impl<'a> Rules<'a> {
             .then(|| MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into())
     }
 
-    /// Notes leftovers. Those of a removed host are out of reach.
+    /// The events that mark volumes and snapshots for removal. Those on removed hosts are skipped.
     pub(super) fn note(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
         leftovers.retain(|leftover| self.model.host_is_active(leftover.place.host).is_some());
         leftovers.sort();

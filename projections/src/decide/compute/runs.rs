@@ -1,4 +1,5 @@
-//! The rules for runs: each slot is claimed once, and its servers are copied one after the other.
+//! The rules for runs of schedules: each scheduled time (slot) starts at most one run, which copies
+//! its servers one after the other.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use super::slots::Slots;
 use super::state::{Compute, ScheduleState, Vps};
 use crate::decide::{CLOCK_TOLERANCE, Refused};
 
-/// Missed slots are counted this far back.
+/// How far back missed run times are counted.
 const COUNTED: Duration = Duration::from_secs(31 * 86_400);
 /// The shortest time between two warnings about one slow link.
 const QUIET: Duration = Duration::from_secs(86_400);
@@ -40,12 +41,12 @@ impl Compute {
 }
 
 impl ScheduleState {
-    /// The first slot that is not claimed; `None` while it is paused.
+    /// The schedule's next unused run time; `None` while the schedule is paused.
     pub fn next_slot(&self) -> Option<Timestamp> {
         self.schedule.is_enabled.then(|| self.slots_after(self.claimed_until).next()).flatten()
     }
 
-    /// The schedule's slots after a time, without those before its first run.
+    /// The schedule's run times after `time`, leaving out those before its first run.
     pub fn slots_after(&self, time: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
         let left_out = self.first_slot.map(|first| first.before(Duration::from_secs(1)));
         Slots::of(&self.schedule).after(left_out.map_or(time, |until| until.max(time)))
@@ -81,8 +82,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Claims the latest slot that has passed, and counts earlier ones as missed. Its run is
-    /// skipped if the previous run is still open, or the next slot is near.
+    /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
+    /// missed. The run is skipped if the previous one is still going, or the next one is due soon.
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
         plan.next_slot().filter(|slot| *slot <= now)?;
@@ -110,7 +111,7 @@ impl Rules<'_> {
                 .rfind(|point| point.keeper == keeper)
                 .map(|point| point.taken_at)
         };
-        // The server with the oldest point comes first, so that a slow one starves no other.
+        // The server with the oldest copy comes first, so that a slow server starves no other.
         let mut servers: Vec<&Vps> = selected().filter(|vps| plan.copies(vps)).collect();
         servers.sort_by_cached_key(newest);
         let (run, schedule) = (RunId::new(self.fresh(b"run")), plan.schedule.name.clone());

@@ -44,7 +44,7 @@ impl<'a> Rules<'a> {
         Ok(if is_same { Vec::new() } else { self.redefine(schedule, None) })
     }
 
-    /// Adds or changes a schedule, and makes its next run the one at its start time.
+    /// Adds or changes a schedule, and skips all runs until its configured start time.
     pub(super) fn start_schedule_at(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
         let schedule = self.checked_schedule(schedule, definition)?;
         let first = Slots::of(&schedule).first_after(self.now.clock);
@@ -53,7 +53,7 @@ impl<'a> Rules<'a> {
 
     /// The events that give a schedule these settings.
     pub(super) fn redefine(&self, schedule: Schedule, first: Option<Timestamp>) -> Vec<Event> {
-        // A short cycle has no start time, so its first run is at its next slot.
+        // A schedule with a short interval has no start time, so it runs at its next regular time.
         let first = first.or((schedule.cycle_minutes < SHORTEST_WITH_START).then_some(self.now.clock));
         let reset = self.reset_slots(&schedule.name, first);
         [ScheduleDefined { schedule }.into()].into_iter().chain(reset).collect()

@@ -1,4 +1,4 @@
-//! The rules for the life of a virtual server on one host.
+//! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
 
 use log_format::event::{
     BackupExclusion, EngineKind, JobKind, JobOutcome, Mac, OwnRules, Point, PoolRef, Privilege, Selection,
@@ -48,7 +48,8 @@ impl<'a> Rules<'a> {
         self.give_first_address(&mut profile, &new.card)?;
         set_options(&mut profile, options)?;
         let needs = Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::of(&profile) };
-        // An image is a file of one host.
+        // An image file exists on one host only, so only a server from a template may go to
+        // another.
         let may_move = new.host.is_none() && new.pool.is_none() && matches!(new.source, Source::Template(_));
         let place =
             self.place_on(new.host.unwrap_or(self.command.origin.host), needs).or_else(|refused| {
@@ -106,7 +107,7 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// Adds a server to a replication job, unless that has it anyway.
+    /// Adds a server to a replication job, unless the job already selects it.
     fn include(&self, name: &str, vps: &Vps) -> Decided {
         self.rights.need(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
@@ -142,7 +143,8 @@ impl<'a> Rules<'a> {
         self.add(profile, point.place.clone(), true, JobKind::Restore { of: point.vps, point: point.id })
     }
 
-    /// A point of the caller's partitions; of two copies, not the one that is only a base.
+    /// Finds a snapshot in the caller's partitions. If several pools hold it, a copy that is only a
+    /// base for incremental transfers is chosen last.
     pub(super) fn point(&self, id: PointId) -> Result<&'a Point, Refused> {
         let copies = self
             .compute
@@ -191,7 +193,8 @@ impl<'a> Rules<'a> {
         after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
         after.exclusion = change.exclusion.unwrap_or(before.exclusion);
         if let Some(rules) = change.rules {
-            // A verdict blocks its source for the whole cluster.
+            // An attack detected by these rules blocks its source in the whole cluster, so changing
+            // them needs the cluster-wide privilege.
             self.rights.need(Privilege::SettingsEdit)?;
             after.rules = checked_rules(rules)?;
         }
@@ -202,7 +205,7 @@ impl<'a> Rules<'a> {
         if after == before && !is_live {
             return Ok(Vec::new());
         }
-        // The job that makes a server names its addresses, unless it is undone.
+        // While a server is being created, its job names the addresses when it completes.
         let is_renamed = after.name != before.name && state != VpsState::Creating;
         let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
         Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())
@@ -260,13 +263,13 @@ impl<'a> Rules<'a> {
         self.compute.open_jobs().filter(uses_volume)
     }
 
-    /// Refuses while a job of this sort is at work on a server.
+    /// Refuses while a job that matches `is_in_the_way` is running on the server.
     pub(super) fn need_free(&self, vps: &Vps, is_in_the_way: impl Fn(&Job) -> bool) -> Result<(), Refused> {
         let own = |job: &&Job| is_in_the_way(job) && job.vps() == Some(vps.id);
         self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(busy(vps, job)))
     }
 
-    /// Ends the jobs on a server that give way, and refuses if there are others.
+    /// Ends the server's jobs that match `gives_way`, or refuses if it has any other job.
     pub(super) fn make_way(&self, vps: &Vps, gives_way: impl Fn(&Job) -> bool) -> Decided {
         if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
             return Err(busy(vps, job));

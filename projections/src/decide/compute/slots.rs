@@ -14,7 +14,7 @@ pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440]
 pub const SHORTEST_WITH_START: u16 = 120;
 const MINUTES_A_DAY: u16 = 1_440;
 
-/// The slots of a schedule.
+/// Computes the run times (slots) of a schedule.
 #[derive(Debug, Clone, Copy)]
 pub struct Slots {
     calendar: Calendar,
@@ -23,7 +23,7 @@ pub struct Slots {
 }
 
 impl Slots {
-    /// The slots of a schedule, in UTC if only a newer version knows its time zone.
+    /// The run times of a schedule. If this version does not know its time zone, UTC is used.
     pub fn of(schedule: &Schedule) -> Self {
         let calendar = Calendar::named(&schedule.time_zone).unwrap_or(Calendar::UTC);
         Self { calendar, cycle: schedule.cycle_minutes.max(1), start: schedule.start_minute }

@@ -1,4 +1,4 @@
-//! The state of virtual servers and their jobs: the same for decisions and for reading.
+//! The state of virtual servers and their jobs, used both to decide commands and to answer queries.
 
 mod fold;
 
@@ -25,55 +25,58 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// A host that has, or had, an engine service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EngineHost {
-    /// What the service could do when it last answered.
+    /// The engine service's capabilities when it last answered.
     pub survey: HostCapabilities,
-    /// Whether it answers.
+    /// Whether the engine service answers.
     pub is_answering: bool,
-    /// How long its replicated servers run on without a majority; 0: without an end.
+    /// The seconds for which the host keeps replicated servers running after it loses contact with
+    /// the cluster's majority; 0: no limit.
     pub lease_seconds: u32,
 }
 
 /// A virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vps {
-    /// Its identity.
+    /// The server's id.
     pub id: VpsId,
-    /// Its settings.
+    /// The server's settings.
     pub profile: VpsSpec,
-    /// Where it lives: its host is its only owner.
+    /// The host and pool that hold the server. Only that host may run it.
     pub place: PoolRef,
-    /// Its epoch.
+    /// Rises when the server changes host, so that outdated requests can be refused.
     pub epoch: Epoch,
-    /// Where it lived before.
+    /// The server's previous host and pool, if it has moved.
     pub former_place: Option<PoolRef>,
-    /// When it was added.
+    /// When the server was added.
     pub created_at: Timestamp,
-    /// Whether it is to run.
+    /// Whether the server should be running.
     pub is_on: bool,
-    /// The grace period of the stop that was asked for last.
+    /// The grace period of the last requested stop, in seconds.
     pub stop_grace: u32,
-    /// The longest grace period that its host may still follow.
+    /// The longest grace period, in seconds, that the host may still apply when it stops the
+    /// server.
     pub longest_grace: u32,
-    /// Whether its MAC address is changed while it runs.
+    /// Whether a change of the MAC address has yet to be applied to the running server.
     pub is_mac_live: bool,
-    /// Whether it is a container that may still run with former addresses or options.
+    /// Whether the server is a container that may still run with former addresses or options.
     pub is_outdated: bool,
-    /// Rises with each change that its host must follow, so that a late report is recognised.
+    /// Rises with each change that the server's host must apply, so that late reports are
+    /// recognised.
     pub generation: u64,
-    /// Whether its host has reported on the current generation.
+    /// Whether the server's host has reported on the current generation.
     pub is_reconciled: bool,
-    /// What its host reported last, and since when that holds.
+    /// The state that the host last reported, and since when the server has been in it.
     pub condition: (Condition, Timestamp),
-    /// How it was stopped last.
+    /// How the server's last stop went.
     pub last_stop: Option<Stop>,
-    /// When a drill last passed.
+    /// When a test boot of one of the server's copies last passed.
     pub drilled_at: Option<Timestamp>,
-    /// Where it comes from, and the protection that it has had.
+    /// The server from which this one was restored, and whether it ever had schedules and copies.
     pub(super) history: History,
 }
 
 impl Vps {
-    /// Whether a selection has it.
+    /// Whether a schedule's selection includes this server.
     pub fn is_in(&self, selection: &Selection) -> bool {
         match selection {
             Selection::All => true,
@@ -82,30 +85,30 @@ impl Vps {
         }
     }
 
-    /// How events name it.
+    /// The id, name and partition by which events refer to this server.
     pub fn subject(&self) -> Subject {
         Subject { id: self.id, name: self.profile.name.clone(), partition: self.profile.partition.clone() }
     }
 }
 
-/// Where a virtual server is in its life.
+/// The lifecycle state of a virtual server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VpsState {
-    /// A job makes it.
+    /// A job is creating the server.
     Creating,
-    /// It is to run, and does not yet.
+    /// The server should run, but is not running yet.
     Starting,
-    /// It runs.
+    /// The server is running.
     Running,
-    /// It has its grace period.
+    /// The server was asked to stop, and has not stopped yet.
     Stopping,
-    /// It stands still.
+    /// The server is stopped.
     Stopped,
-    /// Its engine refused the last request.
+    /// The engine refused the last request for the server.
     Failed,
-    /// It gets another host.
+    /// The server is being moved to, or taken over by, another host.
     Moving,
-    /// A job removes it.
+    /// A job is deleting the server.
     Deleting,
 }
 
@@ -128,19 +131,19 @@ impl VpsState {
 /// A schedule with its runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleState {
-    /// Its settings.
+    /// The schedule's settings.
     pub schedule: Schedule,
-    /// No slot up to this time can be claimed any more.
+    /// Run times up to this time are used up, and can start no further run.
     pub claimed_until: Timestamp,
-    /// The slots before this time are left out: it is the start time that was asked for.
+    /// The requested time of the first run; earlier run times are skipped.
     pub first_slot: Option<Timestamp>,
-    /// Its last runs, the oldest first.
+    /// The schedule's most recent runs, the oldest first.
     pub runs: VecDeque<Run>,
     /// The servers whose last copy failed.
     pub failing: BTreeSet<VpsId>,
-    /// Whether its link is too slow.
+    /// Whether the network link to the schedule's target is too slow.
     pub is_slow: bool,
-    /// When that was last found.
+    /// When the link was last found to be too slow.
     pub slow_at: Timestamp,
 }
 
@@ -150,17 +153,17 @@ impl ScheduleState {
         self.runs.iter().rfind(|run| run.ended_at.is_none())
     }
 
-    /// Whether it makes recovery points, and no backups.
+    /// Whether the schedule replicates to a host, rather than making backups.
     pub const fn is_replication(&self) -> bool {
         matches!(self.schedule.destination, Destination::Host(..))
     }
 
-    /// Whether a virtual server is among those that it selects.
+    /// Whether the schedule's selection includes this server.
     pub fn selects(&self, vps: &Vps) -> bool {
         vps.is_in(&self.schedule.selection)
     }
 
-    /// Whether its next run copies a virtual server.
+    /// Whether the schedule's next run copies this server.
     pub fn copies(&self, vps: &Vps) -> bool {
         self.selects(vps)
             && match self.schedule.destination {
@@ -169,9 +172,9 @@ impl ScheduleState {
             }
     }
 
-    /// The age up to which a recovery point is good: two cycles, and the hour that autumn adds.
-    /// A cycle of minutes gets that hour only just after the clocks have changed, and otherwise
-    /// five minutes for the copy itself.
+    /// The age up to which a recovery point counts as fresh: two intervals, plus an hour for the
+    /// end of daylight saving time. Intervals below an hour get that hour only just after a clock
+    /// change, and otherwise five minutes for the copy itself.
     pub fn goal(&self, now: Timestamp) -> Duration {
         let (minutes, hour) = (self.schedule.cycle_minutes, Duration::from_secs(3_600));
         let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
@@ -181,45 +184,46 @@ impl ScheduleState {
     }
 }
 
-/// Virtual servers and all that belongs to them.
+/// The state of all virtual servers, with their networks, jobs, snapshots and schedules.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Compute {
     pub(super) hosts: BTreeMap<HostId, EngineHost>,
     pub(super) networks: BTreeMap<String, VpsNetwork>,
-    /// Under the same keys as the networks.
+    /// The state of each network's bridge, keyed like `networks` by the lower-case name.
     pub(super) bridges: BTreeMap<String, Bridges>,
     pub(super) servers: BTreeMap<VpsId, Vps>,
-    /// The deleted servers that still have points.
+    /// The deleted servers that still have snapshots.
     pub(super) deleted: BTreeMap<VpsId, Deleted>,
     pub(super) jobs: BTreeMap<JobId, Job>,
     /// The jobs that have not ended, in the order of their start.
     pub(super) open: Vec<JobId>,
-    /// The others, in the order of their end.
+    /// The jobs that have ended, in the order of their end.
     pub(super) ended: VecDeque<JobId>,
-    /// Each with the job that left it.
+    /// The volumes and snapshots that hosts must remove, each with the job that left it.
     pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
-    /// For each server, also a deleted one, the oldest first.
+    /// The snapshots of each server, including deleted servers, the oldest first.
     pub(super) points: BTreeMap<VpsId, Vec<Point>>,
-    /// For each of these points; its copies in several pools share one entry.
+    /// The order, size and last check of each snapshot; copies in several pools share one entry.
     pub(super) facts: BTreeMap<PointId, PointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
     pub(super) plans: BTreeMap<String, ScheduleState>,
-    /// Addresses that servers have given up. Their phones still call, so they are no decoys.
+    /// Addresses that servers no longer use. Phones still contact them, so they are not used as
+    /// decoys.
     pub(super) retired: VecDeque<IpAddr>,
-    /// The cluster's level.
+    /// The cluster's log format level, which says which events all hosts can read.
     level: Level,
-    /// Counts the events folded.
+    /// The number of events applied to this state.
     revision: u64,
 }
 
 impl Compute {
-    /// Changes with every change of this state.
+    /// A counter that rises with every change of this state.
     pub const fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// Whether all hosts read the events of level 5: plans of jobs, bridges, and findings about
-    /// points. Until then the rules write none of them.
+    /// Whether all hosts can read the events of log format level 5: job steps, bridge states, and
+    /// lost or checked snapshots. Until then none of these events is written.
     pub fn has_level_5(&self) -> bool {
         Level::new(5) <= self.level
     }
@@ -229,13 +233,13 @@ impl Compute {
         self.hosts.get(&host)
     }
 
-    /// Whether a host stops its replicated servers when it hears no majority. Otherwise nothing can
-    /// be concluded from its silence.
+    /// Whether a host stops its replicated servers when it loses contact with the majority. If not,
+    /// its servers may still be running while it is unreachable.
     pub fn has_leases(&self, host: HostId) -> bool {
         self.host(host).is_some_and(|known| 0 < known.lease_seconds)
     }
 
-    /// A pool.
+    /// Finds a pool by its host and name.
     pub fn pool(&self, place: &PoolRef) -> Option<&Pool> {
         self.host(place.host)?.survey.pools.iter().find(|pool| pool.name == place.pool)
     }
@@ -245,7 +249,7 @@ impl Compute {
         self.networks.values()
     }
 
-    /// A network, by its name in any case.
+    /// Finds a network by its name, ignoring case.
     pub fn network(&self, name: &str) -> Option<&VpsNetwork> {
         self.networks.get(&name.to_ascii_lowercase())
     }
@@ -260,7 +264,7 @@ impl Compute {
         self.servers().flat_map(|vps| vps.profile.addresses().map(move |own| (own.address, vps)))
     }
 
-    /// A virtual server.
+    /// Finds a virtual server by its id.
     pub fn vps(&self, id: VpsId) -> Option<&Vps> {
         self.servers.get(&id)
     }
@@ -275,8 +279,8 @@ impl Compute {
         self.other_holder(mac, None)
     }
 
-    /// The same among all but one. A server that still runs with its former address can share that
-    /// with its new owner.
+    /// The server other than `own` that has this MAC address, in its settings or because it still
+    /// runs with it.
     pub(super) fn other_holder(&self, mac: Mac, own: Option<VpsId>) -> Option<&Vps> {
         self.servers().filter(|vps| Some(vps.id) != own).find(|vps| {
             vps.profile.nics.iter().any(|card| card.mac == mac)
@@ -300,7 +304,7 @@ impl Compute {
         }
     }
 
-    /// A job.
+    /// Finds a job by its id.
     pub fn job(&self, id: JobId) -> Option<&Job> {
         self.jobs.get(&id)
     }
@@ -310,12 +314,12 @@ impl Compute {
         self.open.iter().filter_map(|id| self.job(*id))
     }
 
-    /// The open jobs and then the others, each the newest first.
+    /// All jobs: first the running ones, then the ended ones, each group the newest first.
     pub fn jobs(&self) -> impl Iterator<Item = &Job> {
         self.open_jobs().rev().chain(self.ended.iter().rev().filter_map(|id| self.job(*id)))
     }
 
-    /// What hosts have to remove, each with the job that left it.
+    /// The volumes and snapshots that hosts have to remove, each with the job that left it.
     pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<JobId>)> {
         self.leftovers.iter().map(|(leftover, job)| (leftover, *job))
     }
@@ -354,8 +358,8 @@ impl Compute {
             .filter(is_elsewhere)
     }
 
-    /// Whether another host could take a server over, now or after the job that is at work. Such a
-    /// server runs only under a lease.
+    /// Whether another host could take a server over, now or after a running job. Such a server
+    /// runs only under a lease, a time-limited permission that needs the cluster's majority.
     pub fn is_leased(&self, vps: &Vps) -> bool {
         let is_replicating = |job: &Job| {
             job.vps() == Some(vps.id)
@@ -372,7 +376,7 @@ impl Compute {
         self.datasets.values()
     }
 
-    /// A dataset.
+    /// Finds a backup dataset by its name.
     pub fn dataset(&self, name: &str) -> Option<&Dataset> {
         self.datasets.get(name)
     }
@@ -382,17 +386,17 @@ impl Compute {
         self.plans.values()
     }
 
-    /// A schedule.
+    /// Finds a schedule by its name.
     pub fn plan(&self, name: &str) -> Option<&ScheduleState> {
         self.plans.get(name)
     }
 
-    /// A run, with its schedule.
+    /// Finds a run by its id, and returns it with its schedule.
     pub fn run(&self, id: RunId) -> Option<(&ScheduleState, &Run)> {
         self.plans().find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
     }
 
-    /// The keys of the passwords that open jobs need.
+    /// The ids of the keys that decrypt the root passwords of running jobs.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
         let key = |job: &Job| {
             if let JobKind::Create { password: Some(sealed), .. } = &job.work {
@@ -404,7 +408,8 @@ impl Compute {
         self.open_jobs().filter_map(key).collect()
     }
 
-    /// What a partition still has of all this.
+    /// The first kind of object that a partition still owns, such as "networks"; `None`: it owns
+    /// none.
     pub(in crate::decide) fn use_of(&self, partition: &str) -> Option<&'static str> {
         let uses = [
             ("virtual servers", self.servers().any(|vps| vps.profile.partition == partition)),

@@ -1,7 +1,7 @@
 //! The steps of each kind of job.
 //!
 //! To change the steps of a job, edit [`current`] only. The rules then write them into the log as
-//! `JobPlanned`, so old logs fold as before, and hosts of two versions agree on the next step.
+//! `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next step.
 
 use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, Step};
 
@@ -16,7 +16,7 @@ pub(super) fn unplanned(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
         JobKind::Clone { .. } => &[Snapshot, MakeVolume],
         JobKind::Delete => &[Stop, Wipe],
-        // A backup in the server's own pool is its snapshot.
+        // A backup into the server's own pool is just a snapshot, so nothing is sent.
         JobKind::Copy { to, .. } if to == at => &[Snapshot],
         JobKind::Copy { .. } => &[Snapshot, Send],
         JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],

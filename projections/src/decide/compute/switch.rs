@@ -1,4 +1,4 @@
-//! The rules that give a virtual server another host, or try whether one could run it.
+//! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
 use log_format::event::{JobKind, Point, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
@@ -21,7 +21,7 @@ impl<'a> Rules<'a> {
         })?;
         self.need_another_host(vps, to)?;
         self.need_active(vps.place.host)?;
-        // The pool that has snapshots of it needs the least data.
+        // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let mut known = self.compute.points_of(id).iter().rev().map(|point| &point.place).chain(former);
         let pool = known.find(|place| place.host == to).map(|place| place.pool.as_str());
         let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
@@ -46,7 +46,8 @@ impl<'a> Rules<'a> {
         self.need_another_host(vps, to)?;
         let point = self.replica(vps, to, point)?;
         let to = self.place_on(to, Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) })?;
-        // A host that answers stops the server itself, which is safe whatever its operator believes.
+        // Ignore `--force` if the source host answers: it can stop the server itself, which is
+        // safer.
         let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
         if !is_forced
             && self.silent_since(vps.place.host).is_some()
@@ -60,7 +61,8 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::Conflict("host_inactive", detail));
         }
-        // A takeover that waits for a lease can be forced afterwards.
+        // A forced takeover replaces a takeover that is still waiting for the source's lease to
+        // expire.
         let gives_way = |job: &Job| match job.work {
             JobKind::Takeover { .. } => is_forced,
             JobKind::Clone { original } => original == id,
@@ -82,7 +84,7 @@ impl<'a> Rules<'a> {
         if to == vps.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
     }
 
-    /// A recovery point on a host; `None`: the newest.
+    /// Finds a server's recovery point on a host; without `id`, the newest one.
     fn replica(&self, vps: &'a Vps, host: HostId, id: Option<PointId>) -> Result<&'a Point, Refused> {
         let mut there = self.compute.replicas(vps).filter(|point| point.place.host == host);
         there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {

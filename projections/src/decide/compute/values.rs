@@ -1,24 +1,24 @@
-//! The forms and limits of names and numbers.
+//! Validates the names, paths and numbers in commands about virtual servers.
 
 use log_format::event::{Cpus, EngineKind, OwnRules, VpsOption, VpsSpec};
 
 use crate::decide::Refused;
 use engine_protocol::bytes_in_words;
 
-/// Seconds that a virtual server gets to stop by itself.
+/// The default number of seconds that a server gets to shut down before it is killed.
 pub const DEFAULT_GRACE: u32 = 60;
-/// The longest such time.
+/// The longest grace period for a shutdown, in seconds.
 pub const MAX_GRACE: u32 = 600;
-/// Memory of a server, unless it is chosen.
+/// The default memory of a server, in bytes.
 pub(super) const DEFAULT_MEMORY: u64 = 512 << 20;
-/// Below the first, no init starts; no host has the second.
+/// The least and the most memory of a server, in bytes. No init starts with less; no host has more.
 const MEMORY: (u64, u64) = (16 << 20, 16 << 40);
-/// Bytes of a name.
+/// The maximum length of a name, in bytes.
 const LONGEST_NAME: usize = 31;
-/// Bytes of a path.
+/// The maximum length of a path, in bytes.
 const LONGEST_PATH: usize = 255;
 
-/// Names become host names, and parts of URLs.
+/// Allows only a-z, 0-9 and hyphens, because names become host names and parts of URLs.
 pub(super) fn check_name(field: &'static str, name: &str) -> Result<(), Refused> {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
     let has_form = name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || next == '-');
@@ -57,7 +57,8 @@ pub(super) fn within(field: &'static str, number: u32, least: u32, most: u32) ->
     Err(Refused::invalid(field, &number.to_string(), format!("is out of range; use {least} to {most}")))
 }
 
-/// Sorts the modes; of two for one rule the later counts.
+/// Validates a server's rule overrides and sorts them. If a rule is listed twice, the later mode
+/// wins.
 pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     rules.modes.reverse();
     rules.modes.sort_by_key(|(rule, _)| *rule as usize);
@@ -67,7 +68,7 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     Ok(rules)
 }
 
-/// The processors that QEMU gives a machine without further options.
+/// The most processors that QEMU gives a virtual machine without further options.
 const MAX_MACHINE_CPUS: u32 = 255;
 
 /// Sets options, if the server can have them.

@@ -1,4 +1,4 @@
-//! Days and times in the zone of the settings. A day has 23 or 25 hours when clocks change.
+//! Dates and times in a configured time zone. A day has 23 or 25 hours when clocks change.
 
 use std::fmt;
 use std::time::Duration;
@@ -35,17 +35,17 @@ impl Day {
         Self(self.0.saturating_sub(days))
     }
 
-    /// Such as `Sunday, 29 March 2026`.
+    /// The date in words, such as `Sunday, 29 March 2026`.
     pub fn in_words(self) -> String {
         self.date().format("%A, %-d %B %Y").to_string()
     }
 
-    /// The number of its week, which begins on Monday.
+    /// The number of the date's week, counted since 1970. Weeks begin on Monday.
     pub const fn week(self) -> u32 {
         self.0.saturating_add(3) / 7
     }
 
-    /// The number of its month, counted through the years.
+    /// The number of the date's month, counted since year 0.
     pub fn month(self) -> u32 {
         self.date().year().unsigned_abs() * 12 + self.date().month0()
     }
@@ -66,21 +66,21 @@ impl fmt::Display for Day {
 pub struct Calendar(Tz);
 
 impl Calendar {
-    /// The zone without an offset.
+    /// The time zone UTC.
     pub const UTC: Self = Self(Tz::UTC);
 
-    /// Finds a zone by its IANA name, in any case.
+    /// Finds a time zone by its IANA name, ignoring case.
     pub fn named(name: &str) -> Option<Self> {
         let in_other_case = || TZ_VARIANTS.into_iter().find(|zone| zone.name().eq_ignore_ascii_case(name));
         name.parse().ok().or_else(in_other_case).map(Self)
     }
 
-    /// The zone of the settings; UTC if only a newer version knows it.
+    /// The time zone of the notification settings; UTC if this version does not know that zone.
     pub fn of(notifications: &Notifications) -> Self {
         Self::named(&notifications.time_zone).unwrap_or(Self::UTC)
     }
 
-    /// Its IANA name.
+    /// The time zone's IANA name.
     pub fn name(self) -> &'static str {
         self.0.name()
     }
@@ -117,7 +117,7 @@ impl Calendar {
         self.day_of(now).before(if is_time { 1 } else { 2 })
     }
 
-    /// Such as `Tue, 19 Sep 2023 11:09:24 CEST`.
+    /// The local time in words, such as `Tue, 19 Sep 2023 11:09:24 CEST`.
     pub fn in_words(self, at: Timestamp) -> String {
         self.local(at).format("%a, %-d %b %Y %H:%M:%S %Z").to_string()
     }

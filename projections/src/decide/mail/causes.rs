@@ -1,5 +1,5 @@
-//! Which events cause a message. The leader queues it in the entry of its cause, so a crash cannot
-//! keep the one and lose the other.
+//! Decides which events cause a mail or a webhook message. A message is queued in the same log
+//! entry as its cause, so a crash cannot keep one and lose the other.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -56,9 +56,10 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
     addresses.into_iter().cloned().collect()
 }
 
-/// The abuse that an observation shows, and the abused system.
+/// The kind of abuse that an event shows, and the address of the abused telephone system.
 fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
-    // `Topic::Abuse` came with this level. An older host could not read it and would stop.
+    // `Topic::Abuse` has the same log format level as `StandingSeen`. An older host could not read
+    // it and would stop.
     if model.level() < Kind::StandingSeen.level() {
         return None;
     }
@@ -68,8 +69,8 @@ fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)>
     match event {
         AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
         AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
-            // The leader does not know a host's own exemptions. An attack by an exempt source shows
-            // by its account, which has the form `user@host`.
+            // The leader does not know a host's local exemptions. It recognises an attack by such
+            // an exempt source by the account, which then has the form `user@host`.
             && !attack.account.as_bytes().contains(&b'@')
             && !is_exempt(attack.source))
         .then_some((Abuse::Guessing, attack.victim)),
@@ -77,7 +78,8 @@ fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)>
     }
 }
 
-/// No block stops abuse, so the recipients get its mail even if they want none for each attack.
+/// Queues the mail about abuse. Blocking cannot stop abuse, so the configured recipients get it
+/// even if mails for each attack are off.
 fn of_abuse(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option<MessagesQueued> {
     if !model.mail.may_mail(kind, system, at) {
         return None;
@@ -92,7 +94,7 @@ fn of_abuse(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option
 /// One mail for each new block, or else one for the attack, within the rate limits.
 fn of_attacks(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
     let left = Some(model.mail.attacks_left(at)).filter(|left| 0 < *left)?;
-    // A source that is blocked already was mailed when its block began.
+    // If a source is already blocked, a mail about it was due when that block began.
     let is_known =
         |source| matches!(model.verdict(source, at), Verdict::Blocked { .. } | Verdict::Denied { .. });
     let mut causes: Vec<(u16, IpAddr)> =

@@ -23,13 +23,13 @@ const MAX_FAILED: usize = 1_000;
 const FAILED_KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 /// The most sent messages that are kept for display.
 const MAX_SENT: usize = 100;
-/// The pause after a first failure. It doubles with each further one.
+/// The retry delay after a first failure. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause of a queue, so that a server that is back gets its messages soon.
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// The longest pause of a single message, such as one for a full mailbox.
 const LONGEST_DEFERRAL: Duration = Duration::from_secs(3_600);
-/// How long the claim of an active host is valid: longer than any attempt may take.
+/// How long a host's exclusive right to send a message lasts: longer than any attempt may take.
 const CLAIM_HOLDS: Duration = Duration::from_secs(300);
 
 /// How a message is delivered. Each channel has its own queue, so that neither delays the other.
@@ -67,19 +67,19 @@ impl Channel {
 pub struct Message {
     /// The number that identifies the message.
     pub number: MessageNumber,
-    /// What it is about.
+    /// What the message is about.
     pub topic: Topic,
     /// The e-mail address; `None`: the webhook.
     pub to: Option<String>,
     /// The log entry that queued the message. It also holds the event that caused it.
     pub index: LogIndex,
-    /// The time of that entry.
+    /// When the message was queued.
     pub queued_at: Timestamp,
-    /// How often it was claimed.
+    /// The number of delivery attempts so far.
     pub attempts: u32,
-    /// The attempt that is under way.
+    /// The host that is sending the message now, and since when.
     pub claim: Option<Claim>,
-    /// When it may be tried; for a sent or failed message, when that happened.
+    /// The earliest time of the next attempt; for a sent or failed message, when that happened.
     pub due: Timestamp,
     /// Why the last attempt failed.
     pub error: Option<Text>,
@@ -98,8 +98,8 @@ pub struct Claim {
 }
 
 impl Message {
-    /// Whether a host may claim the message: it has no claim, or the claim's host is inactive or
-    /// hangs.
+    /// Whether a host may claim the message: it is unclaimed, the claiming host is inactive, or the
+    /// claim has expired.
     pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
         self.claim.is_none_or(|claim| !is_active(claim.host) || CLAIM_HOLDS <= now.since(claim.at))
     }
@@ -178,7 +178,8 @@ impl Queue {
                 self.setbacks = self.setbacks.saturating_add(1);
                 self.paused_until = at.after(pause(self.setbacks).min(LONGEST_PAUSE));
                 self.error = Some(reason.clone());
-                // The next attempt takes another message, in case this one upsets the server.
+                // Defer this message so that another is tried next, in case this one causes the
+                // error.
                 message.due = self.paused_until;
                 let old: Vec<_> = self.waiting().filter(|old| is_old(old)).map(|old| old.number).collect();
                 old.into_iter().for_each(|number| self.give_up(number, reason, at));
@@ -190,14 +191,14 @@ impl Queue {
         }
     }
 
-    /// Ends all pauses.
+    /// Ends the retry delays of the queue and of all its messages.
     fn wake(&mut self, at: Timestamp) {
         (self.setbacks, self.paused_until, self.error) = (0, Timestamp::ZERO, None);
         self.waiting.values_mut().for_each(|message| message.due = message.due.min(at));
     }
 }
 
-/// Both queues.
+/// The queues of mails and of webhook messages.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Outbox {
     mail: Queue,
@@ -234,13 +235,13 @@ impl Outbox {
         }
     }
 
-    /// The keys of links in mails that may still be sent.
+    /// The ids of the keys that decrypt set-password links in mails that may still be sent.
     pub(super) fn secret_keys(&self) -> impl Iterator<Item = SecretId> {
         self.mail.waiting().chain(self.mail.failed()).filter_map(Message::key)
     }
 
-    /// The keys of links in the last mails that were sent. They are listed for deletion, since a
-    /// host may never have seen these mails waiting.
+    /// The ids of the keys for set-password links in recently sent mails. Hosts delete these keys,
+    /// even if they never saw the mails in the queue.
     pub fn spent_keys(&self) -> impl Iterator<Item = SecretId> {
         self.mail.sent().filter_map(Message::key)
     }

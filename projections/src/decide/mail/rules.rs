@@ -17,7 +17,7 @@ use crate::decide::{Command, Model, Refused, Rejection, Rights, Times, User};
 /// event.
 pub(super) const MAX_SUBSCRIBERS: usize = 200;
 
-/// The events that follow from a requested one, or why it is refused.
+/// Turns a requested mail event into the events to log, or refuses it.
 pub(in crate::decide) fn decide(
     model: &Model,
     command: &Command,

@@ -1,4 +1,4 @@
-//! The settings of mail, the outbox, and what was mailed already, folded from the log.
+//! The mail settings, the outbox, and a record of recent mails, computed from the log.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -29,7 +29,7 @@ const ABUSES_A_DAY: usize = 24;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The most daily summaries that are sent late after the cluster was down; older days get none.
 const SUMMARIES_MADE_UP: u32 = 7;
-/// Days before a token's end on which its owner is warned.
+/// How many days before an API token expires its owner is warned.
 const WARNINGS: [u8; 3] = [1, 3, 14];
 
 /// Everything about mail and the webhook's messages.
@@ -39,7 +39,7 @@ pub struct Mail {
     pub server: Option<MailServer>,
     /// Which notifications are sent, and where.
     pub notifications: Notifications,
-    /// The messages.
+    /// The waiting, failed and recently sent messages.
     pub outbox: Outbox,
     pub(super) choices: BTreeMap<UserId, MailChoice>,
     /// The last [`ATTACKS_A_DAY`] attacks that were mailed.
@@ -47,7 +47,7 @@ pub struct Mail {
     /// The mails about abuse of the last day: time, kind and telephone system. It is pruned when
     /// the next one is queued.
     abuses: Vec<(Timestamp, Abuse, IpAddr)>,
-    /// Since when summaries are on.
+    /// Since when daily summaries have been enabled; `None`: they are off.
     summaries_since: Option<Timestamp>,
     last_summary: u32,
     /// The last expiry warning of each token, as days before the expiry, and the expiry itself.
@@ -58,8 +58,8 @@ pub struct Mail {
 }
 
 impl Mail {
-    /// The log entry from which incidents go through the outbox; `None` while a host is too old for
-    /// it.
+    /// The log entry from which webhook incidents go through the outbox; `None` while some host's
+    /// version is too old for the outbox.
     pub const fn outbox_since(&self) -> Option<LogIndex> {
         self.outbox_since
     }
@@ -72,7 +72,7 @@ impl Mail {
         self.choices.get(&user.id).copied().unwrap_or(usual)
     }
 
-    /// The keys of the secrets that are in use.
+    /// The ids of the keys that decrypt the SMTP password and the links in unsent mails.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
         let password = self.server.as_ref().and_then(|server| server.password.as_ref());
         self.outbox.secret_keys().chain(password.map(|sealed| sealed.key)).collect()
@@ -132,7 +132,8 @@ impl Mail {
             && !recent().any(|(at, _, mailed)| *mailed == system && now.since(*at) < Self::pause_after(kind))
     }
 
-    /// How long a system gets no second mail about this abuse. Guessing can go on for days.
+    /// The minimum time between two mails about this kind of abuse of one system. It is longer for
+    /// password guessing, which can go on for days.
     pub(crate) const fn pause_after(kind: Abuse) -> Duration {
         match kind {
             Abuse::AccountFraud => INCIDENT_LASTS,

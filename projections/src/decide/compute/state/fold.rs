@@ -1,4 +1,4 @@
-//! Folds events into the state of virtual servers. It follows them, and decides nothing.
+//! Applies events to the state of virtual servers. No decisions are made here.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -15,15 +15,15 @@ use super::{Compute, EngineHost, ScheduleState, Vps};
 use crate::decide::compute::job::{Job, Run, StepResult, Tally};
 use crate::decide::compute::protection::History;
 
-/// Ended jobs that are remembered. The log has all of them.
+/// The most ended jobs that the state keeps. The log has all of them.
 const MAX_ENDED_JOBS: usize = 5_000;
-/// Runs that each schedule remembers.
+/// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
-/// Addresses of deleted servers that are remembered.
+/// The most former server addresses that the state keeps.
 const MAX_RETIRED: usize = 4_096;
 
 impl Compute {
-    /// Folds one event. `command` and `at` are those of the log entry that holds it.
+    /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
             self.revision += 1;
@@ -189,7 +189,8 @@ impl Compute {
 
     fn switch(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
         self.rehome(subject.id, to, at);
-        // Only a takeover names a holder, and there this event follows the end of the job.
+        // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
+        // job.
         if let Some(job) =
             self.ended.back().and_then(|job| self.jobs.get_mut(job)).filter(|_| mac_held_by.is_some())
         {
@@ -197,7 +198,7 @@ impl Compute {
         }
     }
 
-    /// Changes what a server's host has to do, and waits for its report.
+    /// Changes a server's desired state, and marks it as not yet confirmed by its host.
     fn order(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
         if let Some(vps) = self.servers.get_mut(&id) {
             change(vps);
@@ -263,7 +264,8 @@ impl Compute {
         }
     }
 
-    /// The epoch of a move or a takeover begins with its stop, which so fences every earlier start.
+    /// Gives the server the new epoch of its move or takeover once that job reaches its stop step.
+    /// The stop request then invalidates every earlier start request.
     fn enter_epoch(&mut self, id: JobId) {
         #[cfg(bug = "start_overtakes_stop")]
         if let Some(job) = self.jobs.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
@@ -278,7 +280,7 @@ impl Compute {
         }
     }
 
-    /// A job before its first step.
+    /// Builds the initial state of a job from its `JobStarted` event.
     pub(in crate::decide::compute) fn job_of(
         &self,
         started: &JobStarted,
@@ -319,7 +321,8 @@ impl Compute {
         }
         let Some(vps) = job.vps() else { return };
         if job.is_switching() {
-            // The job's own epoch ends with its leftovers, on the host without the server.
+            // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
+            // that does not keep the server.
             self.order(vps, |vps| vps.epoch = job.epoch.next());
         }
         if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending) {
@@ -341,7 +344,8 @@ impl Compute {
         }
     }
 
-    /// A run, with the failing servers of its schedule.
+    /// Finds a run by its id, for changing. Also returns its schedule's set of servers whose last
+    /// copy failed.
     pub(in crate::decide::compute) fn run_mut(
         &mut self,
         id: RunId,
