@@ -11,10 +11,10 @@ use tokio::net::UnixStream;
 
 use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 
-/// The folder of a host that the package has installed.
+/// The state directory of a host that was installed from the Debian package.
 const PACKAGE_STATE: &str = "/var/lib/palisade";
 
-/// How a service of any version begins its refusal of a request that it does not know.
+/// The start of the error text with which a service of any version refuses an unknown request.
 pub const UNREADABLE: &str = "the engine service cannot read the order";
 const RESTART: &str = "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
 
@@ -26,28 +26,28 @@ pub struct Client {
 }
 
 impl Client {
-    /// For the service of the host with this data directory. The service's own folder stands beside
-    /// it, since the host's user must not be able to replace it.
+    /// A client for the service of the host with this data directory. The service's folder is next
+    /// to that directory, not inside it, so that the host's user cannot replace it.
     pub fn beside(data: &Path) -> Self {
-        // The package gives the folder above the data directory to the host's user as well.
+        // The package also makes the host's user the owner of the data directory's parent.
         let owned = if data.starts_with(PACKAGE_STATE) { Path::new(PACKAGE_STATE) } else { data };
         let mut directory = owned.components().as_path().as_os_str().to_owned();
         directory.push("-engines");
         Self::at(directory.into())
     }
 
-    /// For the service with this folder.
+    /// A client for the engine service that runs in `directory`.
     pub fn at(directory: PathBuf) -> Self {
         Self { directory, copy_timeout: crate::streams::COPY_TIMEOUT }
     }
 
-    /// With another time after which a transfer without progress fails.
+    /// Sets the time after which a transfer that makes no progress fails.
     #[must_use]
     pub fn with_copy_timeout(self, copy_timeout: Duration) -> Self {
         Self { copy_timeout, ..self }
     }
 
-    /// The service's folder.
+    /// The engine service's folder, which holds its socket.
     pub fn directory(&self) -> &Path {
         &self.directory
     }
@@ -58,7 +58,7 @@ impl Client {
         self.order_with_progress(order, |_| {}).await
     }
 
-    /// The same, with reports of its progress.
+    /// Like [`Self::order`], but passes the request's progress to `report`.
     pub async fn order_with_progress(
         &self,
         order: EngineRequest,

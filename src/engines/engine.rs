@@ -13,72 +13,74 @@ use crate::process::millis;
 use crate::stores::{CallContext, VolumeStore};
 use crate::user::User;
 
-/// Root of every container is this user of the host. The range is the same on all hosts, so that a
-/// snapshot runs anywhere. It lies above the ranges that `useradd` and systemd hand out.
+/// The host's user id to which root of every container is mapped. The id range is the same on all
+/// hosts, so that a snapshot runs anywhere. It lies above the ranges that `useradd` and systemd
+/// use.
 pub(crate) const FIRST_ID: u32 = 0x7000_0000;
-/// The users and groups of a container.
+/// How many user ids and group ids a container has.
 pub(crate) const IDS: u32 = 65_536;
 /// How long a killed server may take to end: its last writes may wait for a busy disk.
 pub(crate) const KILL_LIMIT: Duration = Duration::from_secs(120);
 
-/// Where a virtual server is defined on this host.
+/// The folder and the name under which a virtual server is defined on this host.
 #[derive(Debug, Clone)]
 pub(crate) struct InstanceDir {
     pub(crate) vps: VpsId,
     /// Holds what the engine writes: configuration, PID file, sockets, logs.
     pub(crate) folder: PathBuf,
-    /// Unique on the machine, even if several services have the same server.
+    /// The name for LXC or QEMU. It is unique on the machine, even if several engine services have
+    /// the same server.
     pub(crate) name: String,
 }
 
-/// What a draft is filled with.
+/// The inputs for filling a draft, which is a volume that is still being created.
 pub(crate) struct VolumeSource<'a> {
-    /// For a snapshot, the store has filled the draft already.
+    /// The template, image or snapshot. The store has already copied a snapshot into the draft.
     pub(crate) contents: &'a Contents,
     pub(crate) password: Option<&'a Password>,
     /// An image is read with the rights of this user.
     pub(crate) reader: User,
-    /// Keeps templates that take long to build.
+    /// The folder that caches templates that take long to build.
     pub(crate) cache: &'a Path,
 }
 
-/// What a running server uses.
+/// The memory use and the busiest processes of a running server.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Load {
     pub(crate) memory_bytes: Option<u64>,
     pub(crate) processes: Vec<engine_protocol::Process>,
 }
 
-/// What the engine shows of a running server.
+/// The state of a running server, as its engine reports it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct State {
-    /// The address that its primary card really has.
+    /// The MAC address that the server's primary network card has now.
     pub(crate) mac: Option<Mac>,
     pub(crate) pause: Option<Pause>,
-    /// Whether a reboot has undone [`Guest::reconfigure`].
+    /// Whether a reboot has undone the changes made by [`Guest::reconfigure`].
     pub(crate) is_outdated: bool,
 }
 
-/// Why a machine stands still.
+/// The reason why a virtual machine is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pause {
-    /// A write to its disk found no room.
+    /// A write to the machine's disk failed, usually because the pool is full.
     Write,
     Other,
 }
 
-/// One kind of virtual server.
+/// Creates and starts one kind of virtual server: LXC containers or QEMU machines.
 pub(crate) trait VpsEngine: Send + Sync {
-    /// What the host lacks for it.
+    /// The first program that this engine needs and that is not installed, if any.
     fn lack(&self) -> Option<MissingPrerequisite>;
 
     /// Refuses a server that this host's processor cannot run.
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem>;
 
-    /// Puts all that a server needs to run into a draft.
+    /// Writes all files that a server needs into `draft`, the folder of its unfinished volume.
     fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem>;
 
-    /// Starts a server that does not run. Its bridges exist. Its volume is not trusted.
+    /// Starts a stopped server. The caller has created its bridges. The volume is untrusted input.
     fn start(
         &self,
         place: &InstanceDir,
@@ -86,7 +88,7 @@ pub(crate) trait VpsEngine: Send + Sync {
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem>;
 
-    /// The server, if it runs.
+    /// Returns a handle to the server if it is running.
     fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>>;
 
     /// Takes a snapshot that shows one instant, even if the server starts or stops meanwhile.
@@ -98,60 +100,61 @@ pub(crate) trait VpsEngine: Send + Sync {
         context: &CallContext,
     ) -> Result<(), Problem>;
 
-    /// Removes what a server that has ended left outside its folder.
+    /// Removes what a stopped server left outside its folder, such as tap interfaces.
     fn clean_up(&self, place: &InstanceDir);
 
-    /// How long a server may take from its start to its first answer.
+    /// How long a server may take from its start to its first SIP answer.
     fn boot_limit(&self) -> Duration;
 }
 
-/// One run of a virtual server. It never means a later one.
+/// A handle to one run of a virtual server. After a restart it does not refer to the new run.
 pub(crate) trait Guest: Send + Sync {
-    /// A machine that does not answer within a few seconds shows nothing.
+    /// The server's current state; the default if the server does not answer within a few seconds.
     fn state(&self) -> State;
 
-    /// The host's ends of its cards, in the order of the cards.
+    /// The host-side interfaces (veth or tap) of the server's network cards, in card order.
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem>;
 
-    /// Whether these addresses or options are new to it, and it can get them while it runs.
+    /// Whether `definition` has changed addresses or options that can be applied without a restart.
     fn takes(&self, definition: &RunConfig) -> bool;
 
-    /// Gives it the addresses and options that it [takes](Self::takes). Its bridges exist.
+    /// Applies changed addresses and options to the running server. Its bridges must exist.
     fn reconfigure(&self, definition: &RunConfig) -> Result<(), Problem>;
 
-    /// Continues it, if it is paused.
+    /// Resumes the server if it is paused.
     fn resume(&self) -> Result<(), Problem>;
 
-    /// Tells the neighbours where its addresses are.
+    /// Announces the server's addresses on its networks, for example by gratuitous ARP.
     fn announce(&self) -> Result<(), Problem>;
 
-    /// Changes the address of its primary card, and announces it.
+    /// Changes the MAC address of the server's primary card, and announces the new address.
     fn set_mac(&self, mac: Mac) -> Result<(), Problem>;
 
-    /// Asks it to end, and waits; returns whether it has ended in time.
+    /// Asks the server to shut down, and returns whether it has done so within `grace`.
     fn shut_down(&self, grace: Duration) -> bool;
 
-    /// Ends it at once, and waits until it has ended.
+    /// Kills the server, and waits until it has ended.
     fn kill(&self) -> Result<(), Problem>;
 
     fn has_ended(&self) -> bool;
 
-    /// A probe for a server whose card leads nowhere; `None`: nothing can reach it.
+    /// A SIP probe for a server that is on no bridge; `None` if the server cannot be reached.
     fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem>;
 
-    /// A probe for a server on its bridge, if something can reach it.
+    /// A SIP probe for a server that is on its bridge; `None` if the server cannot be reached.
     fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe>;
 
-    /// The processor time that it has used since its start.
+    /// The CPU time that the server has used since its start.
     fn processor_time(&self) -> Option<Duration>;
 
-    /// Measures for a moment. On a busy host that can take long.
+    /// Samples the server's memory use and processes. On a busy host that can take long.
     fn load(&self) -> Load;
 
-    /// Undoes what an earlier service left of a snapshot: a freeze, or files that it holds open.
+    /// Cleans up after a snapshot that a killed service left unfinished: thaws a container, or
+    /// closes the files that QEMU still holds open.
     fn recover(&self);
 
-    /// Asks it to end, and kills it after the grace period.
+    /// Asks the server to shut down, and kills it after the grace period.
     fn stop(&self, grace: Duration) -> Result<Stop, Problem> {
         let start = Instant::now();
         let is_graceful = !grace.is_zero() && self.shut_down(grace);

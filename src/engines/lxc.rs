@@ -33,9 +33,9 @@ use crate::process::{Process, wait_for};
 use crate::stores::{CallContext, VolumeStore, program};
 use crate::{images, records};
 
-/// The container's files in its volume.
+/// The folder in a volume that holds the container's root file system.
 pub(crate) const ROOTFS: &str = "rootfs";
-/// A first process of this age has set up its signals, or never will.
+/// How long a new container may take to install its signal handlers or to get a usable address.
 const SETTLED: Duration = Duration::from_secs(3);
 
 pub(crate) struct Lxc;
@@ -82,7 +82,8 @@ impl VpsEngine for Lxc {
         }
         let mut command = program::command("unshare");
         if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
-            // The other end of the card is then alone in a namespace.
+            // Without a bridge, the host's end of the veth pair goes into an empty network
+            // namespace.
             command.arg("--net");
         }
         command.args([
@@ -117,8 +118,8 @@ impl VpsEngine for Lxc {
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
             return store.snapshot(place.vps, point, None, context);
         };
-        // Most of a snapshot's time goes into writing what is cached, and calls can go on
-        // meanwhile.
+        // Flush before the freeze: writing cached data takes most of a snapshot's time, and phone
+        // calls can continue meanwhile.
         if let Some(volume) = store.volume(place.vps)? {
             File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
         }
@@ -172,7 +173,8 @@ impl Container {
     }
 }
 
-/// Whether a signal would reach a first process. Linux drops one that it does not expect.
+/// Whether the container's init is ready for a signal. Linux drops a signal to PID 1 unless that
+/// process handles or blocks it.
 fn expects(init: &Process, signal: i32) -> bool {
     let has = |set| {
         let bits = init.status(set).and_then(|bits| u64::from_str_radix(&bits, 16).ok());
@@ -244,7 +246,7 @@ impl Guest for Container {
     }
 
     fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
-        // An address of IPv6 is of no use until the kernel has looked for duplicates.
+        // An IPv6 address is unusable until duplicate address detection has finished, so retry.
         let mut probe = self.in_network(|| SipProbe::new(card));
         wait_for(SETTLED, || {
             probe.is_ok() || {
@@ -255,7 +257,7 @@ impl Guest for Container {
         probe.map(Some)
     }
 
-    /// From inside, so that the host's sensor sees nothing.
+    /// Probes from inside the container's network, so that the host's SIP sensor sees no traffic.
     fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe> {
         self.in_network(|| SipProbe::new(card)).ok()
     }

@@ -16,13 +16,13 @@ use log_format::event::{Mac, Problem, VpsSpec};
 use crate::problem::Doing;
 use crate::stores::{CallContext, program};
 
-/// A card inside a server has this name, followed by its number.
+/// The prefix of a network card's name inside a server, as in `eth0`.
 const CARD: &str = "eth";
-/// One announcement can be lost.
+/// How many times an address is announced, since a single packet can be lost.
 const ANNOUNCEMENTS: usize = 3;
 const BETWEEN_ANNOUNCEMENTS: Duration = Duration::from_millis(50);
 
-/// Runs `ip`. The words come from checked values.
+/// Runs `ip` with these space-separated arguments, which must come from validated values.
 pub(crate) fn ip(words: &str) -> Result<String, Problem> {
     program::run(program::command("ip").args(words.split(' ')), &CallContext::default())
 }
@@ -34,8 +34,8 @@ pub(crate) fn be_gateway(interface: &str, card: &NicConfig) -> Result<(), Proble
         .map(drop)
 }
 
-/// The names and MAC addresses of a container's cards, the primary one first, as the kernel says.
-/// The container's own /sys could say anything.
+/// The names and MAC addresses of a container's network cards, the primary one first. They are read
+/// over netlink, since the container could fake its own /sys.
 pub(crate) fn cards() -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().doing("read the card's MAC address")?;
     let card = |link: &netlink::Link| Some((link.name.strip_prefix(CARD)?.parse::<u8>().ok()?, link.mac?));
@@ -45,9 +45,9 @@ pub(crate) fn cards() -> Result<Vec<(String, Mac)>, Problem> {
     Ok(cards.into_iter().take(VpsSpec::MAX_NICS).map(named).collect())
 }
 
-/// Gives cards their MAC addresses, and tells their neighbours. With `arp_notify` and
+/// Sets the MAC addresses of network cards, and announces them. With `arp_notify` and
 /// `ndisc_notify` the kernel sends a gratuitous ARP request or an unsolicited neighbour
-/// advertisement for each of a card's IP addresses, also if the MAC address is the old one.
+/// advertisement for each of a card's IP addresses, even if the MAC address is unchanged.
 pub(crate) fn announce(cards: &[(String, Mac)]) -> Result<(), Problem> {
     for (name, _) in cards {
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "1")

@@ -34,7 +34,7 @@ pub(crate) fn lack_of(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> 
     })
 }
 
-/// Says what failed with an error of the operating system.
+/// Turns an IO error into a [`Problem`] that names the failed action: "cannot ACTION: ERROR".
 pub(crate) trait Doing<T> {
     fn doing(self, what: impl Display) -> Result<T, Problem>;
 }

@@ -1,4 +1,4 @@
-//! Processes that the service is not the parent of.
+//! Inspects and signals processes that are not children of the service, through /proc.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,19 +16,19 @@ use crate::problem::{Doing, failed};
 use crate::records;
 use crate::stores::{CallContext, program};
 
-/// The pause between two looks at something that sends no notification.
+/// The pause between two checks of a condition that has to be polled.
 const POLL: Duration = Duration::from_millis(10);
-/// Linux counts times in /proc in hundredths of a second, on every architecture that it runs here.
+/// The milliseconds in one clock tick of /proc, on every supported architecture.
 pub(crate) const TICK_MILLIS: u64 = 10;
 
-/// One process. It holds its folder in /proc open, so it never means a later process with the same
-/// number.
+/// A handle to one process. It holds the process's folder in /proc open, so it never refers to a
+/// later process with the same PID.
 pub(crate) struct Process {
     id: u32,
     folder: File,
 }
 
-/// Figures of `/proc/PID/stat`.
+/// The fields of `/proc/PID/stat` that the service uses.
 pub(crate) struct Stat {
     pub(crate) name: String,
     is_dead: bool,
@@ -42,8 +42,8 @@ impl Process {
         Some(Self { id, folder: File::open(format!("/proc/{id}")).ok()? })
     }
 
-    /// The living process of a PID file, if it belongs to one of these users and has the name among
-    /// its arguments. The file may be older than the last boot.
+    /// The running process that a PID file names, if it belongs to one of `owners` and has `name`
+    /// in its command line. These checks are needed since the file may predate the last boot.
     pub(crate) fn of_file(path: &Path, name: &str, owners: &[u32]) -> Option<Self> {
         let process = Self::open(fs::read_to_string(path).ok()?.trim().parse().ok()?)?;
         let owner = process.status("Uid")?.split_whitespace().next()?.parse().ok()?;
@@ -62,13 +62,13 @@ impl Process {
         Some(String::from_utf8_lossy(&fs::read(self.path(name)).ok()?).into_owned())
     }
 
-    /// A line of `/proc/PID/status`.
+    /// The value of the line `key` in `/proc/PID/status`.
     pub(crate) fn status(&self, key: &str) -> Option<String> {
         let status = self.read("status")?;
         status.lines().find_map(|line| Some(line.strip_prefix(key)?.strip_prefix(':')?.trim().to_owned()))
     }
 
-    /// Its numbers, from this PID namespace down to its own.
+    /// The process's PID in each PID namespace, from the service's namespace down to its own.
     pub(crate) fn ids(&self) -> Vec<u32> {
         self.status("NSpid").unwrap_or_default().split_whitespace().filter_map(|id| id.parse().ok()).collect()
     }
@@ -82,7 +82,7 @@ impl Process {
     }
 
     pub(crate) fn has_ended(&self) -> bool {
-        // The first thread is a zombie while the others still close their files.
+        // The main thread is already a zombie while other threads still close their files.
         self.stat().is_none_or(|stat| stat.is_dead && self.status("Threads").is_none_or(|count| count == "1"))
     }
 
@@ -96,7 +96,7 @@ impl Process {
         if let Some(listed) = self.read(&format!("task/{}/children", self.id)) {
             return listed.split_whitespace().filter_map(open).filter(is_child).collect();
         }
-        // Not every kernel has that file.
+        // Not every kernel has the `children` file, so fall back to scanning all processes.
         let all = fs::read_dir("/proc").into_iter().flatten().flatten().take_while(|_| !self.has_ended());
         all.filter_map(|entry| open(entry.file_name().to_str()?)).filter(is_child).collect()
     }
@@ -106,7 +106,7 @@ impl Process {
         if let Some(signal) = Signal::from_named_raw(number) {
             let _ended = pidfd_send_signal(&self.folder, signal);
         } else if !self.has_ended() {
-            // Safe Rust cannot name a real-time signal, and systemd halts on one.
+            // rustix has no safe way to send a real-time signal, which systemd needs to halt.
             let script = format!("kill -{number} {}", self.id);
             let _ended = program::run(program::command("sh").args(["-c", &script]), &CallContext::default());
         }
@@ -116,12 +116,13 @@ impl Process {
         self.signal(Signal::KILL.as_raw());
     }
 
-    /// Its network namespace.
+    /// Opens the process's network namespace.
     pub(crate) fn network(&self) -> io::Result<File> {
         File::open(self.path("ns/net"))
     }
 
-    /// Does something in its network namespace. Sockets that are made there stay there.
+    /// Runs `work` in the process's network namespace. Sockets that it opens stay in that
+    /// namespace.
     pub(crate) fn in_network<T: Send>(
         &self,
         work: impl FnOnce() -> Result<T, Problem> + Send,
@@ -138,7 +139,7 @@ impl Stat {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
         let fields: Vec<&str> = rest.split_whitespace().collect();
-        // Numbered as in proc(5).
+        // The fields are numbered as in proc(5).
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
         Some(Self {
             name: name.to_owned(),
@@ -150,7 +151,7 @@ impl Stat {
     }
 }
 
-/// A clock that nobody sets, and that runs on while the machine is suspended.
+/// The time since boot. This clock cannot be set, and keeps running during a suspend.
 pub(crate) fn since_boot() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
@@ -159,7 +160,7 @@ pub(crate) fn millis(duration: Duration) -> u64 {
     duration.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
-/// Waits for a condition; returns whether it came in time.
+/// Polls a condition, and returns whether it became true within `limit`.
 pub(crate) fn wait_for(limit: Duration, mut is_reached: impl FnMut() -> bool) -> bool {
     let start = Instant::now();
     while !is_reached() {

@@ -38,9 +38,9 @@ pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
 /// The user and group of QEMU: the first id after those of the containers.
 const USER: u32 = FIRST_ID + IDS;
 const PID_FILE: &str = "qemu.pid";
-/// A guest that is still booting misses the power button, so it is pressed again.
+/// The time between presses of the power button. A guest that is still booting misses a press.
 const BETWEEN_PRESSES: Duration = Duration::from_secs(3);
-/// A machine that hangs must not hold up the list of all others.
+/// The timeout for QMP commands. It is short, so that a hung machine does not delay the others.
 const QUICK_ANSWER: Duration = Duration::from_secs(2);
 
 pub(crate) struct Qemu;
@@ -72,11 +72,12 @@ impl VpsEngine for Qemu {
         let mut command = command(place, definition, volume)?;
         self.clean_up(place);
         let bridges = || definition.cards().filter_map(|card| card.bridge.as_deref()).zip(taps(place));
-        // Plugged in before the start, so that a killed service leaves no machine without it.
+        // Attach the taps before QEMU starts, so that a killed service leaves no machine
+        // unattached.
         let made = bridges().try_for_each(|(bridge, tap)| make_port(place, &tap, bridge));
         made.and_then(|()| program::run(&mut command, &CallContext::default()))
             .inspect_err(|_| self.clean_up(place))?;
-        // udev may have given a new port an address of its own choice meanwhile.
+        // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
         let _shown_as_impaired = bridges().try_for_each(|(bridge, tap)| plug(&tap, bridge));
         self.find(place).ok_or_else(|| failed("QEMU ended at once"))
     }
@@ -93,7 +94,7 @@ impl VpsEngine for Qemu {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
-        // The store looks at its room first.
+        // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(place).inspect(|machine| machine.recover());
         let mut copy_disk = |target: &Path| copy::disk(place, &volume.join(DISK), target, context);
         store.snapshot(place.vps, point, Some(&mut copy_disk), context)
@@ -111,7 +112,7 @@ impl VpsEngine for Qemu {
     }
 }
 
-/// The names for the host's ends of the cards.
+/// The names of the tap interfaces for all network cards that a machine can have.
 fn taps(place: &InstanceDir) -> impl Iterator<Item = String> {
     (0..VpsSpec::MAX_NICS).map(|card| ports::tap_name(&place.name, card))
 }
@@ -146,7 +147,7 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
     command.args(processor(definition)?).args(["-m", &format!("{}M", definition.memory_bytes >> 20)]);
     command.args(["-daemonize", "-pidfile"]).arg(place.folder.join(PID_FILE)).args(give_up_root()?);
     command.args(["-qmp", &format!("unix:{},server=on,wait=off", qmp::SOCKET)]);
-    // In memory, since a guest could fill the host's disk through a file.
+    // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
     command.args(["-chardev", "ringbuf,id=console,size=65536", "-serial", "chardev:console"]);
     command.args(["-blockdev", &qcow2(copy::DISK_NODE, disk).to_string()]);
     command.args([
@@ -172,12 +173,12 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
     Ok(command)
 }
 
-/// A disk whose backing file is never opened, whatever its header says.
+/// QEMU's options for a qcow2 disk. A backing file is never opened, whatever the header says.
 fn qcow2(node: &str, path: &str) -> Value {
     json!({"driver": "qcow2", "node-name": node, "backing": null, "file": {"driver": "file", "filename": path}})
 }
 
-/// The same on every host, since licences are bound to it.
+/// The machine's UUID. It is the same on every host, since software licences are bound to it.
 fn uuid(place: &InstanceDir) -> String {
     let mut digits = place.vps.to_string();
     [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
@@ -198,7 +199,7 @@ fn processor(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
     }
 }
 
-/// QEMU 9.1 has renamed the option.
+/// The arguments that make QEMU drop root. QEMU 9.1 replaced `-runas` with `-run-with`.
 fn give_up_root() -> Result<[String; 2], Problem> {
     let help = program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())?;
     if help.contains("\n-runas ") {
@@ -207,8 +208,8 @@ fn give_up_root() -> Result<[String; 2], Problem> {
     Ok(["-run-with".to_owned(), format!("user={USER}:{USER}")])
 }
 
-/// The form of `ip=` is the kernel's, which initramfs-tools and dracut read too. It has room for
-/// the primary address only.
+/// The kernel command line for a direct boot. `ip=` has the kernel's format, which initramfs-tools
+/// and dracut read too, and can hold only the primary address.
 fn kernel_line(definition: &RunConfig) -> String {
     let (name, card) = (&definition.name, "eth0");
     let address = definition.card.as_ref().map(|NicConfig { address, gateway, .. }| match address {
@@ -225,7 +226,7 @@ impl Machine {
     }
 
     fn connect(&self) -> Result<Qmp, Problem> {
-        // The socket may be that of a later run.
+        // If this process has ended, the socket may belong to a later run of the machine.
         if self.process.has_ended() {
             return Err(failed("the machine has ended"));
         }
@@ -291,8 +292,8 @@ impl Guest for Machine {
     }
 
     fn announce(&self) -> Result<(), Problem> {
-        // Milliseconds. QEMU sends RARP, and asks the guest's driver for gratuitous ARP, so the
-        // rounds last until a guest has booted.
+        // The times are in milliseconds. QEMU sends RARP and asks the guest's driver for gratuitous
+        // ARP, so the rounds must last until the guest has booted.
         self.ask("announce-self", json!({"initial": 50, "step": 1_000, "max": 5_000, "rounds": 20})).map(drop)
     }
 

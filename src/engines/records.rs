@@ -1,4 +1,4 @@
-//! The service's small files.
+//! Reads and atomically replaces the service's small state files, called records.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -16,10 +16,10 @@ use crate::problem::Doing;
 
 /// Maximum bytes of a file that is read whole.
 const MAX_BYTES: u64 = 4 << 20;
-/// Bytes of a log's end that an error shows.
+/// How many bytes from the end of a log file an error message quotes.
 const TAIL_BYTES: i64 = 300;
 
-/// Reads a record; `None`: there is none.
+/// Reads a JSON file; `None` if the file does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
     let parsed = open_plain(path).and_then(contents).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     match parsed {
@@ -28,19 +28,19 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Proble
     }
 }
 
-/// Replaces a record, so that it survives a power cut.
+/// Replaces a JSON file atomically and syncs it, so that it survives a power cut.
 pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
     replace(path, value, File::sync_all)
 }
 
-/// Replaces a record that means nothing after the machine has restarted. It does not wait for a
-/// busy disk.
+/// Replaces a JSON file that is meaningless after a reboot. It skips the sync, so it does not wait
+/// for a busy disk.
 pub(crate) fn write_for_this_boot(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
     replace(path, value, |_| Ok(()))
 }
 
-/// Makes a file hold these bytes for this boot. Replacing a file can wait for a busy disk, so one
-/// that has them already stays.
+/// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
+/// busy disk.
 pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     if open_plain(path).and_then(contents).is_ok_and(|found| found == bytes) {
         return Ok(());
@@ -69,7 +69,7 @@ pub(crate) fn open_plain(path: &Path) -> io::Result<File> {
     reopen_plain(&rustix::fs::open(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?)
 }
 
-/// Opens for reading what `O_PATH` has found, if it is a regular file.
+/// Reopens an `O_PATH` descriptor for reading, if it refers to a regular file.
 pub(crate) fn reopen_plain(found: &OwnedFd) -> io::Result<File> {
     if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file"));
@@ -82,7 +82,7 @@ pub(crate) fn path_of(file: &impl AsFd) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_fd().as_raw_fd()).into()
 }
 
-/// All of a small file.
+/// Reads a whole file, and fails if it is larger than 4 MiB.
 pub(crate) fn contents(file: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if file.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_BYTES {
@@ -91,7 +91,7 @@ pub(crate) fn contents(file: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The end of a log, or nothing.
+/// The last bytes of a log file as text; empty if the file cannot be read.
 pub(crate) fn tail(path: &Path) -> String {
     let Ok(mut file) = File::open(path) else { return String::new() };
     let _shorter_than_that = file.seek(SeekFrom::End(-TAIL_BYTES));
@@ -108,7 +108,7 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Locks a value that is whole after every step, so a thread's panic does not spoil it.
+/// Locks a mutex and ignores poisoning. Use it for values that are consistent after every step.
 pub(crate) fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The service: its socket, its threads and its end.
+//! The engine service's main loop: it accepts connections, starts threads, and shuts down.
 //!
 //! ```text
 //! socket ─> connection ─> checks ─> fences ─> locks ─> requests ─> engines, stores
@@ -43,23 +43,23 @@ use crate::records::held;
 use crate::stores::Pools;
 use crate::user::User;
 
-/// A host sends a few requests at a time, and one long one for each job.
+/// The most open connections. A host needs a few, and one long-lived connection for each job.
 const MAX_CONNECTIONS: usize = 256;
-/// A host asks every 2 s which servers run.
+/// The time without a request after which the service is idle. A running host polls every 2 s.
 const IDLE_LIMIT: Duration = Duration::from_secs(15);
 /// The pause after a connection could not be accepted.
 const BACK_OFF: Duration = Duration::from_millis(100);
 const SWEEP: Duration = Duration::from_secs(3_600);
-/// The grace period at the machine's shutdown, for a server whose lease names none.
+/// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
 const USUAL_GRACE: Duration = Duration::from_secs(60);
 const ENGINES: [(EngineKind, &dyn VpsEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
 
 /// When the service ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lifetime {
-    /// On a signal.
+    /// The service runs until a signal ends it.
     Endless,
-    /// Also once no request has come for 15 s and no leased server runs.
+    /// The service also ends once no request has come for 15 s and no leased server runs.
     UntilIdle,
 }
 
@@ -74,11 +74,11 @@ pub(crate) struct Service {
     activity: Mutex<Activity>,
 }
 
-/// Where this service defines its servers.
+/// The folders and names of the servers that this service manages.
 #[derive(Clone)]
 struct Places {
     directory: PathBuf,
-    /// Tells its servers from those of other services of the machine.
+    /// A hash of the service's folder. It keeps server names unique among the machine's services.
     tag: String,
 }
 
@@ -87,13 +87,13 @@ struct Activity {
     last: Instant,
 }
 
-/// Runs the service in its folder for the host of this user. A service that runs there is ended
-/// first. The process must end when this returns.
+/// Runs the engine service in `directory`, for a host that runs as `user`. A service that already
+/// runs there is ended first. The process must exit when this function returns.
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
     let (places, leases) = (Places::new(&directory), Arc::new(Leases::open(&directory)?));
-    // First of all: pools can take long to open.
+    // Start the lease watchdog first, since pools can take long to open.
     watchdog::start(places.clone(), Arc::clone(&leases))?;
     places.recover();
     let service = Arc::new(Service {
@@ -145,7 +145,7 @@ impl Service {
             return;
         }
         let Ok((stream, _)) = listener.accept() else {
-            // Probably out of files; running requests will close some.
+            // Probably out of file descriptors; running requests will close some.
             return thread::sleep(BACK_OFF);
         };
         if !connection::is_from(&stream, self.user) {
@@ -200,7 +200,7 @@ impl Places {
         ids.into_iter().map(|vps| self.of(vps)).collect()
     }
 
-    /// Ends what the requests of a killed service had begun.
+    /// Cleans up after the requests that were running when an earlier service was killed.
     fn recover(&self) {
         for place in self.all() {
             let Some(guest) = guest(&place) else { continue };

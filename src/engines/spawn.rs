@@ -1,4 +1,4 @@
-//! Starts the service where systemd does not.
+//! Starts the engine service as a detached process, on hosts where systemd does not start it.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
@@ -18,9 +18,10 @@ use crate::service::folder;
 use crate::wire::{self, Request, ShortPath};
 use crate::{Client, User, records};
 
-/// The service may have to end another one, and to mount pools on a busy disk.
+/// How long the service may take to start. It may have to end an older service, and to mount pools
+/// on a busy disk.
 const START_LIMIT: Duration = Duration::from_secs(180);
-/// A longer log is begun again.
+/// A log file larger than this is deleted when the service is started.
 const MAX_LOG_BYTES: u64 = 1 << 20;
 
 /// Starts `program engines --until-idle` for the client's folder and the user with this id, and
@@ -32,8 +33,8 @@ pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The same for a caller that waits for the process itself: a thread started here would keep the
-/// capabilities that the caller gives up later.
+/// Like [`spawn`], but the caller waits for the child process: a waiting thread started here would
+/// keep the capabilities that the caller drops later.
 pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, Problem> {
     let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
     let log = directory.join("service.log");
@@ -51,7 +52,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
     let answers = wait_for(START_LIMIT, || {
         let status = child.try_wait().ok().flatten();
         has_failed = status.is_some_and(|status| status.code().is_some());
-        // If a signal has ended it, a third service has taken over, which serves as well.
+        // If a signal ended the child, another service has replaced it, which is just as good.
         has_failed || answering(&directory).is_ok_and(|id| id == child.id() || status.is_some())
     });
     if answers && !has_failed {
@@ -64,7 +65,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
     ))
 }
 
-/// The process that answers on the socket.
+/// Sends a request to the service's socket, and returns the PID of the process that answers.
 fn answering(directory: &Path) -> io::Result<u32> {
     let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;

@@ -39,29 +39,29 @@ pub const DISK: &str = "disk.qcow2";
 /// A pool with fewer free bytes than this counts as full.
 pub(crate) const SPARE_BYTES: u64 = 16 << 20;
 
-/// Makes a new qcow2 file at this path that holds the disk of a running machine at one instant.
+/// A callback that copies a running machine's disk, as of one instant, to a new qcow2 file.
 pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
 
 /// Pauses the guest, calls its argument once, and resumes the guest.
 pub type Pause<'a> = &'a dyn Fn(&mut dyn FnMut() -> Result<(), Problem>) -> Result<(), Problem>;
 
-/// What a volume uses.
+/// The disk space that a volume uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct VolumeSize {
-    /// The size to which it can grow.
+    /// The size to which the volume can grow, in bytes.
     pub provisioned_bytes: u64,
-    /// The bytes of its data; `None`: not counted yet.
+    /// The bytes of data in the volume; `None` if they are not counted yet.
     pub referenced_bytes: Option<u64>,
-    /// The data that it shares with no snapshot and no clone.
+    /// The bytes that the volume shares with no snapshot and no clone.
     pub exclusive_bytes: Option<u64>,
 }
 
 /// The size of a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
-    /// The total size.
+    /// The pool's total size, in bytes.
     pub total_bytes: u64,
-    /// The free space.
+    /// The pool's free space, in bytes.
     pub free_bytes: u64,
 }
 
@@ -73,16 +73,16 @@ pub type Guid = [u8; 16];
 pub struct Snapshot {
     /// The id under which the log knows the snapshot.
     pub point: PointId,
-    /// The identity of its contents.
+    /// The identity of the snapshot's contents, which is equal on all copies.
     pub guid: Guid,
 }
 
-/// What a stream carries.
+/// Describes a stream: the snapshot that it carries, and the base that it builds on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StreamHeader {
-    /// The virtual server.
+    /// The virtual server that the snapshot belongs to.
     pub vps: VpsId,
-    /// The snapshot.
+    /// The snapshot that the stream carries.
     pub snapshot: Snapshot,
     /// The snapshot on which an incremental stream builds; `None`: the stream is a full one.
     pub base: Option<Snapshot>,
@@ -102,7 +102,7 @@ pub trait VolumeStore: Send + Sync {
     /// The pool's total and free space.
     fn capacity(&self) -> Result<Capacity, Problem>;
 
-    /// The folder of the finished volume, if there is one. It is mounted.
+    /// The mounted folder of the server's finished volume, if there is one.
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
 
     /// Begins a draft volume, replacing an earlier draft, and returns the folder to fill: an empty
@@ -115,14 +115,14 @@ pub trait VolumeStore: Send + Sync {
         context: &CallContext,
     ) -> Result<PathBuf, Problem>;
 
-    /// Writes the draft to the disk and makes it the volume. Its folder may change.
+    /// Syncs the draft to disk and makes it the volume. Returns the folder, which may have changed.
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem>;
 
     /// Removes the volume and the draft. The snapshots stay.
     fn wipe(&self, vps: VpsId) -> Result<(), Problem>;
 
-    /// Takes a snapshot of the volume, unless it exists. Only `qcow2` calls `running`, and needs it
-    /// while the machine runs.
+    /// Takes a snapshot of the volume, unless the snapshot exists. `running` copies the disk of a
+    /// running machine, and only the store `qcow2` uses it.
     fn snapshot(
         &self,
         vps: VpsId,
@@ -142,26 +142,26 @@ pub trait VolumeStore: Send + Sync {
         pause(&mut || self.snapshot(vps, point, None, context))
     }
 
-    /// Removes a snapshot and what has arrived of it. It cannot be made or received afterwards.
+    /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
     fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.inbox().close(vps, point)?;
         self.remove_snapshot(vps, point)
     }
 
-    /// What the volume uses. Counting may take long on a busy disk.
+    /// The disk space that the volume uses. Counting may take long on a busy disk.
     fn size(&self, vps: VpsId, context: &CallContext) -> Result<VolumeSize, Problem>;
 
     /// The snapshots of a virtual server, in the order in which they were added to the pool.
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
 
-    /// The snapshots on which an incremental stream of this one can build, the best first.
+    /// The snapshots that can be the base of an incremental stream of `point`, the best first.
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let all = self.snapshots(vps)?;
         let older = all.iter().take_while(|other| other.point != point).count();
         Ok(all.iter().take(older).rev().chain(all.iter().skip(older + 1)).copied().collect())
     }
 
-    /// About how many bytes a stream has.
+    /// Estimates the size of a stream, in bytes.
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem>;
 
     /// The space that receiving a stream needs besides the stream's own size.
@@ -169,7 +169,7 @@ pub trait VolumeStore: Send + Sync {
         Ok(0)
     }
 
-    /// Writes a stream.
+    /// Writes the stream of the snapshot that `header` names to `out`.
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem>;
 
     /// Reads a stream, which may be hostile, and keeps its snapshot only if it is approved. The
@@ -181,7 +181,7 @@ pub trait VolumeStore: Send + Sync {
         context: &CallContext,
     ) -> Result<(), Problem>;
 
-    /// The store's part of [`Self::drop_snapshot`].
+    /// Deletes a snapshot's data: the store-specific part of [`Self::drop_snapshot`].
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem>;
 
     /// Removes what killed transfers left, and snapshots whose removal had to wait.

@@ -60,7 +60,7 @@ pub async fn copy(
     };
     let receiving = async {
         while let Some(far) = waiting.recv().await {
-            // The sender learns of every problem of the receiver.
+            // The result is ignored, since the receiver reports every problem to the sender.
             let _ = receive(client, far, |_| async { Ok(()) }).await;
         }
     };

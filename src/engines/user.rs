@@ -1,4 +1,5 @@
-//! The user of the host: it may send requests, and its rights limit which images are read.
+//! The Unix user that the host process runs as. It may send requests, and images are read with its
+//! rights.
 
 use std::fs::File;
 use std::io;
@@ -13,10 +14,10 @@ use crate::problem::{invalid, quoted};
 use crate::records;
 use crate::stores::{CallContext, program};
 
-/// The group of a user that has only a number.
+/// The group id (`nogroup`) for a numeric user that has no account.
 const NO_GROUP: u32 = 65_534;
 
-/// A user of this machine.
+/// A Unix user of this machine, with its primary group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct User {
     pub(crate) uid: u32,
@@ -24,7 +25,7 @@ pub struct User {
 }
 
 impl User {
-    /// Root.
+    /// The user root.
     pub const ROOT: Self = Self { uid: 0, gid: 0 };
 
     /// Finds a user by name or number.
@@ -45,19 +46,20 @@ impl User {
     pub(crate) fn open(self, path: &Path) -> io::Result<File> {
         let open = || {
             if self.uid != 0 {
-                // Linux keeps these for each thread, and this thread ends here.
+                // Linux keeps user and group ids per thread, so only this short-lived thread
+                // changes.
                 set_thread_groups(&[])?;
                 set_thread_res_gid(Gid::ROOT, Gid::from_raw(self.gid), Gid::ROOT)?;
                 set_thread_res_uid(Uid::ROOT, Uid::from_raw(self.uid), Uid::ROOT)?;
             }
-            // The links in /proc/self would lead to the service's own files.
+            // Refuse the magic links in /proc/self, which would lead to the service's own files.
             let flags = OFlags::PATH | OFlags::CLOEXEC;
             records::reopen_plain(&openat2(CWD, path, flags, Mode::empty(), ResolveFlags::NO_MAGICLINKS)?)
         };
         thread::scope(|scope| scope.spawn(open).join()).unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
     }
 
-    /// The same for a part of an image.
+    /// Like [`Self::open`], with an error message that suits a file of an image.
     pub(crate) fn open_image(self, path: &Path) -> Result<File, Problem> {
         self.open(path).map_err(|error| {
             let path = quoted(path.display());

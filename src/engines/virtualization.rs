@@ -20,31 +20,31 @@ use crate::records::{self, held};
 use crate::stores::program;
 
 const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
-/// How long a result is used.
+/// How long the result of the check is cached.
 const LIFETIME: Duration = Duration::from_secs(600);
-/// QEMU needs a tenth of a second; a busy host must not fail the check.
+/// The timeout for the test guest. QEMU needs 0.1 s, but a busy host must not fail the check.
 const RUN_LIMIT: Duration = Duration::from_secs(20);
-/// At the processor's first address: `mov al, 0x2a; out 0xf4, al; hlt`.
+/// The test guest's machine code, at the reset vector: `mov al, 0x2a; out 0xf4, al; hlt`.
 const GUEST: [u8; 5] = [0xb0, 0x2a, 0xe6, 0xf4, 0xf4];
-/// QEMU's debug port makes this exit code of the value.
+/// QEMU's exit code after the test guest has written 0x2a to the `isa-debug-exit` port.
 const GUEST_EXIT: i32 = 0x2a << 1 | 1;
 
-/// What a machine shows.
+/// The observations from which the check decides whether this machine can run KVM guests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Facts {
     /// The `flags` line of `/proc/cpuinfo`.
     pub cpu_flags: String,
     /// The names in `/sys/module` that begin with `kvm`.
     pub modules: Vec<String>,
-    /// Opening `/dev/kvm` to read and write, with the error number.
+    /// The result of opening `/dev/kvm` for reading and writing; the error is an errno.
     pub device: Result<(), i32>,
-    /// Running a tiny guest, with the error number; `None`: not tried, since another fact decides
-    /// or QEMU is not installed.
+    /// The result of running a tiny test guest; the error is an errno. `None` if another fact
+    /// already decides, or QEMU is not installed.
     pub guest: Option<Result<(), i32>>,
 }
 
 impl Facts {
-    /// The result, or the first reason against it.
+    /// Decides whether hardware virtualization is active, or returns the first reason why not.
     pub fn judge(&self) -> Virtualization {
         let has_hardware_module = self.modules.iter().any(|name| HARDWARE_MODULES.contains(&name.as_str()));
         let other_module = self.modules.iter().find(|name| name.starts_with("kvm_"));
@@ -86,7 +86,7 @@ impl Facts {
     }
 }
 
-/// The result for this machine, at most ten minutes old.
+/// The result of the virtualization check for this machine, cached for ten minutes.
 pub(crate) fn current() -> Virtualization {
     static LAST: Mutex<Option<(Instant, Virtualization)>> = Mutex::new(None);
     let mut last = held(&LAST);
@@ -94,8 +94,8 @@ pub(crate) fn current() -> Virtualization {
     last.get_or_insert_with(|| (Instant::now(), Facts::probe().judge())).1.clone()
 }
 
-/// Runs a guest of three instructions with this accelerator of QEMU, and returns the error number.
-/// QEMU does it, since giving memory to KVM needs unsafe code.
+/// Runs a guest of three instructions with this QEMU accelerator; the error is an errno. QEMU is
+/// used because calling KVM directly needs unsafe code.
 pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     let mut firmware = vec![0; 0xfff0];
     firmware.extend(GUEST);
@@ -117,7 +117,7 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     Err(number_in(&String::from_utf8_lossy(&said)).unwrap_or(fallback.raw_os_error()))
 }
 
-/// QEMU ends its complaint with the text of the error number.
+/// Finds the errno in QEMU's error output, whose lines end with the `strerror` text.
 fn number_in(said: &str) -> Option<i32> {
     (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
         let text = io::Error::from_raw_os_error(*number).to_string();

@@ -15,12 +15,12 @@ use crate::streams::Side;
 /// Maximum bytes of a line: the leases of a full host fit several times.
 pub(crate) const MAX_LINE: u64 = 1 << 20;
 
-/// The service's socket in its folder.
+/// The path of the service's socket in its folder.
 pub(crate) fn socket(directory: &Path) -> PathBuf {
     directory.join("orders.sock")
 }
 
-/// A path to a socket through its open folder: an address holds only 107 bytes.
+/// A short path to a socket through `/proc/self/fd`, since a socket address holds only 107 bytes.
 pub(crate) struct ShortPath {
     _folder: OwnedFd,
     path: PathBuf,
@@ -40,15 +40,16 @@ impl AsRef<Path> for ShortPath {
     }
 }
 
-/// The first line of a connection.
+/// The first line that a client sends on a connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     Order(EngineRequest),
-    /// After a result without a problem, the connection carries the frames of [`crate::streams`].
+    /// Starts a transfer. After a successful reply, the connection carries the frames of
+    /// [`crate::streams`].
     Stream(Side, TransferRequest),
 }
 
-/// A line from the service.
+/// A line that the service sends to its client.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Progress(Progress),

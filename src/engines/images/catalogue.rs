@@ -1,4 +1,4 @@
-//! The templates that a host builds by itself.
+//! The catalogue of container templates that a host can build itself: busybox, registrar, debian.
 
 use std::fs::{self, File};
 use std::io::BufReader;
@@ -93,7 +93,7 @@ fn busybox(root: &Root, _: &Path, context: &CallContext) -> Result<Launch, Probl
 
 fn registrar(root: &Root, cache: &Path, context: &CallContext) -> Result<Launch, Problem> {
     let launch = busybox(root, cache, context)?;
-    // This path stays valid when an upgrade replaces the program's file.
+    // The path in /proc stays valid when an upgrade replaces the program's file.
     let this_program = PathBuf::from(format!("/proc/{}/exe", std::process::id()));
     programs::install(root, &this_program, "usr/bin/palisade", context)?;
     root.put(

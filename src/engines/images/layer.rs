@@ -22,7 +22,7 @@ use crate::stores::CallContext;
 const MAX_HEADERS: u64 = 1 << 20;
 /// Maximum bytes of all paths of a layer, which stay in memory for its whiteouts.
 const MAX_PATH_BYTES: usize = 128 << 20;
-/// Maximum parts of a path.
+/// The most components that a path in a layer may have.
 const MAX_DEPTH: usize = 128;
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..opq";

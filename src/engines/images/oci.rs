@@ -71,17 +71,18 @@ struct Layout<'a> {
     context: &'a CallContext,
 }
 
-/// A blob, hashed as it is read. Its file could change between a check and a second reading.
+/// A blob that is hashed while it is read, since its file could change between a separate check and
+/// a second read.
 struct Blob<'a> {
     file: io::Take<File>,
     descriptor: &'a Descriptor,
     hash: Context,
     bytes: u64,
-    /// Is called with the number of bytes read so far; an error cancels the reading.
+    /// Called with the number of bytes read so far; an error cancels the read.
     watch: &'a dyn Fn(u64) -> Result<(), Problem>,
 }
 
-/// Unpacks the layout's image for this machine. After an error the files are of no use.
+/// Unpacks the image for this machine's architecture. After an error the files are unusable.
 pub(super) fn unpack(
     path: &Path,
     reader: User,
@@ -231,7 +232,7 @@ fn launch(config: Config, root: &Root) -> Result<Launch, Problem> {
     })
 }
 
-/// Reads `user` or `user:group`, each a name of the image or a number.
+/// Resolves `user` or `user:group` to a uid and a gid. Names are looked up in the image.
 fn ids(text: &str, root: &Root) -> Result<(u32, u32), Problem> {
     let look_up = |file: &str, name: &str, column: usize| -> Option<u32> {
         let (table, _) = root.text(file).ok()??;

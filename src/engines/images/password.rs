@@ -1,7 +1,7 @@
-//! Root's password in a container.
+//! Checks and sets the root password of a container.
 //!
-//! The host's `crypt(3)` does the hashing, through Perl, which every Debian has: an image's own
-//! hash can be of any scheme that it knows. No program of the image runs.
+//! The host's `crypt(3)` does the hashing, since an image's own hash may use any scheme. It is
+//! called through Perl, which every Debian has. No program of the image is run.
 
 use std::fs::File;
 use std::io::{Seek, Write};
@@ -20,12 +20,12 @@ const MAX_BYTES: usize = 256;
 /// limited to a minute and 2 GiB.
 const CRYPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
 
-/// Whether this is root's password already.
+/// Whether `password` is already the root password in the container's files.
 pub(super) fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result<bool, Problem> {
     for file in ["etc/shadow", "etc/passwd"] {
         let table = root.text(file)?.map(|(table, _)| table).unwrap_or_default();
         let hash = table.lines().find_map(|line| line.strip_prefix("root:")?.split(':').next());
-        // A locked password is still a public one.
+        // Ignore the `!` that locks an account: the image's password is public all the same.
         let hash = hash.unwrap_or_default().trim_start_matches('!');
         if hash.len() > 2 && crypt(password, hash, context)? == hash {
             return Ok(true);

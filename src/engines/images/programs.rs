@@ -11,12 +11,12 @@ use super::root::{Access, Root};
 use crate::problem::Doing;
 use crate::stores::{CallContext, program};
 
-/// `\x7fELF`, 64 bits, little-endian.
+/// The first bytes of a 64-bit little-endian ELF file.
 const ELF64: &[u8] = b"\x7fELF\x02\x01";
 
 pub(super) fn install(root: &Root, from: &Path, to: &str, context: &CallContext) -> Result<(), Problem> {
     copy(root, from, Path::new(to))?;
-    // For a static program `ldd` fails.
+    // `ldd` fails for a static program, which needs no libraries.
     let listed = program::run(program::command("ldd").arg(from), context).unwrap_or_default();
     context.check()?;
     let mut libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new);

@@ -1,4 +1,4 @@
-//! The files of a container, changed by the host's root.
+//! Reads and writes a container's files as the host's root, without escaping the container.
 //!
 //! The kernel resolves every path as if the container's root were `/`, so no link leads out. The
 //! last part of a path is never followed when writing. No container runs on these files meanwhile.
@@ -17,13 +17,13 @@ use crate::engine::{FIRST_ID, IDS};
 use crate::problem::Doing;
 use crate::records;
 
-/// The most attempts at one lookup. The kernel asks for another if something was renamed or mounted
-/// during a lookup with `..`.
+/// The most attempts at one path lookup. `openat2` returns `EAGAIN` if something was renamed or
+/// mounted during a lookup with `..`.
 const MAX_LOOKUPS: usize = 100;
 
 pub(super) struct Root(OwnedFd);
 
-/// Owner and mode, as the container sees them.
+/// A file's owner and mode, with the ids as the container sees them.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Access {
     pub(super) uid: u32,
@@ -31,7 +31,7 @@ pub(super) struct Access {
     pub(super) mode: u32,
 }
 
-/// A name in an open folder of the container.
+/// A path through `/proc/self/fd` to an entry of a container's folder, which is kept open.
 pub(super) struct Spot {
     _folder: OwnedFd,
     pub(super) path: PathBuf,

@@ -15,21 +15,21 @@ use crate::engine::Load;
 use crate::problem::{Doing, failed};
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
 
-/// A container is never frozen for longer: calls would break off.
+/// The longest time that a container stays frozen; a longer freeze would drop phone calls.
 const FREEZE_LIMIT: Duration = Duration::from_secs(10);
 /// The time over which the use of the processor is measured.
 const SAMPLE: Duration = Duration::from_millis(250);
 const TOP: usize = 5;
-/// A container can make cgroups and processes without end; a sample looks at so many.
+/// The most cgroups that one sample reads, since a container can create any number of them.
 const MAX_CGROUPS: usize = 1_024;
 const MAX_PROCESSES: usize = 16_384;
 
 pub(super) struct Cgroups<'a> {
-    /// Its mounts lead to the cgroups.
+    /// The container's LXC monitor process. The cgroups are reached through its mounts.
     monitor: &'a Process,
-    /// `/proc/PID/cgroup` of the first process.
+    /// The contents of `/proc/PID/cgroup` of the container's init process.
     membership: String,
-    /// The position of the container's PID namespace in a process's list of numbers.
+    /// The index of the container's PID namespace in the `NSpid` line of `/proc/PID/status`.
     depth: usize,
 }
 
@@ -37,17 +37,18 @@ struct Freezer {
     switch: PathBuf,
     frozen: &'static str,
     thawed: &'static str,
-    /// This file has this line once every process stands still.
+    /// A file, and the text that it contains once every process is frozen.
     proof: (PathBuf, &'static str),
 }
 
-/// The hierarchy and the path of a controller of version 1; for `""`, those of version 2.
+/// Finds a cgroup v1 controller's hierarchy and path in the text of `/proc/PID/cgroup`. The
+/// controller `""` selects cgroup v2.
 pub(super) fn line_of<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
     let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
     lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
 }
 
-/// The file and the value that limit the processor time. Both versions count microseconds in each
+/// The cgroup file and the value that limit CPU time. Both cgroup versions count microseconds per
 /// period of 100 ms.
 pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, String) {
     let (file, none) = if is_v1 { ("cpu.cfs_quota_us", "-1") } else { ("cpu.max", "max") };
@@ -59,7 +60,7 @@ impl<'a> Cgroups<'a> {
         Some(Self { monitor, membership: init.read("cgroup")?, depth: init.ids().len().checked_sub(1)? })
     }
 
-    /// The container's topmost cgroup: systemd moves itself further down.
+    /// The folder of the container's topmost cgroup. systemd moves itself into a cgroup below it.
     fn folder(&self, controller: &str) -> Option<PathBuf> {
         let (hierarchy, path) = line_of(&self.membership, controller)?;
         let start = path.find("/lxc.payload.palisade-")?;
@@ -78,7 +79,8 @@ impl<'a> Cgroups<'a> {
         Some(Freezer { proof: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
     }
 
-    /// Does something while no process of the container runs, or for the first ten seconds of it.
+    /// Runs `work` while the container is frozen. The container is thawed after ten seconds at
+    /// most.
     pub(super) fn while_frozen(&self, work: impl FnOnce() -> Result<(), Problem>) -> Result<(), Problem> {
         let opened =
             |freezer: Freezer| Some((File::options().write(true).open(&freezer.switch).ok()?, freezer));
@@ -86,7 +88,7 @@ impl<'a> Cgroups<'a> {
             tracing::warn!("a container has no freezer; its snapshot is crash-consistent");
             return work();
         };
-        // This shell thaws when its input closes, so also when the service is killed.
+        // This shell thaws the container when its stdin closes, so also if the service is killed.
         let mut command = Command::new("/bin/sh");
         command.args(["-c", "trap '' HUP INT TERM; read -r _; echo $0", freezer.thawed]).process_group(0);
         let mut thawer = command.stdin(Stdio::piped()).stdout(switch).spawn().doing("prepare a freeze")?;
@@ -95,7 +97,7 @@ impl<'a> Cgroups<'a> {
             let is_asked = fs::write(&freezer.switch, freezer.frozen).is_ok();
             scope.spawn(move || {
                 let _done_or_late = is_done.recv_timeout(FREEZE_LIMIT);
-                // This closes the input first.
+                // `wait` closes the shell's stdin first, which triggers the thaw.
                 let _thawed = thawer.wait();
             });
             let (file, proof) = &freezer.proof;

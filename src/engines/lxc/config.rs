@@ -1,4 +1,4 @@
-//! LXC's configuration of one container, from checked values.
+//! Generates the LXC configuration of one container from validated values.
 //!
 //! It includes none of LXC's own files. They can add hooks, which would run on the host's file
 //! system with the environment of the image.
@@ -20,7 +20,7 @@ use crate::stores::program;
 const SECCOMP: &str = "/usr/share/lxc/config/common.seccomp";
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// What differs between machines.
+/// The features of the host's kernel and LXC installation that the configuration depends on.
 pub(super) struct Machine {
     has_memory_in_cgroup_v1: bool,
     has_cpu_in_cgroup_v1: bool,
@@ -41,7 +41,7 @@ impl Machine {
     }
 }
 
-/// The paths are those of [`super::mounts`].
+/// The text of a container's LXC configuration. Its paths are mounted by [`super::mounts`].
 pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machine: &Machine) -> String {
     let memory =
         if machine.has_memory_in_cgroup_v1 { "cgroup.memory.limit_in_bytes" } else { "cgroup2.memory.max" };
@@ -117,7 +117,7 @@ fn card_lines(definition: &RunConfig, card: &NicConfig) -> Vec<String> {
     lines
 }
 
-/// What a configuration gives a container, as far as it can change while the container runs.
+/// The settings that can change while a container runs: its network cards and its CPU limit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Given {
     pub(super) cards: Vec<Card>,
@@ -137,7 +137,7 @@ impl Given {
         Self::of(&text_of(&changeable_lines(definition, &Machine::probe())))
     }
 
-    /// Reads what this module, also of an earlier version, has written.
+    /// Parses an LXC configuration that this module wrote, in this or an earlier version.
     pub(super) fn of(config: &str) -> Self {
         let mut given = Self::default();
         for (key, value) in config.lines().filter_map(|line| line.split_once(" = ")) {

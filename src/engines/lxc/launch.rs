@@ -1,5 +1,5 @@
-//! How a container's first process is started and stopped. It travels in the volume, so it may
-//! come from another host.
+//! How a container's first process is started and stopped. These settings are stored in the volume,
+//! so they may come from another host.
 
 use std::path::Path;
 
@@ -10,16 +10,16 @@ use crate::engine::IDS;
 use crate::problem::{invalid, quoted};
 use crate::records;
 
-/// Its file in a volume.
+/// The name of the file in a volume that holds the launch settings.
 pub(crate) const FILE: &str = "launch.json";
 pub(crate) const SIGTERM: i32 = 15;
 const SIGPWR: i32 = 30;
-/// `SIGRTMIN` as programs see it: the C library keeps the first two for itself.
+/// `SIGRTMIN` as programs see it: the C library reserves the real-time signals 32 and 33.
 const SIGRTMIN: i32 = 34;
 const SIGRTMAX: i32 = 64;
 /// systemd halts on `SIGRTMIN+3`.
 pub(crate) const SYSTEMD_HALT: i32 = SIGRTMIN + 3;
-/// The names of the signals from 1.
+/// The signal names in the order of their numbers, starting at 1.
 const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT \
                        STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
 /// Maximum bytes of command, environment and directory together.
@@ -28,12 +28,12 @@ const MAX_BYTES: usize = 64 << 10;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Launch {
     pub(crate) command: Vec<String>,
-    /// Each as `NAME=value`.
+    /// The environment variables, each as `NAME=value`.
     pub(crate) environment: Vec<String>,
     pub(crate) directory: Option<String>,
     pub(crate) uid: u32,
     pub(crate) gid: u32,
-    /// `None`: [`usual_stop_signal`].
+    /// The signal that stops the container; with `None`, [`usual_stop_signal`] chooses it.
     pub(crate) stop_signal: Option<i32>,
 }
 
@@ -50,7 +50,7 @@ impl Launch {
         Ok(launch)
     }
 
-    /// Refuses what would be more than one value in LXC's configuration.
+    /// Refuses values that are out of range or could inject lines into LXC's configuration.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         let texts = self.command.iter().chain(&self.environment).chain(&self.directory);
         if texts.map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
@@ -62,7 +62,7 @@ impl Launch {
             return Err(invalid("the image has no usable command; give it an Entrypoint or a Cmd"));
         }
         let is_line = |text: &str| !text.contains(['\n', '\r', '\0']);
-        // Without `=`, LXC would hand over the host's own variable.
+        // For a name without `=`, LXC would pass the host's own value into the container.
         let is_variable = |text: &str| is_line(text) && text.find('=').is_some_and(|at| at > 0);
         if let Some(variable) = self.environment.iter().find(|text| !is_variable(text)) {
             return Err(invalid(format!(
@@ -86,7 +86,7 @@ impl Launch {
     }
 }
 
-/// The signal for an image that names none. `SIGTERM` would make an init system restart.
+/// The stop signal for an image that names none. `SIGTERM` would make an init system restart.
 pub(crate) fn usual_stop_signal(first_process: &str) -> i32 {
     match first_process {
         "systemd" => SYSTEMD_HALT,
@@ -95,7 +95,7 @@ pub(crate) fn usual_stop_signal(first_process: &str) -> i32 {
     }
 }
 
-/// Reads `SIGPWR`, `PWR`, `30` or `SIGRTMIN+3`.
+/// Parses a signal such as `SIGPWR`, `PWR`, `30` or `SIGRTMIN+3` into its number.
 pub(crate) fn parse_signal(text: &str) -> Result<i32, Problem> {
     let upper = text.to_ascii_uppercase();
     let name = upper.strip_prefix("SIG").unwrap_or(&upper);

@@ -1,5 +1,5 @@
-//! Gives a running container new cards, addresses and options. What its administrator has added
-//! by hand stays, and so does every call on an address that stays.
+//! Applies new network cards, addresses and options to a running container. Settings that its
+//! administrator added by hand are kept, and so are phone calls on unchanged addresses.
 
 use std::fs;
 
@@ -18,18 +18,19 @@ use crate::records;
 
 pub(super) const FILE: &str = "changed";
 
-/// What a container has got since its start.
+/// A record of the settings that were applied to a container after its start.
 #[derive(Serialize, Deserialize)]
 struct Changed {
-    /// Its first process then. At a reboot from inside, LXC uses the configuration of the start.
+    /// The PID of the container's init at the time of the change. A different PID means a reboot
+    /// from inside, at which LXC goes back to the original configuration.
     init: u32,
-    /// Until a change is done, the cards are right, and each may have any of its listed addresses.
+    /// False while a change is unfinished: the cards exist, but may lack some listed addresses.
     is_done: bool,
     given: Given,
 }
 
 impl Container {
-    /// Whether it has rebooted since its last change.
+    /// Whether the container has rebooted since its settings were last changed.
     pub(super) fn is_outdated(&self) -> bool {
         self.changed().is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
     }
@@ -49,7 +50,7 @@ impl Container {
         self.changed().filter(|_| !self.is_outdated()).map(|changed| changed.given).or_else(at_start)
     }
 
-    /// It can be repeated after a failure at any point.
+    /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
     pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
         let ended = || failed("the container has ended");
         let (init, wanted) = (self.init().ok_or_else(ended)?, Given::by(definition));
@@ -65,7 +66,7 @@ impl Container {
             old.addresses.retain(|address| !card.addresses.contains(address));
             old.addresses.extend(&card.addresses);
         }
-        // Otherwise each attempt at an address that the guest refuses would replace all its cards.
+        // Record the cards now, or each retry of a refused address would replace all cards again.
         note(&then, false)?;
         init.in_network(|| {
             let cards = || then.cards.iter().zip(&wanted.cards);
@@ -80,8 +81,9 @@ impl Container {
         note(&wanted, true)
     }
 
-    /// Removes and adds cards, and returns those that have stayed. Ports are matched with cards by
-    /// their order, so no card stays behind a new one, and none stays if their numbers differ.
+    /// Removes and adds network cards, and returns the cards that were kept. Ports are matched with
+    /// cards by order, so cards after a new one are replaced too, and all cards if the counts
+    /// differ.
     fn replace_cards(
         &self,
         init: &Process,
@@ -130,7 +132,7 @@ fn readdress(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem>
         ip(&format!("address replace {address} {more} dev {name}")).map_err(refused)?;
     }
     for address in old.addresses.iter().filter(|address| !card.addresses.contains(address)) {
-        // Otherwise the first address of a network takes all later ones with it.
+        // Without this setting, deleting a subnet's primary address also deletes its secondaries.
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/promote_secondaries"), "1")
             .doing("keep the other addresses")?;
         if netlink::has_address(*address).doing("list the server's addresses")? {
@@ -143,7 +145,7 @@ fn readdress(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem>
     Ok(())
 }
 
-/// Sets a card's default routes, unless it had them.
+/// Adds a default route for each gateway that the card did not have before.
 fn route(old: &Card, card: &Card) -> Result<(), Problem> {
     let mut new = card.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
     new.try_for_each(|gateway| {

@@ -1,5 +1,5 @@
-//! The mounts of the namespace from which a container starts, as a table for `mount --all`. A
-//! program for each of them would take longer than LXC's own work.
+//! Generates the mounts of the namespace from which a container starts, as a table for `mount
+//! --all`. One `mount` process per line would take longer than LXC's own work.
 //!
 //! `mount --all` skips a line whose source is on its target already, so new file systems get a
 //! source that no machine uses.
@@ -9,23 +9,24 @@ use std::path::PathBuf;
 
 use crate::stores::program;
 
-/// The table's file in a server's folder.
+/// The name of the mount table's file in a server's folder.
 pub(super) const FILE: &str = "mounts";
-/// The new /sys is put together here, and then covers the old one.
+/// The folder in which the new /sys is assembled before it is mounted over the old one.
 const SYS: &str = "/run/sys";
 
-/// What differs between machines.
+/// The properties of the host that the mount table depends on.
 #[derive(Default)]
 pub(super) struct Machine {
-    /// `ip netns exec` leaves no cgroups below /sys.
+    /// Whether cgroups are mounted below /sys. Under `ip netns exec` they are not.
     shows_cgroups: bool,
-    /// `/proc/1/mounts`.
+    /// The contents of `/proc/1/mounts`.
     first_mounts: String,
-    /// `/proc/self/cgroup`.
+    /// The contents of `/proc/self/cgroup`.
     membership: String,
-    /// Its profiles are loaded through securityfs.
+    /// Whether AppArmor is enabled. Loading its profiles needs securityfs to be mounted.
     has_apparmor: bool,
-    /// Where these are installed, LXC wants the range of ids in /etc/subuid. Root needs neither.
+    /// The paths of `newuidmap` and `newgidmap`, which get hidden. If LXC finds them, it demands an
+    /// id range in /etc/subuid, although root needs none.
     id_helpers: Vec<PathBuf>,
 }
 
@@ -46,7 +47,8 @@ impl Machine {
     }
 }
 
-/// The table. `start.sh` holds the server's folder open as descriptor 3, and its root as 4.
+/// The text of the mount table. `start.sh` holds the server's folder open as descriptor 3, and its
+/// root file system as descriptor 4.
 pub(super) fn render(name: &str, machine: &Machine) -> String {
     let mut lines = vec![
         // The container's root is an ordinary user here, who may not enter the service's folder.
@@ -73,7 +75,7 @@ fn cgroups(machine: &Machine) -> Vec<String> {
     if machine.shows_cgroups {
         return vec![format!("/sys/fs/cgroup {top} none rbind")];
     }
-    // A mount of cgroup2 sets its options for the whole machine, so they are those of process 1.
+    // Mounting cgroup2 sets its options for the whole machine, so reuse the options of PID 1.
     let first = machine.first_mounts.lines().find_map(|line| {
         let mut words = line.split(' ').skip(2);
         words.next().filter(|kind| *kind == "cgroup2").and(words.next())

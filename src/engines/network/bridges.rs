@@ -16,29 +16,29 @@ use crate::records::held;
 
 /// The alias of a bridge that Palisade made.
 const MARK: &str = "made-by-palisade";
-/// A bridge has this name until it is complete.
+/// The temporary name of a new bridge until it is fully configured.
 const DRAFT: &str = "palisade-draft";
-/// The name of a bridge that the administrator has not named begins so.
+/// The prefix of a bridge's name if the administrator has not chosen a name.
 const USUAL_NAME: &str = "pal-";
 /// The first byte of the MAC address of a bridge that Palisade made.
 const LOCAL: u8 = 0x02;
 /// A VPN writes its default route as two routes with a prefix of this length.
 const HALF_OF_ALL: u8 = 1;
 
-/// What a host has under the name of a bridge.
+/// The kind of interface that a host has under the name of a network's bridge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Interface {
-    /// Nothing.
+    /// No interface has that name.
     Missing,
     /// A bridge that Palisade made, and that has no ports but those of virtual servers.
     OwnBridge,
-    /// The administrator's bridge.
+    /// A bridge that the administrator manages.
     OtherBridge,
-    /// Another kind of interface.
+    /// An interface that is not a bridge.
     NotABridge,
 }
 
-/// What a host has of a network.
+/// The state of one network on a host: its bridge, and whether its range is already routed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BridgeView {
     /// The interface with the bridge's name.
@@ -48,13 +48,13 @@ pub struct BridgeView {
     pub is_range_reached: bool,
 }
 
-/// Looks at this host's side of a network. It needs no rights, and starts no program.
+/// Reads the state of a network's bridge and routes on this host. It needs no privileges.
 pub fn look_for_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<BridgeView> {
     let site = Site::read(bridge, range, gateway)?;
     Ok(BridgeView { interface: site.interface(), is_range_reached: site.way_to_range()?.is_some() })
 }
 
-/// Fails with the reason if [`provide_all`] would for a server. It changes nothing.
+/// A dry run of [`provide_all`] for a server's bridges: returns the same refusal, changes nothing.
 pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
     bridged(definition.addresses())
         .try_for_each(|(bridge, card)| Site::of(bridge, card)?.need(card).map(drop))
@@ -70,7 +70,8 @@ fn bridged<'a>(
     addresses.filter_map(|own| Some((own.bridge.as_deref()?, own)))
 }
 
-/// Makes sure that a card's bridge is there and up, and that an own one has the gateway's address.
+/// Makes sure that a card's bridge exists and is up. A bridge that Palisade made also gets the
+/// gateway's address.
 fn provide(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = held(&ONE_AT_A_TIME);
@@ -99,11 +100,11 @@ struct Site<'a> {
     addresses: Vec<Prefix>,
 }
 
-/// What has to be done before a server is plugged in.
+/// What must be done to a bridge before a server is attached to it.
 enum Need<'a> {
     Nothing,
     Bridge,
-    /// This own bridge may lack its mark or the gateway's address, or be down.
+    /// Palisade's own bridge exists, but may lack its alias or the gateway's address, or be down.
     Upkeep(&'a Link),
 }
 
@@ -129,7 +130,7 @@ impl<'a> Site<'a> {
         self.links.iter().filter(move |link| link.master == Some(bridge.number))
     }
 
-    /// Without those that the kernel gives every interface.
+    /// An interface's addresses, without the IPv6 link-local one that the kernel adds.
     fn addresses_of(&self, link: &Link) -> impl Iterator<Item = IpNet> {
         let held = self.addresses.iter().filter(move |address| address.link == Some(link.number));
         let is_automatic = |net: &IpNet| matches!(net, IpNet::V6(net) if net.addr().is_unicast_link_local());
@@ -140,9 +141,10 @@ impl<'a> Site<'a> {
         self.addresses_of(link).any(|net| net.addr() == self.gateway && net.trunc() == self.range)
     }
 
-    /// A bridge that has got a card leads to a real network, and so is the administrator's.
+    /// Whether Palisade made this bridge. A bridge with any port that is not a virtual server's
+    /// leads to a real network, and counts as the administrator's.
     fn is_own(&self, link: &Link) -> bool {
-        // Earlier versions left no mark.
+        // Earlier versions set no alias, so their bridges are recognised by their settings.
         let has_own_shape = || {
             link.mac.is_some_and(|Mac([first, ..])| first == LOCAL)
                 && link.forward_delay == Some(0)
@@ -166,7 +168,7 @@ impl<'a> Site<'a> {
         self.range.contains(&net.trunc()) || net.contains(&self.range)
     }
 
-    /// An address or a route by which the host reaches the range without Palisade, in words.
+    /// Describes an address or a route, not made by Palisade, by which the host reaches the range.
     fn way_to_range(&self) -> io::Result<Option<String>> {
         let describe = |what: &str, prefix: &Prefix| match self.link_of(prefix) {
             Some(link) if self.is_own(link) => None,
@@ -212,10 +214,10 @@ impl<'a> Site<'a> {
         }
     }
 
-    /// The networks of a cluster never overlap. So an own bridge has such an address from a network
-    /// that was removed, and its route would take the new network's traffic.
+    /// Removes the addresses that overlap this network from Palisade's own bridges. They are left
+    /// over from a removed network, and their routes would take the new network's traffic.
     fn remove_old_gateways(&self) -> Result<(), Problem> {
-        // Secondary addresses come last, and go with their primary one.
+        // Delete in reverse order: deleting a primary address also deletes its secondaries.
         for own in self.links.iter().filter(|link| self.is_own(link)) {
             let old: Vec<_> = self.addresses_of(own).filter(|net| self.overlaps(*net)).collect();
             for net in old.iter().rev() {
@@ -226,12 +228,12 @@ impl<'a> Site<'a> {
     }
 
     fn make(&self, card: &NicConfig) -> Result<(), Problem> {
-        // Without an address of its own, a bridge changes it as servers come and go.
+        // Without a fixed MAC address, a bridge changes its address as ports come and go.
         let mut address = [0; 6];
         getrandom::fill(&mut address)
             .map_err(|error| failed(format!("cannot draw a MAC address: {error}")))?;
         address[0] = LOCAL;
-        // A killed service may have left one. It was never up, and never had a port.
+        // A killed service may have left a half-made bridge, which is down and has no port.
         if self.named(DRAFT).is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none()) {
             ip(&format!("link delete dev {DRAFT} type bridge"))?;
         }

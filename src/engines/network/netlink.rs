@@ -1,4 +1,4 @@
-//! Interfaces, addresses and routes, as the kernel lists them. It needs no rights and no program.
+//! Lists interfaces, addresses and routes over netlink, without privileges or other programs.
 
 use std::fs::File;
 use std::io;
@@ -10,14 +10,15 @@ use log_format::event::Mac;
 use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
 
-/// The kernel fills at most 32 KiB at a time.
+/// The size of the receive buffer. The kernel sends at most 32 KiB in one datagram.
 const DATAGRAM_BYTES: usize = 32 << 10;
-/// Datagrams of one list: enough for all routes of the internet.
+/// The most datagrams that are read for one netlink dump. That is enough for a full internet
+/// routing table.
 const MAX_DATAGRAMS: usize = 65_536;
-/// How often a list is asked for that changes while it is read.
+/// The most attempts at a netlink dump, which restarts if the list changes while it is read.
 const MAX_LISTINGS: usize = 16;
 
-// From netlink(7) and rtnetlink(7).
+// These constants are from netlink(7) and rtnetlink(7).
 const NLMSG_ERROR: u16 = 2;
 const NLMSG_DONE: u16 = 3;
 const RTM_GETLINK: u16 = 18;
@@ -48,7 +49,7 @@ const RTN_UNICAST: u8 = 1;
 const RTM_F_CLONED: u32 = 0x200;
 const NETNSA_NSID: u16 = 1;
 const NETNSA_FD: u16 = 3;
-/// The rest of an attribute's number are flags.
+/// Selects the type in a netlink attribute's type field; the two highest bits are flags.
 const NLA_TYPE_MASK: u16 = 0x3fff;
 // The sizes of `nlmsghdr`, `ifinfomsg`, `ifaddrmsg`, `rtmsg` and `rtgenmsg`.
 const HEADER_BYTES: usize = 16;
@@ -57,20 +58,20 @@ const ADDRESS_BYTES: usize = 8;
 const ROUTE_BYTES: usize = 12;
 const FAMILY_BYTES: usize = 4;
 
-/// An interface.
+/// A network interface, as netlink lists it.
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
     pub(super) number: u32,
     pub(super) name: String,
-    /// Such as `bridge`, `veth` or `tun`; empty for a real card.
+    /// The interface's type, such as `bridge`, `veth` or `tun`; empty for a physical card.
     pub(super) kind: String,
     pub(super) alias: String,
     pub(super) mac: Option<Mac>,
     pub(super) mtu: u32,
     pub(super) is_up: bool,
-    /// The number of its bridge.
+    /// The interface index of the bridge that this interface is a port of.
     pub(super) master: Option<u32>,
-    /// Of a bridge.
+    /// The STP forward delay in hundredths of a second, if the interface is a bridge.
     pub(super) forward_delay: Option<u32>,
     /// The namespace of a veth's other end, as [`namespace_number`] names it.
     pub(super) peer_namespace: Option<u32>,
@@ -80,7 +81,7 @@ pub(crate) struct Link {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Prefix {
     pub(super) net: IpNet,
-    /// The number of its interface; `None`: the route has several.
+    /// The index of the interface; `None` for a route over several interfaces.
     pub(super) link: Option<u32>,
 }
 
@@ -118,7 +119,7 @@ pub(crate) fn has_address(wanted: IpNet) -> io::Result<bool> {
     Ok(addresses()?.iter().any(|address| address.net == wanted))
 }
 
-/// The wanted ones of the routes that lead somewhere, from all tables. Default routes are left out.
+/// The unicast routes of all tables whose destination passes `is_wanted`, without default routes.
 pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
     ask((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
@@ -129,19 +130,19 @@ pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix
     })
 }
 
-/// The number by which this network namespace knows another one; `None`: no interface leads there.
+/// The id (nsid) that this network namespace has for another one; `None` if none is assigned.
 pub(super) fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
     let request = request(FAMILY_BYTES, NETNSA_FD, namespace.as_raw_fd().cast_unsigned());
     let read = |body: &[u8]| number(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
     Ok(ask((RTM_GETNSID, 0), &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
 }
 
-/// An empty structure of this size, and one attribute.
+/// Builds a request body: a zeroed structure of `bytes` bytes, followed by one `u32` attribute.
 fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
     [vec![0; bytes], [8, name].map(u16::to_ne_bytes).concat(), value.to_ne_bytes().into()].concat()
 }
 
-/// Sends a request of a type with its flags, and reads each message of the answer.
+/// Sends a netlink request, and parses each message of the answer with `read`.
 fn ask<T>((kind, flags): (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
     let mut request = Vec::from(((HEADER_BYTES + body.len()) as u32).to_ne_bytes());
     request.extend([kind, flags | NLM_F_REQUEST].map(u16::to_ne_bytes).concat());
@@ -155,7 +156,7 @@ fn ask<T>((kind, flags): (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option
     Err(io::Error::other("the host's interfaces change too fast to be listed"))
 }
 
-/// `None`: the list has changed meanwhile.
+/// Makes one attempt at a netlink request; `None` if the list changed while it was read.
 fn ask_once<T>(
     request: &[u8],
     is_list: bool,
@@ -165,7 +166,7 @@ fn ask_once<T>(
     net::send(&socket, request, SendFlags::empty())?;
     let (mut datagram, mut found) = (vec![0; DATAGRAM_BYTES], Vec::new());
     for _ in 0..MAX_DATAGRAMS {
-        // The kernel has the next part ready when the previous call returns.
+        // No need to block: the kernel queues the next datagram before the previous call returns.
         let (length, _) = net::recv(&socket, datagram.as_mut_slice(), RecvFlags::DONTWAIT)?;
         let mut rest = datagram.get(..length).unwrap_or_default();
         while let Some(&[a, b, c, d, e, f, g, h]) = rest.first_chunk() {

@@ -1,4 +1,4 @@
-//! Ports: the host's ends of the servers' cards.
+//! Manages ports: the host-side veth and tap interfaces of the servers' network cards.
 
 use std::fs::File;
 
@@ -10,16 +10,16 @@ use super::ip;
 use super::netlink::{self, Link};
 use crate::problem::{Doing, failed, missing, quoted};
 
-/// The name of a machine's port is this and so many digits of a hash: 15 characters in all.
+/// The prefix of a tap interface's name, and how many hash digits follow: 15 characters in all.
 const TAP: (&str, usize) = ("vps", 12);
-/// LXC's name for a container's port is this and so many random characters.
+/// The prefix of LXC's name for a veth interface, and how many random characters follow.
 const VETH: (&str, usize) = ("veth", 6);
 /// The highest first byte of a MAC address that is not multicast. LXC gives it to its ports.
 const HIGHEST: u8 = 0xfe;
 
-/// The name of the port for the card in this place of the machine with this name.
+/// The name of the tap interface for a virtual machine's card; `place` is the card's index.
 pub(crate) fn tap_name(machine: &str, place: usize) -> String {
-    // Machines that an earlier version started have the first name.
+    // The first card hashes the bare name, to match machines that an earlier version started.
     let card = if place == 0 { machine.to_owned() } else { format!("{machine}/{place}") };
     let hash = ring::digest::digest(&ring::digest::SHA256, card.as_bytes());
     format!("{}{:.*}", TAP.0, TAP.1, HEXLOWER.encode(hash.as_ref()))
@@ -34,7 +34,7 @@ pub(crate) fn add_card(process: u32, card: &NicConfig, mtu: u32) -> Result<(), P
     ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
 }
 
-/// The card goes with its port.
+/// Deletes a port. Deleting a veth also deletes its other end, the container's card.
 pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
     ip(&format!("link delete dev {}", port.name)).map(drop)
 }
@@ -48,8 +48,8 @@ pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
     links.iter().find(|link| link.name == name)
 }
 
-/// The ports of the container with this network namespace, in the order in which they were made.
-/// Nothing in there is asked: its root could name any interface of the host as a card's other end.
+/// The ports of the container with this network namespace, oldest first. Only the host's side is
+/// read: the container's root could name any host interface as a card's peer.
 pub(crate) fn leading_to<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
     let number = netlink::namespace_number(namespace).doing("look for the server's port")?;
     let leads_there =
@@ -79,6 +79,6 @@ pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Prob
     {
         settings += &format!(" address {}", Mac([HIGHEST, 0xff, 0xff, d, e, f]));
     }
-    // The kernel applies the bridge last.
+    // One command is enough: the kernel applies `master` after the MTU and the address.
     ip(&format!("link set dev {} {settings} master {bridge} up", port.name)).map(drop)
 }

@@ -1,4 +1,4 @@
-//! Asks a server whether it speaks SIP.
+//! Checks whether a server answers SIP, by sending it an OPTIONS request.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -14,16 +14,16 @@ const SIP_PORT: u16 = 5060;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reply {
-    /// With any status.
+    /// The server sent a SIP response, with any status code.
     Answered,
-    /// Nothing listens on the port, or nothing leads there.
+    /// Nothing listens on the SIP port, or the server is unreachable.
     Closed,
 }
 
 pub(crate) struct SipProbe(UdpSocket);
 
 impl SipProbe {
-    /// For the server with this card, or on loopback.
+    /// A probe for the card's address, or for the loopback address if there is no card.
     pub(crate) fn new(card: Option<&NicConfig>) -> Result<Self, Problem> {
         let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
         let any = if address.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };

@@ -1,8 +1,8 @@
 //! The requests that a host makes of its engine service, and their responses.
 //!
-//! Every request can be repeated: one that is fulfilled already succeeds, and one that was cut off
-//! begins again. The service trusts none of the values, and refuses members that it does not know.
-//! A new member is left out while it has its default, so that an older service can go on.
+//! Every request is idempotent: one that is already fulfilled succeeds, and an interrupted one
+//! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
+//! omitted while it has its default value, so that an older service keeps working.
 
 use std::net::IpAddr;
 
@@ -15,15 +15,15 @@ use serde::{Deserialize, Serialize};
 /// and silently ignores unknown members.
 pub const VERSION: u32 = 2;
 
-/// Names a virtual server and its epoch in the log. The service keeps the highest epoch that it has
-/// seen on disk, and refuses lower ones; after [`EngineRequest::Wipe`] also the same one, except
-/// for that request itself.
+/// A virtual server and its epoch, which rises whenever the server changes hosts. The service
+/// stores the highest epoch that it has seen, and refuses requests with a lower one. After
+/// [`EngineRequest::Wipe`] it also refuses the same epoch, except for another wipe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fence {
-    /// The virtual server.
+    /// The virtual server that the request is about.
     pub vps: VpsId,
-    /// Its epoch.
+    /// The server's epoch, as the sender of the request knows it.
     pub epoch: Epoch,
 }
 
@@ -31,7 +31,7 @@ pub struct Fence {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Contents {
-    /// A template of the catalogue.
+    /// The name of a template in the catalogue.
     Template(String),
     /// An image at this path: an OCI layout for `lxc`, a disk or a kernel for `qemu`.
     Image(String),
@@ -39,12 +39,12 @@ pub enum Contents {
     Point {
         /// The snapshot's virtual server: the same one at a takeover, another one for a clone.
         of: VpsId,
-        /// The snapshot.
+        /// The id of the snapshot to copy.
         point: PointId,
     },
 }
 
-/// A password in clear, which no trace shows.
+/// A plain-text password. Its `Debug` output hides the text, so it never appears in logs.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Password(pub String);
 
@@ -58,7 +58,7 @@ impl std::fmt::Debug for Password {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NicConfig {
-    /// The host's bridge; `None`: the card leads nowhere.
+    /// The host's bridge that the card is attached to; `None` if the card is isolated.
     pub bridge: Option<String>,
     /// Whether the bridge is the administrator's, so that a start fails while it is missing.
     /// Otherwise a missing bridge is made with the gateway's address, unless the host reaches the
@@ -67,9 +67,10 @@ pub struct NicConfig {
     pub awaits_bridge: bool,
     /// The server's address, with the prefix of its network.
     pub address: IpNet,
-    /// The gateway of its network. That of the first address of each family is the default route.
+    /// The network's gateway. The gateway of the first IPv4 and first IPv6 address is a default
+    /// route.
     pub gateway: IpAddr,
-    /// The MAC address.
+    /// The card's MAC address.
     pub mac: Mac,
     /// The number in the card's name. All addresses of a card have the same bridge and MAC address.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -87,26 +88,26 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// All that an engine needs to run a volume.
+/// The settings that an engine needs to run a virtual server from its volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunConfig {
-    /// The host name inside. On the host, only ids are used as names.
+    /// The host name inside the server. On the host, the server is named only by its id.
     pub name: String,
-    /// The engine.
+    /// The engine that runs the server.
     pub engine: EngineKind,
-    /// The pool of its volume.
+    /// The name of the pool that holds the server's volume.
     pub pool: String,
-    /// Its memory.
+    /// The server's memory limit, in bytes.
     pub memory_bytes: u64,
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
-    /// Its primary address, if it has a card.
+    /// The server's primary address, if it has a network card.
     pub card: Option<NicConfig>,
-    /// Its other addresses, in the order of their cards.
+    /// The server's other addresses, in the order of their cards.
     #[serde(default, skip_serializing_if = "is_default")]
     pub more_addresses: Vec<NicConfig>,
-    /// Its options.
+    /// The server's options, such as its CPU limit.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Vec<VpsOption>,
     /// Whether [`EngineRequest::TestBoot`] waits longer for SIP, since the server is known to
@@ -116,7 +117,7 @@ pub struct RunConfig {
 }
 
 impl RunConfig {
-    /// All its addresses.
+    /// All addresses of the server, the primary one first.
     pub fn addresses(&self) -> impl Iterator<Item = &NicConfig> {
         self.card.iter().chain(&self.more_addresses)
     }
@@ -133,7 +134,7 @@ impl RunConfig {
         first(true).into_iter().chain(first(false))
     }
 
-    /// Makes all its cards lead nowhere.
+    /// Detaches all network cards from their bridges, so that the server has no network.
     pub fn isolate(&mut self) {
         self.card.iter_mut().chain(&mut self.more_addresses).for_each(|own| own.bridge = None);
     }
@@ -145,13 +146,13 @@ impl RunConfig {
     }
 }
 
-/// What a host must have before a virtual server is stopped for it elsewhere.
+/// What a target host must have before a virtual server is stopped in order to move there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Needs {
-    /// The virtual server.
+    /// The virtual server that is to run on the host.
     pub vps: VpsId,
-    /// Its engine, pool and bridge must be usable.
+    /// The server's settings. The engine, the pool and the bridges that they name must be usable.
     pub definition: RunConfig,
     /// The pool must hold this snapshot, and have room for a volume made from it.
     pub point: Option<PointId>,
@@ -159,35 +160,36 @@ pub struct Needs {
     pub is_memory_checked: bool,
 }
 
-/// A request.
+/// A request from a host to its engine service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum EngineRequest {
-    /// Answered by [`EngineResponse::Version`].
+    /// Asks for the protocol version. Answered by [`EngineResponse::Version`].
     Version,
-    /// Answered by [`EngineResponse::Survey`].
+    /// Asks for the host's engines, stores and pools. Answered by [`EngineResponse::Survey`].
     Survey,
-    /// Answered by [`EngineResponse::Running`].
+    /// Lists the running servers. Answered by [`EngineResponse::Running`].
     Observe,
-    /// Answered by [`EngineResponse::Space`].
+    /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
     Space,
-    /// Answered by [`EngineResponse::Usage`], within a second or two however busy the host is.
+    /// Asks for a server's disk and memory use. Answered by [`EngineResponse::Usage`], within a
+    /// second or two however busy the host is.
     Inspect(VpsId),
-    /// Answered by [`EngineResponse::Points`]. A pool that cannot be used is an error, never an
-    /// empty list.
+    /// Lists a server's snapshots in a pool. Answered by [`EngineResponse::Points`]. A pool that
+    /// cannot be used is an error, never an empty list.
     Points {
         /// The virtual server whose snapshots are listed.
         vps: VpsId,
-        /// The pool.
+        /// The name of the pool that holds the snapshots.
         pool: String,
     },
-    /// Counts the data of a snapshot, which may take long. Answered by [`EngineResponse::Bytes`].
+    /// Measures a snapshot's size, which may take long. Answered by [`EngineResponse::Bytes`].
     Measure {
-        /// Its virtual server.
+        /// The virtual server that the snapshot belongs to.
         vps: VpsId,
-        /// The pool.
+        /// The name of the pool that holds the snapshot.
         pool: String,
-        /// The snapshot.
+        /// The snapshot to measure.
         point: PointId,
     },
     /// Fails with the reason if this host could not start a virtual server. It changes nothing.
@@ -197,70 +199,71 @@ pub enum EngineRequest {
     Probe(VpsId, Option<NicConfig>),
     /// Makes a pool, and answers with the new [`EngineResponse::Survey`].
     MakePool {
-        /// Its name.
+        /// The name of the new pool.
         name: String,
-        /// Its store.
+        /// The pool's kind of store: btrfs, ZFS or qcow2.
         kind: StoreKind,
-        /// Where.
+        /// Where the pool keeps its data: the default folder, a loop file, or an existing place.
         site: PoolSite,
     },
-    /// Makes the volume of a virtual server. One that an earlier epoch left is an error.
+    /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
     MakeVolume {
-        /// The virtual server.
+        /// The virtual server and its epoch.
         fence: Fence,
-        /// The pool.
+        /// The name of the pool in which the volume is created.
         pool: String,
-        /// What it is filled with.
+        /// The template, image or snapshot that the volume is filled from.
         contents: Contents,
-        /// Root's password. An OCI image needs one that is not its own.
+        /// The root password. For an OCI image it is required, and must differ from the image's
+        /// own.
         password: Option<Password>,
     },
-    /// Defines a virtual server as given and starts it. One that runs is plugged into its bridge
-    /// and continued, if it needs that. Then announces it to its neighbours, and answers with
-    /// [`EngineResponse::Started`].
+    /// Starts a virtual server with these settings. A server that already runs is reattached to its
+    /// bridge and resumed if necessary. Then its addresses are announced on the network. Answered
+    /// by [`EngineResponse::Started`].
     Start(Fence, RunConfig),
     /// Gives a running container its changed addresses and options, and announces it. Answered by
     /// [`EngineResponse::Started`].
     Reconfigure(Fence, RunConfig),
-    /// Starts a virtual server whose card leads nowhere, and watches whether it stays up and
-    /// answers SIP. Then kills it. Answered by [`EngineResponse::Tried`].
+    /// Starts a virtual server without a network, and checks whether it stays up and answers SIP.
+    /// Then kills it. Answered by [`EngineResponse::Tried`].
     #[serde(rename = "Try")]
     TestBoot(Fence, RunConfig),
-    /// Stops a virtual server, and kills it after so many seconds. Answered by
+    /// Stops a virtual server, and kills it after the given grace period in seconds. Answered by
     /// [`EngineResponse::Stopped`].
     Stop(Fence, u32),
     /// Changes the MAC address of a running container and announces it. Answered by
     /// [`EngineResponse::Started`].
     SetMac(Fence, Mac),
-    /// Removes the definition and the volume of a virtual server, and all that a cut request left
-    /// of them. Kills it if it runs. Its snapshots stay.
+    /// Removes a virtual server's definition and volume, including leftovers of interrupted
+    /// requests. Kills the server if it runs. Its snapshots are kept.
     Wipe(Fence),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
     Snapshot(Fence, PointId),
-    /// Removes a snapshot from a pool, and what has arrived of it so far.
+    /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
-        /// Its virtual server.
+        /// The virtual server that the snapshot belongs to.
         vps: VpsId,
-        /// The pool.
+        /// The name of the pool that holds the snapshot.
         pool: String,
-        /// The snapshot.
+        /// The snapshot to remove.
         point: PointId,
     },
     /// Renews the lease of the virtual servers that another host could take over. When a lease runs
     /// out, the service stops the server, and starts it again only under a new lease. Leases
     /// outlive the service.
     Lease {
-        /// How long from now.
+        /// The duration of the renewed leases from now, in milliseconds.
         millis: u64,
-        /// These get a new lease; each with the grace period of its stop.
+        /// The servers that get a new lease, each with the grace period of its stop in seconds.
         renewed: Vec<(VpsId, u32)>,
-        /// These need none any more. The leases of all others run on.
+        /// The servers that no longer need a lease. Leases in neither list are unchanged.
         released: Vec<VpsId>,
     },
 }
 
 impl EngineRequest {
-    /// Whether a service of version 1 cannot do all that it asks for.
+    /// Whether this request uses a feature that a service of protocol version 1 lacks.
     pub fn needs_version_2(&self) -> bool {
         if let Self::Start(_, config)
         | Self::TestBoot(_, config)
@@ -271,7 +274,7 @@ impl EngineRequest {
         matches!(self, Self::Reconfigure(..))
     }
 
-    /// The virtual server whose points this request reads or adds to.
+    /// The virtual server whose snapshots this request reads or adds to, if any.
     pub const fn concerns_points_of(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })
         | Self::Snapshot(Fence { vps, .. }, _)
@@ -284,15 +287,15 @@ impl EngineRequest {
     }
 }
 
-/// A virtual server that runs, as its engine shows it.
+/// The state of a running virtual server, as its engine reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Running {
-    /// The virtual server.
+    /// The id of the virtual server.
     pub vps: VpsId,
-    /// The MAC address that its primary card really has.
+    /// The MAC address that the server's primary card has now.
     pub mac: Option<Mac>,
-    /// Whether it has lost a bridge, is paused, or has rebooted into former settings.
-    /// [`EngineRequest::Start`] mends that, or says why not.
+    /// Whether the server has lost a bridge, is paused, or has rebooted into its former settings.
+    /// [`EngineRequest::Start`] repairs that, or fails with the reason.
     #[serde(default)]
     pub is_impaired: bool,
 }
@@ -300,71 +303,72 @@ pub struct Running {
 /// The size of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Space {
-    /// The pool.
+    /// The name of the pool.
     pub pool: String,
-    /// All of it.
+    /// The pool's total size, in bytes.
     pub total_bytes: u64,
-    /// What is free.
+    /// The pool's free space, in bytes.
     pub free_bytes: u64,
 }
 
 /// A process of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Process {
-    /// Its number inside.
+    /// The process's PID inside the server.
     pub id: u32,
-    /// Its name. Text from the virtual server.
+    /// The process's name. This text comes from the virtual server, so it is untrusted.
     pub name: String,
-    /// Thousandths of one processor.
+    /// The process's CPU use, in thousandths of one processor.
     pub cpu_permille: u32,
-    /// Its resident memory.
+    /// The process's resident memory, in bytes.
     pub memory_bytes: u64,
 }
 
-/// What a virtual server uses.
+/// The disk space, memory and CPU that a virtual server uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Usage {
-    /// The size to which its volume can grow.
+    /// The size to which the server's volume can grow, in bytes.
     pub provisioned_bytes: u64,
-    /// The data of its volume; `None`: not counted yet.
+    /// The bytes of data in the volume; `None` if they are not counted yet.
     pub referenced_bytes: Option<u64>,
-    /// The data that it shares with no snapshot and no clone.
+    /// The bytes that the volume shares with no snapshot and no clone.
     pub exclusive_bytes: Option<u64>,
-    /// Its memory in use, while it runs.
+    /// The bytes of memory that the server uses; `None` if it does not run.
     pub memory_bytes: Option<u64>,
-    /// Its five busiest processes.
+    /// The server's five busiest processes.
     pub processes: Vec<Process>,
-    /// Set if sampling missed its deadline: the figures are this old.
+    /// The age of these figures in milliseconds, if the measurement missed its deadline.
     pub stale_millis: Option<u64>,
 }
 
 /// The answer to a request that succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EngineResponse {
-    /// It is done.
+    /// The request succeeded, and has no result to return.
     Done,
     /// The service's [`VERSION`].
     Version(u32),
-    /// What the service can do.
+    /// The host's engines, stores, templates and pools.
     Survey(HostCapabilities),
     /// The virtual servers that run.
     Running(Vec<Running>),
     /// The size of each pool.
     Space(Vec<Space>),
-    /// What a virtual server uses.
+    /// The disk space, memory and CPU that a virtual server uses.
     Usage(Usage),
     /// The finished snapshots.
     Points(Vec<PointId>),
-    /// The data of a snapshot.
+    /// The size of a snapshot, in bytes.
     Bytes(u64),
-    /// It runs.
+    /// The server is running, in this state.
     Started(Running),
-    /// It was asked for SIP; after [`EngineRequest::TestBoot`], it also stayed up.
+    /// The result of a SIP probe. After [`EngineRequest::TestBoot`] it also means that the server
+    /// stayed up.
     Tried {
-        /// Whether it answered an OPTIONS request on port 5060.
+        /// Whether the server answered an OPTIONS request on port 5060.
         answers_sip: bool,
     },
-    /// It does not run; `None`: it did not before.
+    /// The server is stopped; `None` if it was not running before the request.
     Stopped(Option<Stop>),
 }
 
@@ -372,38 +376,39 @@ pub enum EngineResponse {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TransferRequest {
-    /// The job that wants it.
+    /// The job that requested the transfer.
     pub job: JobId,
-    /// The snapshot's virtual server.
+    /// The snapshot's virtual server, and that server's epoch.
     pub fence: Fence,
-    /// The snapshot.
+    /// The snapshot to copy.
     pub point: PointId,
-    /// The pool that has it.
+    /// The name of the source pool, which holds the snapshot.
     pub from_pool: String,
-    /// The target; may be this host.
+    /// The host that receives the copy; it may be the source host itself.
     pub to_host: HostId,
-    /// The target's pool, of the same store.
+    /// The name of the target pool, which must have the same kind of store as the source pool.
     pub to_pool: String,
-    /// The base that the log expects both sides to have. Another base needs a reason.
+    /// The snapshot that both sides should have as the base of an incremental copy, according to
+    /// the log. If another base is used, the result gives the reason.
     pub expected_base: Option<PointId>,
-    /// The highest rate in Mbps.
+    /// The transfer's rate limit in Mbit/s, if any.
     pub limit_mbps: Option<u32>,
 }
 
-/// How far a long request or a transfer has come. It is never in the log.
+/// The progress of a long request or a transfer. It is never written to the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Progress {
-    /// Bytes so far.
+    /// The bytes processed so far.
     pub done_bytes: u64,
-    /// Bytes in all, if they can be estimated.
+    /// The total bytes, if they can be estimated.
     pub total_bytes: Option<u64>,
-    /// Of a transfer: whether it has a base.
+    /// Whether a transfer sends only the changes since a base snapshot.
     pub is_incremental: bool,
-    /// Of a transfer: the measurements of the last fifteen seconds.
+    /// A transfer's rate over the last fifteen seconds.
     pub rate: Option<Rate>,
 }
 
-/// Such as `160.42 KiB`.
+/// Formats a number of bytes for people, such as `160.42 KiB`.
 pub fn bytes_in_words(bytes: u64) -> String {
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
     match units.into_iter().find(|(shift, _)| 1 << shift <= bytes) {

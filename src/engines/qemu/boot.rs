@@ -1,4 +1,5 @@
-//! Recognises a disk that only UEFI can boot. Machines have a BIOS, and would run without booting.
+//! Detects a disk that only UEFI can boot. The virtual machines have a BIOS, so such a disk would
+//! leave one running without ever booting.
 
 use std::fs;
 use std::path::Path;
@@ -9,20 +10,21 @@ use crate::problem::{Doing, invalid};
 use crate::records;
 use crate::stores::{CallContext, DISK, program};
 
-/// So much of a disk holds its partition table.
+/// How many bytes are read from the start of a disk to get its partition table.
 const START_BYTES: usize = 64 << 10;
-/// In the first sector: the code that a BIOS runs, and the four partitions.
+/// The byte ranges of the boot code and of the four partition entries in the MBR.
 const CODE: std::ops::Range<usize> = 0..440;
 const PARTITIONS: std::ops::Range<usize> = 446..510;
 const ACTIVE: u8 = 0x80;
 /// The type of an EFI system partition in an MBR, and in a GPT.
 const MBR_EFI: u8 = 0xef;
 const GPT_EFI: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b";
-/// Pieces of the code that parted and Windows write to any disk. It only starts an active
-/// partition.
+/// Byte patterns of the boot code that parted and Windows write to any disk. That code boots only
+/// if a partition is marked active.
 const CHAIN_LOADERS: [&[u8]; 2] = [b"\xfa\xb8\x00\x10\x8e\xd0\xbc\x00\xb0", b"Invalid partition table"];
 
-/// The disk of the draft is known to name no other file.
+/// Refuses a disk that boots only with UEFI. The caller has checked that the disk refers to no
+/// other file.
 pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> {
     let (what, file) = ("read the disk's partitions", "start");
     let mut read = program::command("qemu-img");
@@ -53,7 +55,7 @@ fn has_efi_partition(start: &[u8]) -> bool {
         || mbr_partitions(start).iter().any(|partition| partition[4] == MBR_EFI)
 }
 
-/// Code that is not known may boot.
+/// Whether the MBR could boot under a BIOS. Unknown boot code is assumed to work.
 fn may_boot_from_bios(start: &[u8]) -> bool {
     let code = start.get(CODE).unwrap_or_default();
     if CHAIN_LOADERS.iter().any(|known| code.windows(known.len()).any(|piece| piece == *known)) {

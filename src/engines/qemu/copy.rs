@@ -17,11 +17,11 @@ use crate::records;
 use crate::stores::CallContext;
 
 pub(super) const DISK_NODE: &str = "disk";
-/// The name of the job, and of its target.
+/// The name in QEMU of the backup job, and of the block node that it writes to.
 const COPY: &str = "copy";
-/// A start or a stop spoils a copy, which then begins again.
+/// The most attempts at a copy. A copy is repeated if the machine starts or stops during it.
 const MAX_ATTEMPTS: usize = 4;
-/// QEMU answers late while it flushes to a busy disk.
+/// The timeout for QMP commands during a copy. QEMU answers late while it flushes to a busy disk.
 const PATIENCE: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -54,7 +54,8 @@ pub(super) fn disk(
     Err(failed("the machine started and stopped too often during the snapshot"))
 }
 
-/// A backup job: QEMU copies a block before the guest overwrites it.
+/// Copies a running machine's disk with a QEMU backup job, which saves each block before the guest
+/// overwrites it.
 fn of_running(machine: &Machine, disk: &Path, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let connect = || Qmp::connect(&machine.place.folder, PATIENCE);
     // A killed service may have left a job.

@@ -1,4 +1,4 @@
-//! The files of a virtual machine: where they come from, and what they must not be.
+//! Imports and validates the files of a virtual machine: its disk, kernel and initrd.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -16,12 +16,12 @@ use crate::stores::{CallContext, DISK, program};
 
 pub(super) const KERNEL: &str = "vmlinuz";
 pub(super) const INITRD: &str = "initrd";
-/// The empty disk of an image that is only a kernel.
+/// The size of the empty disk that is created for an image with only a kernel and an initrd.
 const EMPTY_DISK_BYTES: u64 = 8 << 30;
 /// Bytes between two reports of progress.
 const STEP_BYTES: u64 = 4 << 20;
 const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
-/// Among the incompatible features of version 3.
+/// The bit for an external data file in the `incompatible_features` of a qcow2 version 3 header.
 const EXTERNAL_DATA_FILE: u64 = 1 << 2;
 
 pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
@@ -41,7 +41,7 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;
-    // A snapshot is restored whatever it holds.
+    // The UEFI check is skipped for a snapshot, which must be restored whatever it holds.
     if has_kernel || matches!(source.contents, Contents::Point { .. }) {
         Ok(())
     } else {
@@ -102,7 +102,7 @@ pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
     Ok(has_kernel)
 }
 
-/// The size of a disk that stands alone, as its guest sees it.
+/// The virtual size of a qcow2 disk. Refuses a disk with a backing file or an external data file.
 pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
     let file = records::open_plain(path).doing("read the machine's disk").map_err(invalid)?;
     let field = |offset| {

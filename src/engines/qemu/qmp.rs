@@ -19,22 +19,22 @@ use serde_json::{Value, json};
 use crate::problem::{Doing, failed};
 use crate::wire::{MAX_LINE, ShortPath};
 
-/// Its name in a machine's folder.
+/// The name of the QMP socket in a machine's folder.
 pub(super) const SOCKET: &str = "qmp.sock";
-/// Events that may come before an answer. A guest can cause them.
+/// The most QMP events that are skipped while waiting for an answer. A guest can cause events.
 const MAX_EVENTS: usize = 1_000;
 
 pub(super) struct Qmp(BufReader<UnixStream>);
 
 impl Qmp {
-    /// Each step may take as long as `patience`.
+    /// Connects to a machine's QMP socket. `patience` is the timeout of each read and write.
     pub(super) fn connect(folder: &Path, patience: Duration) -> Result<Self, Problem> {
         let steps = || {
             let socket =
                 net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
             let stream = UnixStream::from(socket);
             stream.set_read_timeout(Some(patience))?;
-            // This one also limits the wait for a connection.
+            // The write timeout also limits how long `connect` waits.
             stream.set_write_timeout(Some(patience))?;
             let path = ShortPath::to(&folder.join(SOCKET))?;
             net::connect(&stream, &SocketAddrUnix::new(path.as_ref())?)?;
@@ -49,14 +49,15 @@ impl Qmp {
         self.exchange(command, arguments, None)
     }
 
-    /// Hands QEMU a file that it may not open, and returns the name under which it knows it.
+    /// Passes QEMU the descriptor of a file that it may not open itself, and returns the path by
+    /// which QEMU can use it.
     pub(super) fn hand_over(&mut self, file: &File) -> Result<String, Problem> {
         let set = self.exchange("add-fd", json!({}), Some(file))?;
         Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
     }
 
-    /// Closes all files that QEMU was handed. Since version 9.1 it keeps them until it ends, and
-    /// with them their room in the pool. A disk that is in use has a descriptor of its own.
+    /// Closes all descriptors that were passed to QEMU. Since version 9.1 it keeps them until it
+    /// exits, which keeps their disk space in use. A disk in use has its own descriptor.
     pub(super) fn take_back_files(&mut self) -> Result<(), Problem> {
         let sets = self.ask("query-fdsets", json!({}))?;
         for set in sets.as_array().into_iter().flatten().filter(|set| set.pointer("/fds/0").is_some()) {

@@ -1,5 +1,5 @@
-//! Refuses the values of a request that could mean more than they should in a configuration file or
-//! on a command line. It is pure, and runs before anything else.
+//! Validates a request before anything else runs, so that no value can inject text into a
+//! configuration file or a command line. It does no IO.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::problem::{invalid, quoted};
 const MAX_GRACE_SECONDS: u32 = 600;
 const MAX_LEASE: Duration = Duration::from_secs(24 * 3_600);
 const MEMORY_BYTES: std::ops::RangeInclusive<u64> = 4 << 20..=64 << 40;
-/// As DNS allows for one label.
+/// The most characters in a host name: the limit of DNS for one label.
 const MAX_HOST_NAME: usize = 63;
-/// As Linux allows.
+/// The most characters that Linux allows in an interface name.
 const MAX_INTERFACE_NAME: usize = 15;
 
 pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
@@ -32,7 +32,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
             Err(invalid(format!("a lease of {millis} ms is longer than a day")))
         }
         EngineRequest::Lease { renewed, .. } => renewed.iter().try_for_each(|(_, seconds)| grace(*seconds)),
-        // Pools check their own names and sites; the rest are numbers.
+        // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version
         | EngineRequest::Survey
         | EngineRequest::Observe
@@ -114,7 +114,8 @@ fn grace(seconds: u32) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Letters and digits, and these marks after the first character.
+/// Whether `text` starts with a letter or digit, has only letters, digits and characters of
+/// `marks`, and is at most `longest` bytes long.
 fn is_word(text: &str, longest: usize, marks: &str) -> bool {
     text.len() <= longest
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())

@@ -1,4 +1,4 @@
-//! One connection: a request, reports of progress, a result.
+//! Serves one connection: reads a request, sends progress reports, then sends the result.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -22,10 +22,10 @@ use crate::wire::{MAX_LINE, Reply, Request};
 
 /// How long a client may take to send its request, or to read a line.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How often progress is sent, and the client is looked for.
+/// How often progress is sent, and the connection is checked for a hang-up.
 const REPORT: Duration = Duration::from_millis(100);
 
-/// Whether the kernel names root or the user as the client.
+/// Whether the client runs as root or as `user`, according to the socket's peer credentials.
 pub(super) fn is_from(stream: &UnixStream, user: User) -> bool {
     rustix::net::sockopt::socket_peercred(stream).is_ok_and(|peer| [0, user.uid].contains(&peer.uid.as_raw()))
 }
@@ -41,7 +41,7 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
         Ok(Request::Order(order)) => carry_out(service, order, reader.get_ref()),
         Ok(Request::Stream(side, transfer)) => {
             let check_epoch = |fence| service.fences.admit_stream(fence);
-            // The client waits for an answer, so the reader holds nothing more.
+            // The client sends nothing before it has an answer, so no buffered bytes are lost.
             return streams::serve(reader.into_inner(), (side, &transfer), &service.pools, &check_epoch);
         }
         Err(error) => Err(invalid(format!("{UNREADABLE}: {error}"))),

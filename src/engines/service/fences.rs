@@ -27,7 +27,7 @@ pub(super) struct Fences {
 pub(super) struct Record {
     epoch: Epoch,
     is_wiped: bool,
-    /// The pool and the epoch in which the server's latest volume was begun.
+    /// The pool and the epoch in which the server's latest volume was created.
     pub(super) volume: Option<(String, Epoch)>,
 }
 
@@ -42,8 +42,8 @@ impl Fences {
         self.change(fence, |record| record.refuse_if_wiped(fence))
     }
 
-    /// Checks the epoch of a transfer. Snapshots outlive their volume, so a wipe does not refuse
-    /// it.
+    /// Checks the epoch of a transfer. A wiped server is accepted, since snapshots outlive their
+    /// volume.
     pub(super) fn admit_stream(&self, fence: Fence) -> Result<(), Problem> {
         self.change(fence, |_| Ok(())).map(drop)
     }

@@ -1,4 +1,4 @@
-//! Requests that only look: what a pool holds, and whether this host could start a server.
+//! Read-only requests: what a pool holds, and whether this host could start a server.
 
 use std::fs;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ impl Service {
         Ok(self.snapshots(vps, pool)?.iter().map(|snapshot| snapshot.point).collect())
     }
 
-    /// The bytes of a full stream of a snapshot.
+    /// Estimates the bytes of a full, non-incremental stream of a snapshot.
     pub(super) fn weigh(
         &self,
         vps: VpsId,
@@ -36,14 +36,14 @@ impl Service {
         self.store_for(definition)?;
         let free = self.free_bytes(&definition.pool)?;
         bridges::check_all(definition)?;
-        // A server that runs here has its memory.
+        // A server that already runs here needs no further memory.
         if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
             check_memory(definition.memory_bytes)?;
         }
         point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, context))
     }
 
-    /// The pool of a server, if its engine can run it here.
+    /// The store of a server's pool. Fails if the server's engine cannot run it on this host.
     pub(super) fn store_for(&self, definition: &RunConfig) -> Result<Arc<dyn VolumeStore>, Problem> {
         let store = self.pools.get(&definition.pool)?;
         if store.kind().engine() != definition.engine {
@@ -56,7 +56,8 @@ impl Service {
         engine(definition.engine).admit(definition).map(|()| store)
     }
 
-    /// It fails for a pool that has gone since it was opened, which a store may show as empty.
+    /// A pool's free bytes. Fails for a pool that has vanished since it was opened, which a listing
+    /// might show as merely empty.
     pub(super) fn free_bytes(&self, pool: &str) -> Result<u64, Problem> {
         let room = self.pools.get(pool)?.capacity();
         room.map(|room| room.free_bytes).map_err(|problem| unreadable(pool, &problem))
@@ -118,7 +119,8 @@ fn check_memory(need: u64) -> Result<(), Problem> {
     }
 }
 
-/// Linux counts the cache of OpenZFS as used, though it shrinks to `c_min` when memory is needed.
+/// The available memory in bytes, including the OpenZFS cache above `c_min`. Linux counts that
+/// cache as used, although it shrinks when memory is needed.
 fn available_bytes(meminfo: &str, arcstats: &str) -> Option<u64> {
     let figure = |table: &str, name: &str, column: usize| {
         let line = table.lines().find(|line| line.split_whitespace().next() == Some(name))?;

@@ -15,19 +15,19 @@ use crate::process::wait_for;
 use crate::user::User;
 use crate::{records, wire};
 
-/// One folder for each defined server.
+/// The subfolder that holds one folder for each defined server.
 pub(super) const SERVERS: &str = "servers";
-/// One file for each server that a request has named, with its highest epoch.
+/// The subfolder that holds one file for each server, with the highest epoch seen for it.
 pub(super) const FENCES: &str = "fences";
-/// Holds the templates that take long to build.
+/// The subfolder that caches templates that take long to build.
 pub(super) const CACHE: &str = "cache";
-/// A service that ignores `SIGTERM` for so long gets `SIGKILL`.
+/// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// How long a new service waits for the old one to end, which may be waiting for a busy disk.
 const TAKEOVER_LIMIT: Duration = Duration::from_secs(120);
 
-/// Makes the folder, and returns its real path. It is refused if the host's user could replace it,
-/// since that user could then make root run any configuration.
+/// Creates the service's folder, and returns its canonical path. Fails if the host's user could
+/// replace the folder, since that user could then make root run any configuration.
 pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> {
     if !geteuid().is_root() {
         return Err(missing("the engine service needs root; run it with `sudo`"));
@@ -73,7 +73,8 @@ pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
     let lock = File::create(directory.join("service.lock")).doing("open the service's lock")?;
     let start = Instant::now();
     let is_ours = wait_for(TAKEOVER_LIMIT, || {
-        // The kernel names the holder of this kind of lock, and children do not inherit it.
+        // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
+        // it.
         if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
             let _ended =
                 kill_process(holder, if start.elapsed() < PATIENCE { Signal::TERM } else { Signal::KILL });
@@ -83,7 +84,7 @@ pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
     if is_ours { Ok(lock) } else { Err(failed("the engine service that runs in this folder does not end")) }
 }
 
-/// Opens the socket for root and the user.
+/// Creates the service's socket, to which only root and `user` can connect.
 pub(super) fn listen(directory: &Path, user: User) -> Result<UnixListener, Problem> {
     let steps = || {
         let (path, draft) = (wire::socket(directory), directory.join("new.sock"));

@@ -16,8 +16,9 @@ use crate::problem::{Doing, failed, quoted};
 use crate::records;
 use crate::stores::SPARE_BYTES;
 
-/// This file names the bridges of a running server, a line for each card. It is empty if there is
-/// none, and during a start. A server that an earlier version started has no such file.
+/// The file that lists a running server's bridges, one line for each card. It is empty during a
+/// start and for a server without bridges. A server that an earlier version started has no such
+/// file.
 const BRIDGE: &str = "bridge";
 
 pub(super) fn note_bridges(place: &InstanceDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
@@ -41,7 +42,7 @@ fn noted_bridges(place: &InstanceDir) -> Option<Vec<String>> {
     Some(fs::read_to_string(place.folder.join(BRIDGE)).ok()?.lines().map(str::to_owned).collect())
 }
 
-/// What the engine shows of a server now.
+/// The current state of a running server, including whether it is impaired.
 pub(super) fn look(place: &InstanceDir, guest: &dyn Guest) -> Running {
     look_among(place, guest, netlink::links().ok().as_deref())
 }
@@ -88,7 +89,7 @@ impl Service {
         })
     }
 
-    /// Gives a running server its settings, reconnects it and resumes it, as far as it needs that.
+    /// Repairs a running server where needed: applies its settings, reattaches it and resumes it.
     pub(super) fn mend(
         &self,
         place: &InstanceDir,
@@ -124,7 +125,8 @@ fn reconfigure(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -
     Ok(())
 }
 
-/// A machine keeps the cards of its start, so the noted bridges count, and not the defined ones.
+/// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
+/// `definition`, since a virtual machine keeps the cards that it was started with.
 fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
     let links = || netlink::links().doing("list the host's interfaces");
     let before = links()?;

@@ -16,9 +16,9 @@ const LOOK: Duration = Duration::from_millis(100);
 /// The two locks of a server. A request that needs both takes `Volume` first, to avoid a deadlock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LockKind {
-    /// Making, copying and removing the volume.
+    /// Held while the server's volume is created, copied or removed.
     Volume,
-    /// Starting, changing and stopping the server.
+    /// Held while the server is started, reconfigured or stopped.
     Power,
 }
 

@@ -1,4 +1,4 @@
-//! What each request does.
+//! The handlers of the engine service's requests.
 
 use std::fs;
 use std::sync::Arc;
@@ -70,7 +70,8 @@ impl Service {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
             EngineRequest::Lease { millis, renewed, released } => {
-                // No request names a deleted server, whose lease has outlasted its wipe.
+                // Forget the expired leases of wiped servers here, since no request will name them
+                // again.
                 let mut wiped =
                     self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
                 wiped.try_for_each(|(vps, _)| self.leases.forget_if_expired(vps))?;
@@ -89,7 +90,8 @@ impl Service {
         }
     }
 
-    /// Waits for a request's lock. A later epoch may have come meanwhile.
+    /// Takes a server's lock for a request. The epoch is checked again after the wait, since a
+    /// later one may have arrived meanwhile.
     pub(super) fn lock(
         &self,
         fence: Fence,
@@ -126,7 +128,8 @@ impl Service {
             Contents::Template(_) | Contents::Image(_) => None,
         };
         let draft = store.draft(vps, from, context);
-        // A store refuses a draft beside a finished volume, which is then not this request's.
+        // If the draft failed because a finished volume exists, that volume must not be wiped
+        // below.
         let is_own = draft.is_ok() || store.volume(vps) == Ok(None);
         let made = draft.and_then(|draft| {
             engine(store.kind().engine()).fill(&draft, source, context)?;
@@ -157,7 +160,8 @@ impl Service {
         Ok(announced(&place, guest.as_ref(), definition))
     }
 
-    /// It never starts a server, since the host has not renewed the lease for it.
+    /// Applies changed settings to a running server. It never starts a server, since the host has
+    /// not renewed the lease for a start.
     fn reconfigure(
         &self,
         fence: Fence,
@@ -174,12 +178,13 @@ impl Service {
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
         let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
-        // A host asks again and again while a bridge is missing, and a store may start programs.
+        // Check the bridges first: a host retries while one is missing, and a store call is costly.
         bridges::check_all(definition)?;
         let pool = quoted(&definition.pool);
         let no_volume = || missing(format!("{} has no volume in the pool {pool}", place.vps));
         let volume = store.volume(place.vps)?.ok_or_else(no_volume)?;
-        // Root may have deleted the fence. A wipe removes only the volume that it names.
+        // Record the volume again if root deleted the fence file: a wipe removes only a recorded
+        // one.
         if self.fences.admit(fence)?.volume.is_none() {
             self.fences.note_volume(fence, Some(&definition.pool))?;
         }
@@ -193,7 +198,7 @@ impl Service {
         Ok(guest)
     }
 
-    /// It cannot be cancelled: a server that got its signal must also get its kill.
+    /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
         let place = self.places.of(fence.vps);
@@ -213,7 +218,7 @@ impl Service {
     fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
         let (vps, place) = (fence.vps, self.places.of(fence.vps));
         let kill = || guest(&place).map_or(Ok(()), |guest| guest.kill());
-        // The first kill ends a stop or a trial that has the turn.
+        // Kill before locking, to end a stop or a test boot that holds the locks.
         self.fences.admit_wipe(fence).and_then(|_| kill())?;
         let _locks = (
             self.locks.take(vps, LockKind::Volume, context)?,
@@ -223,10 +228,10 @@ impl Service {
         kill()?;
         clean_up(&place);
         records::remove(&place.folder).doing("remove the server's definition")?;
-        // Only the volume that this service has made or started: a pool from another host may hold
-        // one of the same server.
+        // Remove only the volume that this service has made or started: a pool from another host
+        // may hold another volume of the same server.
         if let Some((pool, _)) = record.volume {
-            // A pool that cannot be used now would keep the volume unnoticed.
+            // Fail if the pool is unavailable, or the volume would stay in it unnoticed.
             self.free_bytes(&pool)?;
             self.pools.get(&pool)?.wipe(vps)?;
         }
@@ -237,8 +242,9 @@ impl Service {
         self.fences.note_volume(fence, None).and(self.leases.forget_if_expired(vps))
     }
 
-    /// After a takeover, the host wipes a volume whose snapshot is answered with `Missing`. So that
-    /// code is only for a volume that a readable pool lacks, never for a pool that is not mounted.
+    /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this
+    /// fails with `Missing`. So that code is returned only if a readable pool lacks the volume,
+    /// never for a pool that is not mounted.
     fn snapshot(&self, fence: Fence, point: PointId, context: &CallContext) -> Result<(), Problem> {
         let _lock = self.lock(fence, LockKind::Volume, context)?;
         let unproven =

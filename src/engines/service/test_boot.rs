@@ -1,4 +1,4 @@
-//! Asks servers for SIP: one that is started for a trial, and one that runs.
+//! Checks whether a server answers SIP, either in an isolated test boot or while it is in service.
 
 use std::fs;
 use std::thread;
@@ -16,18 +16,20 @@ use crate::problem::{Doing, failed, invalid};
 use crate::records;
 use crate::stores::CallContext;
 
-/// This file marks a server that runs for a trial.
+/// The file in a server's folder that marks the current run as a test boot.
 const TRIAL: &str = "trial";
-/// A server that answers SIP must still stay up for so long.
+/// How long a server must stay up in a test boot, even if it answers SIP sooner.
 const SHORTEST_TRIAL: Duration = Duration::from_secs(1);
 const BETWEEN_PROBES: Duration = Duration::from_millis(200);
-/// A running server gets so many requests, and so much time for each.
+/// How many OPTIONS requests a running server is sent, and the timeout of each.
 const LIVE_PROBES: (usize, Duration) = (4, Duration::from_millis(450));
-/// For a server that is known to answer, the engine's boot limit is cut into so many steps.
+/// A server that is expected to answer SIP is waited for in steps. One step is the engine's boot
+/// limit divided by this number.
 const STEPS_IN_BOOT_LIMIT: u32 = 2;
-/// The steps that such a server gets in any case, and at most: 25 s and 120 s for a container.
+/// The fewest and the most steps that a test boot waits for SIP: 25 s and 120 s for a container.
 const STEPS: (u32, u32) = (5, 24);
-/// A guest is still starting if it used a processor for more than one part in so many of a step.
+/// A guest counts as still booting if its CPU time in a step exceeds the step's length divided by
+/// this number, that is 2 % of one processor.
 const BUSY_PART: u32 = 50;
 
 pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
@@ -58,7 +60,7 @@ impl Service {
         drop(power);
         let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, context));
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
-        // Otherwise a start has replaced the trial.
+        // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&place) {
             end_trial(&place)?;
         }
@@ -74,7 +76,7 @@ impl Service {
     }
 }
 
-/// Whether a server on trial answers SIP. One that ends is an error.
+/// Whether a server in a test boot answers SIP. Fails if the server exits.
 fn watch(
     place: &InstanceDir,
     guest: &dyn Guest,
@@ -105,8 +107,8 @@ fn watch(
     }
 }
 
-/// How long a server that is known to answer SIP is waited for. On a busy host it starts slowly,
-/// and a good backup must not fail for that.
+/// Decides how long to wait for a server that is expected to answer SIP. On a busy host it boots
+/// slowly, and the test of a good backup must not fail because of that.
 struct Patience {
     step: Duration,
     steps: u32,
@@ -119,7 +121,7 @@ impl Patience {
         Self { step: boot_limit / STEPS_IN_BOOT_LIMIT, steps: 0, used: Duration::ZERO }
     }
 
-    /// A guest that cannot be measured counts as busy.
+    /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting.
     fn is_over(&mut self, waited: Duration, used: impl FnOnce() -> Option<Duration>) -> bool {
         if waited < self.step * (self.steps + 1) {
             return false;

@@ -85,7 +85,7 @@ impl Service {
         store.size(vps, &CallContext::default())
     }
 
-    /// Starts a measurement, unless one runs.
+    /// Starts a measurement in the background, unless one is already running.
     fn measure<T: 'static>(
         self: &Arc<Self>,
         meter: &Arc<Meter>,

@@ -22,12 +22,12 @@ use super::{
     VolumeStore,
 };
 
-/// The number by which `statfs` names btrfs.
+/// The file system type that `statfs` returns for btrfs.
 const MAGIC: u32 = 0x9123_683e;
-/// The script that receives into the subvolume `$1`. It can reach nothing else: not by a path, a
-/// link or a device.
+/// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
+/// nothing else by a path, a link or a device.
 const CONFINED: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
-/// The fields of `btrfs subvolume show` lie within so many bytes.
+/// How many bytes of the output of `btrfs subvolume show` are kept; the fields come first.
 const SHOWN_BYTES: u64 = 16 << 10;
 /// Actions of `find`: make a subvolume writable, and delete it.
 const UNLOCK: [&str; 10] = ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
@@ -37,7 +37,7 @@ pub(super) struct Btrfs {
     tree: Tree,
 }
 
-/// What `btrfs subvolume show` says.
+/// The fields that are read from the output of `btrfs subvolume show`.
 struct Subvolume {
     number: u64,
     own: Guid,

@@ -1,4 +1,4 @@
-//! The link between a long, blocking call and its caller.
+//! Progress reports and cancellation for long, blocking calls.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -26,7 +26,7 @@ pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
     }
 }
 
-/// Waits a moment for a descriptor, and says whether it is ready.
+/// Polls a descriptor for up to 50 ms, and returns whether it is ready.
 pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
     rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&GLANCE)).is_ok_and(|ready| 0 < ready)
 }
@@ -53,7 +53,7 @@ pub(super) fn make_folder(path: &Path) -> Result<(), Problem> {
     made.map_err(failed(format_args!("make {}", path.display())))
 }
 
-/// Removes a file or a folder with all in it, if it is there.
+/// Removes a file, or a folder with its contents, if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), Problem> {
     let is_folder = fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
     if is_folder {
@@ -85,7 +85,7 @@ pub(super) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
     Ok(places.find(|place| Path::new(place).starts_with(&own)).map(str::to_owned))
 }
 
-/// Renames, and writes the new name to the disk.
+/// Renames a file or folder, and syncs the new parent folder to disk.
 pub(super) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
     let renamed = fs::rename(from, to).and_then(|()| File::open(to.parent().unwrap_or(to))?.sync_all());
     renamed.map_err(failed(format_args!("rename {}", from.display())))

@@ -22,7 +22,7 @@ const MAX_REFUSED: usize = 256;
 /// How long the bytes of an interrupted transfer are kept for the next attempt.
 const SPOOL_LIFE: Duration = Duration::from_secs(7 * 86_400);
 
-/// A snapshot in a pool.
+/// Identifies a snapshot in a pool: its virtual server and its id.
 pub(super) type Key = (VpsId, PointId);
 
 /// The name of a snapshot's file or folder.
@@ -30,13 +30,13 @@ pub(super) fn name_of((vps, point): Key) -> String {
     format!("{vps}-{point}")
 }
 
-/// The reverse of [`name_of`].
+/// Parses the name of a snapshot's file or folder; the reverse of [`name_of`].
 pub(super) fn key_of(name: &str) -> Option<Key> {
     let (vps, point) = name.split_once('-')?;
     VpsId::parse(vps).zip(PointId::parse(point))
 }
 
-/// The part of receiving that all stores share.
+/// A pool's state of incoming snapshots: partly received streams, locks, and refused snapshots.
 pub struct Inbox {
     spools: PathBuf,
     /// The file with the hashes of the last dropped snapshots. It is outside the pool, which may be
@@ -98,7 +98,7 @@ impl Inbox {
         refused.truncate(MAX_REFUSED);
     }
 
-    /// Whether this snapshot can only come as a full stream.
+    /// Whether an incremental stream of this snapshot was refused, so that a full one is needed.
     pub(crate) fn wants_full(&self, vps: VpsId, point: PointId) -> bool {
         held(&self.refused).contains(&(vps, point))
     }

@@ -40,7 +40,7 @@ pub struct Pools {
 }
 
 impl Pools {
-    /// Opens the pools of the service with this folder, and sweeps them.
+    /// Opens the pools of the service in `folder`, and removes leftovers of killed transfers.
     pub fn open(folder: &Path) -> Result<Self, Problem> {
         files::make_folder(&folder.join("pools"))?;
         let folder = folder.canonicalize().map_err(failed("find the service's folder"))?;
@@ -65,7 +65,7 @@ impl Pools {
         [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, lack(kind))).into()
     }
 
-    /// Makes a pool, unless this very one exists.
+    /// Creates a pool. Succeeds without a change if one with the same name, kind and site exists.
     pub fn make(
         &self,
         name: &str,
@@ -110,7 +110,7 @@ impl Pools {
         }
     }
 
-    /// A pool by its name.
+    /// The store of the pool with this name, which is opened if necessary.
     pub fn get(&self, name: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
         let record = self.made().into_iter().find(|record| record.name == name);

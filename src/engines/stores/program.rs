@@ -1,4 +1,4 @@
-//! Runs other programs. None outlives its call or the service.
+//! Runs external programs. Each one is killed when its call or the service ends.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -22,9 +22,9 @@ const MAX_OUTPUT: u64 = 16 << 20;
 const PIPE_BYTES: usize = 1 << 20;
 /// A stream is passed on in pieces of this size, which stay in the processor's cache.
 const PIECE_BYTES: usize = 256 << 10;
-/// A smaller piece is passed on when it has waited this long.
+/// How long a partly filled buffer of a stream may wait before it is passed on.
 const PIECE_TIME: Duration = Duration::from_millis(100);
-/// The arguments of `setpriv` before the program.
+/// The arguments that make `setpriv` kill the program when its parent dies.
 const PREFIX: [&str; 3] = ["--pdeathsig", "KILL", "--"];
 
 fn search_path() -> OsString {
@@ -41,7 +41,7 @@ pub(crate) fn is_installed(name: &str) -> bool {
     find(name).is_some()
 }
 
-/// Where a program is installed.
+/// The path of an installed program, searched in `PATH` and the system folders.
 pub(crate) fn find(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&search_path()).map(|folder| folder.join(name)).find(|path| path.is_file())
 }
@@ -77,7 +77,7 @@ fn output(command: &mut Command, context: &CallContext, watch: impl FnMut()) -> 
     Running::start(command.stdout(theirs))?.finish(context, watch).map(|()| output)
 }
 
-/// Runs a program and passes its output on.
+/// Runs a program and copies its standard output to `out`.
 pub(super) fn pour(command: &mut Command, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
     read_from(command, context, |pipe| {
         let mut piece = vec![0; PIECE_BYTES];
@@ -137,7 +137,7 @@ pub(super) struct Pipe<'a> {
 impl<'a> Pipe<'a> {
     fn new(end: Option<OwnedFd>, context: &'a CallContext) -> Result<Self, Problem> {
         let end = end.ok_or_else(|| Problem::new(ProblemCode::EngineFailed, "a program has no pipe"))?;
-        // A small pipe works as well, only slower.
+        // An error is ignored: a pipe of the default size also works, only slower.
         let _ = rustix::pipe::fcntl_setpipe_size(&end, PIPE_BYTES);
         rustix::fs::fcntl_setfl(&end, OFlags::NONBLOCK)
             .map_err(io::Error::from)
@@ -201,7 +201,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Both do nothing if the program has ended.
+        // `kill` and `wait` do nothing if the program has already ended.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

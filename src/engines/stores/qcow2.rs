@@ -117,7 +117,8 @@ impl VolumeStore for Qcow2 {
             if source.join(RAW).exists() {
                 convert(("raw", &source.join(RAW)), ("qcow2", &draft.join(DISK)), context)?;
             }
-            // Files may be missing if the snapshot was dropped meanwhile.
+            // Check that the snapshot still exists: if it was dropped meanwhile, files may be
+            // missing.
             from.map(|key| self.tree.existing_point(key)).transpose()?;
         }
         Ok(draft)

@@ -1,4 +1,4 @@
-//! The folders of a pool of `btrfs` or `qcow2`. A rename makes a draft a volume.
+//! The folder layout of a `btrfs` or `qcow2` pool: volumes, drafts, snapshots and incoming copies.
 
 use std::path::{Path, PathBuf};
 

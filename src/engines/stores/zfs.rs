@@ -41,7 +41,7 @@ const START_BYTES: u64 = 2 << 20;
 /// How often a receive or a mount is tried on a busy dataset, and the pause between two tries.
 const MAX_TRIES: usize = 150;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
-/// The errors with which ZFS refuses a stream for a line that was written to after the base.
+/// The errors with which ZFS refuses a stream whose target dataset has changed since the base.
 const CHANGED: [&str; 2] = ["has been modified", "match incremental source"];
 /// The magic number that follows the type of a stream's first record.
 const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
@@ -53,12 +53,13 @@ pub(super) struct Zfs {
     inbox: Inbox,
     /// Held while datasets of a virtual server are looked up and changed.
     changing: Locks<VpsId>,
-    /// Held while a stream arrives, and by everything that would move or destroy its line.
+    /// Held while a stream arrives, and by every call that would move or destroy its target
+    /// dataset.
     receiving: Locks<VpsId>,
     /// One entry for each outgoing stream. Destroying or moving its snapshots would fail on
     /// OpenZFS, and wait for its end on zfs-fuse.
     sending: Mutex<Vec<VpsId>>,
-    /// The warnings since the last sweep.
+    /// The warnings already logged since the last sweep, so that none is repeated.
     warned: Mutex<BTreeSet<String>>,
 }
 
@@ -141,7 +142,7 @@ impl Zfs {
         change(&self.family(vps)?)
     }
 
-    /// The name for a new line, whose parent is made if needed. By default lines are not mounted.
+    /// A name for a new dataset of the server. Creates the parent dataset, unmounted, if needed.
     fn new_line(&self, vps: VpsId, family: &Family) -> Result<String, Problem> {
         if family.parent.is_none() {
             zfs(&["create", "-o", "mountpoint=none", &self.parent(vps)])?;
@@ -149,14 +150,14 @@ impl Zfs {
         Ok(format!("{}/{:08x}", self.parent(vps), u128::from_be_bytes(files::random()?) as u32))
     }
 
-    /// Turns the draft and the volume into plain carriers of snapshots, and frees their data that
-    /// is in no snapshot.
+    /// Demotes the draft and the volume to datasets that only hold snapshots, and frees the data
+    /// that is in no snapshot.
     fn retire(&self, vps: VpsId, family: &Family) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             chores::unmount(&line.name, &self.folder(vps))?;
-            // A later bookmark of another program forbids the rollback. The data is then freed when
-            // the line is destroyed.
+            // Another program's later bookmark prevents the rollback. The data is then freed when
+            // the dataset is destroyed.
             if let Some(Err(problem)) = family.last_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
             {
                 self.warn(vps, problem.detail);
@@ -195,8 +196,8 @@ impl Zfs {
         })
     }
 
-    /// The line that a stream is received into: the carrier that ends with the stream's base,
-    /// unless ZFS has refused that one, or else a new line.
+    /// The dataset that a stream is received into: the one whose last snapshot is the stream's
+    /// base, unless ZFS has refused that dataset, or else a new one.
     fn line_for(
         &self,
         header: &StreamHeader,
@@ -219,7 +220,7 @@ impl Zfs {
         Ok(line)
     }
 
-    /// Feeds a stream to `zfs receive`, and returns the line that received it.
+    /// Feeds a stream to `zfs receive`, and returns the name of the dataset that received it.
     fn feed(
         &self,
         header: &StreamHeader,
@@ -281,7 +282,7 @@ impl Zfs {
         })
     }
 
-    /// Copies a snapshot of another virtual server into a new line.
+    /// Copies a snapshot of another virtual server into a new dataset, and returns its name.
     fn copy(
         &self,
         vps: VpsId,
@@ -435,8 +436,8 @@ impl VolumeStore for Zfs {
         self.with(vps, |family| Ok(family.marks.iter().filter_map(Mark::snapshot).collect()))
     }
 
-    /// A base is an earlier snapshot of the same line. Promoting a line moves its ancestors into
-    /// it.
+    /// A base must be an earlier snapshot of the same dataset. So a clone is promoted first, which
+    /// moves its origin's snapshots into it.
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &Family| {
             let line = family.mark(point).and_then(|mark| family.line_of(mark));
@@ -465,7 +466,7 @@ impl VolumeStore for Zfs {
         if let Some(size) = dry_run.lines().find_map(|line| line.strip_prefix("size")?.trim().parse().ok()) {
             return Ok(size);
         }
-        // zfs-fuse has no dry run. The growth is a lower bound.
+        // zfs-fuse has no dry run, so use the growth since the base, which is a lower bound.
         self.with(header.vps, |family| {
             let size = |of: Snapshot| family.mark(of.point).map_or(0, |mark| mark.referenced_bytes);
             Ok(size(header.snapshot).saturating_sub(header.base.map_or(0, size)))
@@ -531,7 +532,7 @@ impl VolumeStore for Zfs {
     }
 }
 
-/// The name of a snapshot until it is committed.
+/// The temporary name of a received snapshot until it is committed.
 fn part_name(line: &str, header: &StreamHeader) -> String {
     format!("{line}@part-{}", header.snapshot.point)
 }

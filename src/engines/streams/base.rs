@@ -1,13 +1,13 @@
-//! Chooses the base of a stream. Pure.
+//! Chooses the base snapshot of an incremental stream. It does no IO.
 
 use log_format::ids::PointId;
 
 use crate::stores::{Guid, Snapshot};
 
-/// The base, and the reason if it is not the expected one.
+/// Returns the base snapshot, and an explanation if it is not the `expected` one.
 ///
-/// `candidates` are the source's, the best first. A snapshot is common only if its guid is equal:
-/// one of the same name may have been changed.
+/// `candidates` are the source's snapshots, the best first. A snapshot is common to both sides only
+/// if its guid is equal, since one of the same name may have been changed.
 pub(super) fn choose(
     candidates: &[Snapshot],
     inventory: &[(PointId, Guid)],

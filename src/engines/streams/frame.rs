@@ -1,4 +1,4 @@
-//! The frames of a transfer. Pure.
+//! Encodes and decodes the frames in which a transfer's messages and data are sent.
 //!
 //! A frame has a kind (1 byte), a length (4), the same length inverted (4), a BLAKE3 hash (32) and
 //! its body. A message is JSON, and the hash covers that body. In a data frame the hash covers the
@@ -57,14 +57,14 @@ pub(super) enum Message {
     /// The offset at which the data starts: after those bytes if the source's stream begins with
     /// them, or else zero.
     Start(u64),
-    /// The target's store has read so many bytes.
+    /// The number of bytes that the target's store has read so far.
     Ack(u64),
     /// The length and the hash of the whole stream.
     End(u64, Hash),
     Committed,
-    /// May come at any time: this side is making progress with something that takes long.
+    /// A keep-alive, allowed at any time: this side is making progress with a long step.
     Busy,
-    /// May come at any time, and ends the transfer.
+    /// Ends the transfer with an error. Allowed at any time.
     Failed(Problem),
 }
 
@@ -95,7 +95,7 @@ impl Head {
         Ok(Self { kind: kind.ok_or_else(damaged)?, length: length as usize, hash })
     }
 
-    /// The message in a frame's body; `None`: it is data.
+    /// Verifies and parses the message in a frame's body; `None` for a data frame.
     pub(super) fn message(self, body: &[u8]) -> io::Result<Option<Message>> {
         if self.kind == Kind::Data {
             return Ok(None);
@@ -133,7 +133,7 @@ impl Message {
     }
 }
 
-/// Reads a whole frame into `bytes`, and returns its message; `None`: it is data.
+/// Reads a whole frame into `bytes`, and returns its message; `None` for a data frame.
 pub(super) async fn read(
     input: &mut (impl AsyncRead + Unpin),
     bytes: &mut Vec<u8>,

@@ -1,4 +1,4 @@
-//! What both host processes need: a connection to their engine service, and a watchdog for stalls.
+//! Shared by sender and receiver: the connection to the local engine service, and a stall watchdog.
 
 use std::io;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(super) fn unreachable(error: io::Error) -> Problem {
     })
 }
 
-/// The problem of an error on the connection to another host.
+/// Turns an error on the connection to another host into a [`Problem`].
 pub(super) fn lost(host: impl std::fmt::Display, error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
         Problem::new(ProblemCode::TargetUnreachable, format!("{host} is unreachable: {}", plain(&error)))
@@ -74,7 +74,7 @@ impl Watchdog {
         self.0.notify_one();
     }
 
-    /// Runs a transfer until it ends, or makes no progress for so long.
+    /// Runs a transfer, and fails it if it makes no progress for `limit`.
     pub(super) async fn guard<T>(
         &self,
         limit: Duration,

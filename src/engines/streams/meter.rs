@@ -11,7 +11,7 @@ use super::tcp::Probe;
 
 /// The rate of a running transfer is averaged over this time.
 const WINDOW_MILLIS: u64 = 15_000;
-/// Maximum readings in the window.
+/// The most readings that are kept for averaging the rate.
 const MAX_READINGS: usize = 64;
 
 /// Why a sender does not write: it waits for its store (starved), or for the rate limit (paced).
@@ -74,7 +74,7 @@ impl Meter {
         (state.start.map_or(0, |(_, offset, _)| offset), state.offset)
     }
 
-    /// The rate of the last seconds, once data flows.
+    /// The rate over the last 15 seconds; `None` before the first acknowledgement.
     pub(super) fn recent(&self) -> Option<Rate> {
         let mut state = self.lock();
         state.start?;
@@ -87,7 +87,7 @@ impl Meter {
         Some(now.since(earlier.unwrap_or_default()))
     }
 
-    /// The rate up to the last acknowledgement.
+    /// The average rate from the first acknowledgement to the latest one.
     pub(super) fn whole(&self) -> Rate {
         self.lock().at_last_ack.since(Reading::default())
     }
@@ -110,7 +110,8 @@ impl Meter {
 }
 
 impl State {
-    /// The total times starved and paced, including a wait that is still going on.
+    /// The total times spent waiting for the store and for the rate limit, including a current
+    /// wait.
     fn waits(&self) -> (Duration, Duration) {
         match self.waiting {
             Some((Wait::Starved, since)) => (self.starved + since.elapsed(), self.paced),

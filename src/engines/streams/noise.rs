@@ -1,4 +1,5 @@
-//! Measures a link by sending random data, called noise. No engine service takes part.
+//! Measures the speed of the link to another host by sending random data, called noise. No engine
+//! service takes part.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -15,7 +16,7 @@ use super::{local, rate, timed_out};
 
 const NOISE_BYTES: u64 = 16 << 20;
 const PIECE_BYTES: usize = 64 << 10;
-/// The measurement ends after this time with what has arrived.
+/// The longest time that a measurement runs; the rate is computed from what has arrived by then.
 const MEASURE_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for the target's first answer.
 const ANSWER_TIME: Duration = Duration::from_secs(30);
@@ -62,7 +63,7 @@ async fn pour(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
     Ok(())
 }
 
-/// Acknowledges the noise, until all has arrived or the source closes the connection.
+/// Reads and acknowledges the random test data, until all has arrived or the source disconnects.
 pub(super) async fn absorb(
     input: &mut (impl AsyncRead + Unpin),
     output: &mut (impl AsyncWrite + Unpin),

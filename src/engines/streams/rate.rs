@@ -1,18 +1,19 @@
-//! Decides what limited a transfer: the link, the source, the target or the rate limit. Pure.
+//! Decides what limited a transfer: the link, the source, the target or the rate limit.
 
 use log_format::event::{Limiter, Rate};
 
 /// Below this size, TCP's slow start and the round trips hide the speed of the link.
 const ENOUGH_BYTES: u64 = 8 << 20;
-/// After this time a transfer is judged, however little it has sent.
+/// After this time a transfer's bottleneck is determined, however little data it has sent.
 const ENOUGH_MILLIS: u64 = 5_000;
-/// A small transfer that ends within this time is not judged, not even against its rate limit.
+/// A small transfer shorter than this gets no bottleneck, not even its rate limit.
 const AT_ONCE_MILLIS: u64 = 1_000;
 
-/// A link that was busy for so long has shown its speed.
+/// How long a link must have been busy for a link test with little data to count as valid.
 const ENOUGH_BUSY_MILLIS: u64 = 2_000;
 
-/// Judges a measurement. It ends after a few seconds, so little data means a slow link.
+/// Corrects the bottleneck of a link test. The test has a time limit, so too little data means a
+/// slow link.
 pub(super) fn of_noise(rate: Rate) -> Rate {
     let busy = if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis };
     let is_slow = rate.limiter == Limiter::TooLittleData && ENOUGH_BUSY_MILLIS <= busy;
@@ -25,8 +26,8 @@ pub(super) struct Reading {
     /// The bytes that the target has acknowledged.
     pub(super) bytes: u64,
     pub(super) millis: u64,
-    /// The time with data in flight and no limit by window or buffer; `None`: the kernel does not
-    /// say.
+    /// The time with data in flight and no limit by window or buffer; `None` if the kernel does not
+    /// report it.
     pub(super) busy_millis: Option<u64>,
     /// The time spent waiting for the source's store.
     pub(super) starved_millis: u64,
@@ -52,7 +53,7 @@ impl Reading {
             // connection busy.
             _ if millis < 2 * starved => Limiter::Source,
             // The data was ready but left slowly. Without the kernel's counters, a slow target
-            // cannot be told from a slow link.
+            // looks the same as a slow link.
             None => Limiter::Link,
             Some(busy) if 7 * millis < 10 * busy => Limiter::Link,
             Some(busy) if starved < millis.saturating_sub(busy + starved + paced) => Limiter::Target,

@@ -1,4 +1,5 @@
-//! The target's host process: asks whether the snapshot is wanted, and carries the stream.
+//! The receiving host's side of a transfer: checks that the snapshot is wanted, and forwards the
+//! stream to the engine service.
 
 use std::future::pending;
 use std::io;
@@ -17,11 +18,11 @@ use crate::Client;
 /// How long the source has to read the last message and close. If the target closed first, a TCP
 /// reset could discard that message.
 const LINGER: Duration = Duration::from_secs(5);
-/// What has arrived is passed on in pieces of up to this size.
+/// The size of the buffer in which received bytes are forwarded to the engine service.
 const PIECE_BYTES: usize = 256 << 10;
 
 /// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is
-/// taken only if `admit` agrees. The sender learns of every problem.
+/// accepted only if `admit` succeeds. Every problem is reported to the sender.
 pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + Unpin,
@@ -49,7 +50,7 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
         result.clone().map_or_else(Message::Failed, |()| Message::Committed).write(&mut output).await?;
         tokio::io::copy(&mut input, &mut tokio::io::sink()).await
     };
-    // A source that misses the last message repeats the transfer.
+    // An error is ignored: a source that misses the last message repeats the transfer.
     let _ = tokio::time::timeout(LINGER, farewell).await;
     result
 }
@@ -58,7 +59,7 @@ fn lost(error: io::Error) -> Problem {
     local::lost("the source", error)
 }
 
-/// Passes the service's messages on, except for its last one.
+/// Forwards the engine service's messages to the source, and returns the final one as the result.
 async fn answer(
     mut service: ReadHalf<'_>,
     source: &mut (impl AsyncWrite + Unpin),
@@ -99,7 +100,8 @@ async fn carry(
             }
         }
         if service.write_all(&piece).await.is_err() {
-            // The service has stopped reading. `answer` gets its reason and ends the transfer.
+            // The service has stopped reading. The other direction reads its error and ends the
+            // transfer.
             return pending().await;
         }
         watchdog.progress();

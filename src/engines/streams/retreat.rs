@@ -1,4 +1,4 @@
-//! Decides when a failed incremental stream is followed by a full one. Pure.
+//! The fallback from a failed incremental stream to a full one: when it applies, and its messages.
 
 use log_format::event::{Problem, ProblemCode};
 
@@ -9,8 +9,9 @@ pub(super) const GIVEN_UP: &str = "the target gave the transfer up";
 /// Maximum characters of a store's error in the reason for a full copy.
 const MAX_REASON: usize = 300;
 
-/// Whether a store has failed at this particular stream, so that a full one may work. That is not
-/// so for a full pool, a lost connection, a cancellation, or bytes that were changed on the way.
+/// Whether a store has failed on this particular stream, so that a full stream may work. That is
+/// not so if the pool has no space, the connection was lost, the transfer was cancelled, or bytes
+/// were corrupted in transit.
 ///
 /// Hosts of earlier versions report some of these with the same code, so the text decides.
 pub(super) fn is_of_store(problem: &Problem) -> bool {
@@ -20,12 +21,12 @@ pub(super) fn is_of_store(problem: &Problem) -> bool {
         || problem.code == ProblemCode::Missing
 }
 
-/// The reason for a full copy.
+/// The text that explains why a full copy is sent after an incremental one failed with `problem`.
 pub(super) fn reason(problem: &Problem) -> String {
     format!("the incremental copy failed, sending FULL: {:.MAX_REASON$}", problem.detail)
 }
 
-/// The problem of a full copy that followed a failed incremental one.
+/// Combines the errors of a failed incremental copy and of the failed full copy that followed it.
 pub(super) fn both(full: &Problem, incremental: &Problem) -> Problem {
     Problem::new(
         full.code,

@@ -1,4 +1,4 @@
-//! The source's host process: carries the stream, paces and measures it.
+//! The sending host's side of a transfer: forwards the stream, limits its rate and measures it.
 
 use std::future::pending;
 use std::io;
@@ -22,8 +22,8 @@ use crate::Client;
 
 /// How often progress is reported.
 const REPORT_TIME: Duration = Duration::from_millis(250);
-/// The bytes of one write under a rate limit. It is small, so that phone calls on the same link
-/// wait behind no long burst.
+/// The bytes of one write under a rate limit. Small writes keep phone calls on the same link from
+/// queuing behind a long burst.
 const BURST_BYTES: usize = 16 << 10;
 /// How much lost time a rate-limited stream may catch up on.
 const CREDIT: Duration = Duration::from_millis(50);
@@ -38,7 +38,7 @@ struct Sender<'a> {
     acked: Notify,
 }
 
-/// Why one stream did not arrive.
+/// The error of one attempt at sending a stream, and whether that stream was incremental.
 struct Failure {
     problem: Problem,
     was_incremental: bool,
@@ -121,7 +121,7 @@ fn lost(error: io::Error) -> Problem {
 }
 
 impl Sender<'_> {
-    /// A target of an earlier version names itself by its number in an error; this rewords that.
+    /// Rewords an error in which a target of an earlier version names itself by its host number.
     fn without_number(&self, problem: Problem) -> Problem {
         match problem.detail.strip_prefix(&format!("target {}:", self.request.to_host)) {
             Some(room) => Problem::new(problem.code, format!("the target has{room}")),
@@ -143,7 +143,7 @@ impl Sender<'_> {
                     self.acked.notify_one();
                 }
                 (Some(Message::Busy), _) => {}
-                // Errors of writes to the service are ignored here: `carry` reads its reason.
+                // Write errors are ignored here: the other direction reads the service's own error.
                 (Some(Message::Inventory(kind, mut points)), _) if self.is_full => {
                     points.retain(|(point, _)| *point == self.request.point);
                     drop(Message::Inventory(kind, points).write(&mut service).await);
@@ -166,7 +166,7 @@ impl Sender<'_> {
         }
     }
 
-    /// Passes the service's frames on. It ends only with a problem of this host.
+    /// Forwards the engine service's frames to the target. Returns only if this host has a problem.
     async fn carry(&self, mut service: ReadHalf<'_>, mut target: impl AsyncWrite + Unpin) -> Problem {
         let (mut bytes, mut due) = (Vec::new(), Instant::now());
         loop {
@@ -182,13 +182,13 @@ impl Sender<'_> {
                     self.plan.get_or_init(|| plan.clone()).base.is_some_and(|(_, guid)| guid == plan.guid);
             }
             if self.write(&mut target, &bytes, &mut due).await.is_err() || is_last {
-                // `listen` ends the transfer, with the target's answer or the loss of its
-                // connection.
+                // The task that reads from the target ends the transfer, when the answer arrives or
+                // the connection is lost.
                 return pending().await;
             }
             match message {
-                // The target first replays its spool into its store. Wait, so that this time does
-                // not count against the link.
+                // The target first feeds its store the bytes saved from an earlier attempt. Wait,
+                // so that this time does not count against the link.
                 Some(Message::Start(_)) => self.acked.notified().await,
                 Some(_) => self.watchdog.progress(),
                 None => tokio::task::yield_now().await,

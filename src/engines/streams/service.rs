@@ -22,7 +22,7 @@ const BUSY_TIME: Duration = Duration::from_millis(250);
 /// How soon a cancelled transfer stops reading.
 const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
-/// One side of one transfer.
+/// The state that the engine service needs for its side of one transfer, as source or target.
 pub(super) struct Part<'a> {
     pub(super) line: &'a Line,
     pub(super) request: &'a TransferRequest,

@@ -1,4 +1,4 @@
-//! The source's service: chooses the base, and makes the stream.
+//! The sending engine service's side of a transfer: chooses the base, and generates the stream.
 
 use std::io::{self, Write};
 
@@ -68,8 +68,8 @@ fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
     Ok((header, Plan { guid: snapshot.guid, base, fallback, estimate }))
 }
 
-/// Makes the stream, and sends what follows the prefix. Returns false, with nothing sent, if the
-/// stream does not begin with that prefix.
+/// Generates the stream, and sends what follows `prefix`, the part that the target already has.
+/// Returns false, with nothing sent, if the stream does not begin with that prefix.
 fn pour(part: &Part<'_>, header: &StreamHeader, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
     let mut out = Outflow { part, hasher: blake3::Hasher::new(), prefix, differs: false };
     let result = part.store.send(header, &mut out, part.context);
@@ -83,7 +83,7 @@ fn pour(part: &Part<'_>, header: &StreamHeader, prefix: Option<(u64, Hash)>) -> 
 struct Outflow<'a> {
     part: &'a Part<'a>,
     hasher: blake3::Hasher,
-    /// The length and the hash of what the target has, until the stream has come that far.
+    /// The length and hash of the bytes that the target already has; `None` once they are skipped.
     prefix: Option<(u64, Hash)>,
     differs: bool,
 }

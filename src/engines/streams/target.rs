@@ -14,10 +14,10 @@ use super::retreat::{self, GIVEN_UP};
 use super::service::Part;
 use crate::stores::{Incoming, Snapshot, StreamHeader, bad_stream, failed};
 
-/// An acknowledgement is sent after so many bytes, or after so much time.
+/// The bytes, and the time, after which the next acknowledgement is sent.
 const ACK_BYTES: u64 = 1 << 20;
 const ACK_TIME: Duration = Duration::from_millis(100);
-/// The spool is read in pieces of this size.
+/// The size of the buffer for reading the spool, the file with the bytes of an earlier attempt.
 const PIECE_BYTES: usize = 256 << 10;
 /// After this many bytes, network buffers no longer hide the speed of the link.
 const SAMPLE_BYTES: u64 = 32 << 20;
@@ -132,7 +132,8 @@ fn is_fast((bytes, waited): (u64, Duration)) -> bool {
 /// The stream as the store reads it: first the spool, then the connection.
 struct Inflow<'a> {
     part: &'a Part<'a>,
-    /// The spool needs no sync: the next attempt compares whatever it holds with the source.
+    /// The file that saves received bytes for a retry. It needs no sync, since the next attempt
+    /// compares its hash with the source's.
     spool: File,
     to_replay: u64,
     /// How many more bytes may be spooled. After that, the spool holds only the start of the

@@ -13,7 +13,7 @@ const INET_DIAG_INFO: u16 = 2;
 const REQUEST_BYTES: u32 = 72;
 /// The offset of the reply's attributes, after its header and its `inet_diag_msg`.
 const ATTRIBUTES_AT: usize = 16 + 72;
-/// Where `tcp_info` has its busy time. The times limited by window and by buffer follow.
+/// The offset of `tcpi_busy_time` in `tcp_info`. The window- and buffer-limited times follow it.
 const BUSY_AT: usize = 168;
 
 pub(super) enum Probe {
@@ -37,11 +37,11 @@ impl Probe {
         Self::Tcp { netlink: netlink.ok(), request: request(near, far) }
     }
 
-    /// The time so far with data in flight and no window or buffer in the way.
+    /// The milliseconds so far with data in flight and no limit by receive window or send buffer.
     pub(super) fn busy_millis(&self) -> Option<u64> {
         let Self::Tcp { netlink, request } = self else { return Some(0) };
         let (netlink, mut answer) = (netlink.as_ref()?, [0; 2_048]);
-        // The kernel has answered when the call returns.
+        // The kernel queues its answer before `send` returns, so `recv` need not wait.
         net::send(netlink, request, SendFlags::empty()).ok()?;
         let (length, _) = net::recv(netlink, &mut answer[..], RecvFlags::empty()).ok()?;
         let times = tcp_info(answer.get(..length)?)?.get(BUSY_AT..)?.as_chunks().0;
@@ -62,13 +62,13 @@ fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
         &NLM_F_REQUEST.to_ne_bytes(),
         &[0; 8],
         &[family.as_raw() as u8, IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1), 0],
-        // In any state.
+        // Match a socket in any TCP state.
         &[0xff; 4],
         &near.port().to_be_bytes(),
         &far.port().to_be_bytes(),
         &padded(near.ip()),
         &padded(far.ip()),
-        // On any interface, and with any cookie.
+        // Match a socket on any interface, and with any socket cookie.
         &[0; 4],
         &[0xff; 8],
     ];

@@ -15,11 +15,12 @@ use rustix::fs::{Advice, Mode, OFlags, ResolveFlags};
 use super::stream::Chunk;
 use crate::records;
 
-/// The kernel is advised after so many bytes.
+/// The bytes of a stream in one batch. The kernel is advised (`fadvise`) after each batch.
 const BATCH_BYTES: usize = 16 << 20;
 /// The most files in one batch.
 const BATCH_FILES: usize = 1_024;
-/// For fewer bytes of a file, the advice costs more than it saves.
+/// The fewest bytes of a file for which `fadvise` is called; below that it costs more than it
+/// saves.
 const FILE_BYTES: usize = 128 << 10;
 /// The most batches that wait for a slow disk. Further ones are left to the kernel.
 const MAX_BATCHES: usize = 4;
@@ -38,11 +39,11 @@ pub(super) struct Advisor {
 pub(super) fn beside<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
     let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
     thread::scope(|scope| {
-        // A transfer works without this thread, too.
+        // If the thread cannot start, the transfer still works, only without the cache advice.
         let _ = thread::Builder::new().spawn_scoped(scope, move || {
             let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| FILE_BYTES <= *bytes);
             for (path, (_, end)) in large {
-                // The file may have another name by now.
+                // An error is ignored, since the stream may have renamed the file by now.
                 let _ = advise(folder, &[prefix.as_bytes(), b"/", &path].concat(), end);
             }
         });

@@ -28,10 +28,10 @@ const AT_ONCE: usize = 16;
 const INPUT: &str = "/proc/self/fd/0";
 /// The name of the volume's writable snapshot, in the folder in which a snapshot is assembled.
 pub(super) const WHOLE: &str = "whole";
-/// The name of the folder beside it that has the subvolumes' snapshots, each named by its number.
+/// The name of the folder that holds the snapshots of the nested subvolumes, named by number.
 const PARTS: &str = "parts";
 
-/// A subvolume of a guest.
+/// A subvolume that a guest has created inside its volume.
 pub(super) struct Part {
     number: usize,
     /// The path, relative to the volume.
@@ -88,10 +88,10 @@ pub(super) fn graft(
         .try_for_each(|part| part.graft(&whole, folder, context).map_err(|problem| part.blame(&problem)))
 }
 
-/// `btrfs send` takes two files for the same if they have one inode number and were made in one
-/// transaction. The snapshot goes on with the same numbers as the volume, so a copy could pass for
-/// a file that the guest makes at that moment. Therefore the volume first uses up the next `count`
-/// numbers, and its transaction is ended.
+/// Makes the volume skip its next `count` inode numbers, and ends its transaction. `btrfs send`
+/// treats two files as the same if they share an inode number and a transaction. The snapshot
+/// allocates the same numbers as the volume, so a copied file could otherwise be mistaken for one
+/// that the guest creates at that moment.
 fn pass_inodes(volume: &Path, whole: &File, count: u64, context: &CallContext) -> io::Result<()> {
     let next = |folder: &File| {
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
@@ -119,7 +119,7 @@ impl Part {
         let source = self.snapshot(folder);
         let place = self.replace_stub(whole, &source).map_err(failed("make its folder"))?;
         let mut copy = command("cp");
-        // Unless they are named, attributes that cannot be copied are left out without an error.
+        // Without `--preserve=xattr`, `cp` silently skips attributes that it cannot copy.
         copy.args(["--archive", "--preserve=xattr", "--reflink=auto", "--no-target-directory"]);
         run(copy.arg(source).arg(format!("{INPUT}/.")).stdin(place), context).map(drop)
     }
@@ -134,7 +134,7 @@ impl Part {
         parent
             .set_times(FileTimes::new().set_accessed(before.accessed()?).set_modified(before.modified()?))?;
         let place = beneath(&parent, Path::new(name))?;
-        // New files inherit this flag, and share blocks only with files that agree in it.
+        // Copy the NOCOW flag: new files inherit it, and a reflink needs it equal on both files.
         let no_cow = rustix::fs::ioctl_getflags(File::open(source)?)? & IFlags::NOCOW;
         rustix::fs::ioctl_setflags(&place, no_cow)?;
         Ok(place)

@@ -11,14 +11,14 @@ use crate::stores::{CallContext, Guid, StreamHeader};
 /// The name of the subvolume that a stream makes, whatever its sender called it.
 pub(super) const NAME: &str = "snapshot";
 
-/// The name of the copy of its base, which lies beside it.
+/// The name of the copy of a stream's base snapshot, which lies beside the received subvolume.
 pub(super) const BASE_NAME: &str = "base";
 
 const START: &[u8; 17] = b"btrfs-stream\0\x01\0\0\0";
 const MAX_COMMAND: u32 = 64 << 10;
 const MAX_PATH: usize = 4_096;
 const HEAD_BYTES: u64 = 10;
-/// Small commands are gathered up to this size; data passes without a copy.
+/// The size of the buffer that collects small commands; larger data bypasses it.
 const GATHERED_BYTES: usize = 16 << 10;
 
 const SUBVOLUME: u16 = 1;
@@ -57,13 +57,13 @@ pub(super) struct Watched<'a, F> {
     seen: F,
     /// The bytes until the next command's header.
     to_skip: usize,
-    /// The part of that header that has been written so far.
+    /// The bytes of the next command's header that have been written so far.
     head: Vec<u8>,
 }
 
-/// The size of a stream, from one that was made with `--no-data`.
+/// Computes the full size of a stream from the output of `btrfs send --no-data`.
 pub(super) fn weigh(input: &mut dyn BufRead, context: &CallContext) -> io::Result<u64> {
-    // A program that failed has written nothing, and its own error says more.
+    // Empty input means that `btrfs send` failed, and its own error is more useful.
     if input.fill_buf()?.is_empty() {
         return Ok(0);
     }

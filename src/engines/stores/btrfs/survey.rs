@@ -1,9 +1,9 @@
 //! Finds the subvolumes that a guest has made in its volume.
 //!
-//! A walk gives their exact paths, but takes long, so it is done before the freeze. The list of
-//! btrfs is quick, and only tells whether that walk is needed and still true: any guest of the pool
-//! can add lines to it by a name with a line break, or make it fail by a very long path. None can
-//! hide a line.
+//! A directory walk gives their exact paths but is slow, so it runs before the freeze. `btrfs
+//! subvolume list` is quick, but only shows whether the walk is needed and still valid: any guest
+//! of the pool can add lines to the list by a name with a line break, or make it fail by a very
+//! long path. No guest can hide a line.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -22,7 +22,7 @@ use crate::stores::{CallContext, files};
 pub(super) struct Survey {
     /// The paths, relative to the volume. Parents come before their children.
     paths: Vec<PathBuf>,
-    /// Their lines in `btrfs subvolume list`, from before the walk.
+    /// The subvolumes' lines in `btrfs subvolume list`, read before the directory walk.
     lines: Option<Vec<Line>>,
 }
 
@@ -61,7 +61,7 @@ impl Survey {
     }
 }
 
-/// The lines of all subvolumes below this one.
+/// The lines of `btrfs subvolume list` for all subvolumes below `volume`.
 fn lines(volume: &Path, context: &CallContext) -> Option<Vec<Line>> {
     let own = run(command("btrfs").args(["inspect-internal", "rootid"]).arg(volume), context).ok()?;
     let list = run(subvolume("list").arg(volume), context).ok()?;

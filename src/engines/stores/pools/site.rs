@@ -1,5 +1,5 @@
-//! Where a pool lives: validates the site that the host process asks for, prepares it, and mounts
-//! it.
+//! A pool's site is where its data lives: a folder, a loop file or a ZFS dataset. This module
+//! validates, prepares and mounts the site.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -20,7 +20,7 @@ use crate::stores::{CallContext, VolumeStore};
 const MIN_LOOP_BYTES: u64 = 128 << 20;
 const MAX_LOOP_BYTES: u64 = 1 << 46;
 const MAX_SITE: usize = 160;
-/// Programs read what appears in these folders, so no pool goes there.
+/// System folders in which no pool may be made, since other programs act on the files there.
 const SYSTEM: &[&str] =
     &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
 /// The name of the loop file, in the pool's own folder.
@@ -107,7 +107,7 @@ impl Site<'_> {
         files::remove(&self.records.join(UNFINISHED))
     }
 
-    /// Prepares the place. It holds nothing yet but what an earlier attempt left.
+    /// Creates the pool's folder or dataset, and for a loop file also its file system.
     pub(super) fn prepare(&self, context: &CallContext) -> Result<(), Problem> {
         if let PoolSite::Loop(_) = self.record.site {
             self.clear()?;

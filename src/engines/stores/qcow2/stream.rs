@@ -1,4 +1,4 @@
-//! The difference between two folders of plain files, block by block.
+//! The stream format of the store `qcow2`: the block-by-block difference between two folders.
 //!
 //! A record is a letter and two numbers of eight bytes. `F` starts a file: its length, and the
 //! length of its name, which follows. `D` has an offset and a length, and the data follows. `Z` is
@@ -37,7 +37,7 @@ fn number(input: &mut dyn BufRead) -> io::Result<u64> {
     input.read_exact(&mut bytes).map(|()| u64::from_le_bytes(bytes))
 }
 
-/// Opens all files of a snapshot, which can then be dropped without harm.
+/// Opens all files of a snapshot, so that they stay readable if the snapshot is dropped.
 fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, File>> {
     let Some(folder) = folder else { return Ok(BTreeMap::new()) };
     let names = files::names(folder).map_err(io::Error::other)?;
@@ -48,7 +48,7 @@ fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, File>> {
     fs::metadata(folder).and(opened)
 }
 
-/// The first offset from this one on that is not in a hole.
+/// The first offset at or after `offset` that is not in a hole of the sparse file.
 fn next_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
     match rustix::fs::seek(file, SeekFrom::Data(offset)) {
         Err(rustix::io::Errno::NXIO) => Ok(None),
@@ -56,7 +56,7 @@ fn next_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
     }
 }
 
-/// Reads a block; beyond the end of the file it has zeros.
+/// Reads a block of a file, and fills the part beyond the file's end with zeros.
 fn read_block(file: Option<&File>, offset: u64, block: &mut [u8]) -> io::Result<()> {
     let mut filled = 0;
     while let (Some(file), Some(rest @ [_, ..])) = (file, block.get_mut(filled..)) {
@@ -69,7 +69,7 @@ fn read_block(file: Option<&File>, offset: u64, block: &mut [u8]) -> io::Result<
     Ok(())
 }
 
-/// Writes the stream of a folder.
+/// Writes the files of `folder` to `out` as a stream, leaving out the blocks that equal `base`.
 pub(super) fn write(
     folder: &Path,
     base: Option<&Path>,

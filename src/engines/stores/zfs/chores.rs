@@ -1,4 +1,5 @@
-//! Frees what a virtual server no longer needs, and reports what cannot be freed.
+//! ZFS cleanup: destroys the datasets and snapshots that a virtual server no longer needs, and
+//! warns about those that cannot be destroyed.
 //!
 //! No call here is recursive or forced, so ZFS itself refuses to destroy a snapshot that is held or
 //! cloned, and a dataset that has snapshots or children.
@@ -15,12 +16,12 @@ use super::{MAX_CHORES, Zfs, mount};
 use crate::records::held;
 use crate::stores::files;
 
-/// Maximum different warnings of a pool between two sweeps.
+/// The most distinct warnings that a pool logs between two sweeps.
 const MAX_WARNINGS: usize = 1_000;
 
 impl Zfs {
-    /// Destroys what is not needed. During a transfer it does nothing, as the transfer's end calls
-    /// it.
+    /// Destroys a server's unneeded datasets and snapshots. It does nothing during a transfer,
+    /// which runs the cleanup itself when it ends.
     pub(super) fn collect(&self, vps: VpsId) {
         if let Some(_guard) = self.receiving.if_free(vps) {
             self.collect_locked(vps);
@@ -61,7 +62,7 @@ impl Zfs {
         true
     }
 
-    /// Removes the files of a line, so that later snapshots of it keep no data.
+    /// Removes all files of a dataset, so that later snapshots of it keep no data.
     fn empty(&self, line: &str) -> Result<(), Problem> {
         let name = line.strip_prefix(&self.root).unwrap_or(line).replace('/', "-");
         let folder = self.mounts.join(format!("spent{name}"));
@@ -77,7 +78,7 @@ impl Zfs {
         zfs(&["set", &format!("{ROLE}=spent"), line]).map(drop)
     }
 
-    /// Logs a reason once between two sweeps.
+    /// Logs why space cannot be freed. Each reason is logged only once between two sweeps.
     pub(super) fn warn(&self, vps: VpsId, reason: String) {
         let mut warned = held(&self.warned);
         if warned.len() < MAX_WARNINGS && !warned.contains(&reason) {
@@ -87,7 +88,7 @@ impl Zfs {
     }
 }
 
-/// Unmounts a line, and takes its mount point away.
+/// Unmounts a dataset, and resets its mount point.
 pub(super) fn unmount(line: &str, folder: &Path) -> Result<(), Problem> {
     if files::is_mounted(folder) {
         zfs(&["unmount", line])?;

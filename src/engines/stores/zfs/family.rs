@@ -1,4 +1,5 @@
-//! The datasets of one virtual server, and which of them can be removed. It does no IO.
+//! A model of all ZFS datasets and snapshots of one virtual server, which decides what can be
+//! removed. It does no IO.
 //!
 //! A *line* is a dataset with its snapshots. A takeover from a snapshot, or a stream whose base is
 //! not the last of its line, starts a new line as a clone.
@@ -12,7 +13,7 @@ use log_format::ids::PointId;
 
 use crate::stores::Snapshot;
 
-/// The property that makes a line the draft or the volume.
+/// The ZFS user property that marks a dataset as the server's draft or volume.
 pub(super) const ROLE: &str = "palisade:role";
 /// The properties that [`Family::parse`] reads.
 pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,defer_destroy,palisade:role";
@@ -21,9 +22,9 @@ pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,d
 pub(super) enum Role {
     Draft,
     Volume,
-    /// The line only holds snapshots.
+    /// The dataset only holds snapshots.
     Carrier,
-    /// The line was emptied, and stays only because it has foreign snapshots, bookmarks or
+    /// The dataset was emptied, and stays only for other programs' snapshots, bookmarks or
     /// children.
     Spent,
 }
@@ -36,7 +37,7 @@ pub(super) struct Dataset {
 }
 
 impl Dataset {
-    /// Whether it is the draft or the volume.
+    /// Whether this dataset is the server's draft or volume.
     pub(super) fn is_writable(&self) -> bool {
         matches!(self.role, Role::Draft | Role::Volume)
     }
@@ -47,7 +48,8 @@ pub(super) enum Kind {
     Point(PointId),
     /// An unfinished or dropped snapshot, which is to be destroyed.
     Waste,
-    /// Dropped while another program held it. ZFS destroys it with its last hold and clone.
+    /// A snapshot that was dropped while another program held it. ZFS destroys it once its last
+    /// hold and clone are gone.
     Deferred,
     Foreign,
 }
@@ -64,7 +66,7 @@ impl Kind {
     }
 }
 
-/// The label of a dropped snapshot.
+/// The name, after the `@`, that a dropped snapshot has until it is destroyed.
 pub(super) fn gone(guid: u64) -> String {
     format!("gone-{guid:x}")
 }
@@ -97,16 +99,16 @@ impl Mark {
 pub(super) enum Chore {
     Destroy(String),
     Promote(String),
-    /// Remove the files of a line.
+    /// Remove all files of this dataset.
     Empty(String),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Family {
-    /// The dataset above the lines, if it exists.
+    /// The name of the parent of the server's datasets, if it exists.
     pub(super) parent: Option<String>,
     pub(super) lines: Vec<Dataset>,
-    /// The snapshots of all lines, oldest first.
+    /// The snapshots of all the server's datasets, oldest first.
     pub(super) marks: Vec<Mark>,
     /// The names of the snapshots, bookmarks and datasets of other programs.
     foreign: Vec<String>,
@@ -168,8 +170,8 @@ impl Family {
         self.marks.iter().rfind(|mark| mark.line == line)
     }
 
-    /// Whether a stream with this base may fit the end of its line. ZFS receives past foreign
-    /// snapshots if nothing was written since the base.
+    /// Whether a stream with this base can be received into the base's own dataset. Later snapshots
+    /// of other programs are no obstacle if nothing was written since the base.
     pub(super) fn may_continue(&self, base: &Mark) -> bool {
         let last_own = self.marks_of(&base.line).filter(|mark| mark.kind != Kind::Foreign).last();
         last_own.is_some_and(|last| last.name == base.name)
@@ -183,7 +185,8 @@ impl Family {
         let idle = || self.lines.iter().filter(|line| !line.is_writable());
         let bare = idle().filter(|line| self.last_of(&line.name).is_none() && !self.has_foreign(&line.name));
         let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
-        // A promoted clone takes over all snapshots of the line, which can then be destroyed.
+        // A promoted clone takes over all snapshots of its origin dataset, which can then be
+        // destroyed.
         let heirs = idle().filter_map(|line| {
             let is_needed = |clone: &&Dataset| clone.is_writable() || self.has_points(clone);
             self.clones_of(self.last_of(&line.name)?).find(is_needed)
@@ -198,7 +201,7 @@ impl Family {
             .chain(spent.map(|line| Chore::Empty(line.name.clone())))
     }
 
-    /// Warnings that say how other programs keep dropped points from being freed, and what helps.
+    /// Warnings about dropped snapshots that other programs keep from being freed, with remedies.
     pub(super) fn obstacles(&self) -> impl Iterator<Item = String> {
         let dropped = || self.marks.iter().filter(|mark| mark.is_dropped());
         let held = dropped().filter(|mark| mark.is_held).map(|Mark { name, .. }| {
@@ -229,8 +232,8 @@ impl Family {
         self.marks_of(&line.name).any(|mark| mark.snapshot().is_some())
     }
 
-    /// Whether a line has foreign snapshots, bookmarks or children. ZFS would destroy the bookmarks
-    /// with the dataset, without a warning.
+    /// Whether a dataset has snapshots, bookmarks or children of other programs. ZFS would destroy
+    /// the bookmarks with the dataset, without a warning.
     fn has_foreign(&self, line: &str) -> bool {
         self.foreign
             .iter()
@@ -238,7 +241,8 @@ impl Family {
     }
 }
 
-/// The role of a line; `None` for anything else. A line is named with eight hexadecimal digits.
+/// The role of one of the store's own datasets, which are named with eight hexadecimal digits;
+/// `None` for any other dataset.
 fn role_of(parent: &str, name: &str, property: Option<&str>) -> Option<Role> {
     let own = name.strip_prefix(parent)?.strip_prefix('/')?;
     if own.len() != 8 || !own.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {

@@ -12,8 +12,8 @@ use crate::stores::program::is_installed;
 
 /// With these properties snapshot tools skip the pool, and `setfacl` works in a guest as on btrfs.
 const DATASET_PROPERTIES: [(&str, &str); 2] = [("com.sun:auto-snapshot", "false"), ("acltype", "posixacl")];
-/// For a zpool in a loop file: what is freed in it is freed in the file, and if the disk under it
-/// fills, writes fail instead of waiting for ever.
+/// The properties of a zpool in a loop file: freed space is also freed in the file, and writes fail
+/// instead of hanging if the underlying disk is full.
 const ZPOOL_PROPERTIES: [(&str, &str); 2] = [("autotrim", "on"), ("failmode", "continue")];
 /// Where Debian's installer and Debian's images list the sources of apt.
 const SOURCES: [&str; 2] = ["/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"];
@@ -72,7 +72,7 @@ fn load_key(dataset: &str) -> Option<String> {
     values.trim_end().strip_prefix("unavailable\n").map(|root| format!("zfs load-key {root}"))
 }
 
-/// What this host lacks for ZFS.
+/// What this host is missing to use ZFS, with the command that fixes it.
 pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
     let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
     let (what, remedy) = if !is_installed("zfs") {
@@ -95,8 +95,8 @@ fn install() -> String {
     install_on(&read("/etc/os-release"), read("/proc/sys/kernel/osrelease").trim(), sources)
 }
 
-/// Ubuntu's kernels come with ZFS. Debian has it in `contrib`, as source for DKMS, which needs the
-/// headers of this kernel and of those that follow it.
+/// The command that installs ZFS. Ubuntu's kernels include it. Debian has it in `contrib` as DKMS
+/// source, which needs the headers of the running kernel and of future ones.
 fn install_on(os_release: &str, kernel: &str, sources: Option<&str>) -> String {
     if !os_release.lines().any(|line| line == "ID=debian") {
         return "apt-get install zfsutils-linux".to_owned();
