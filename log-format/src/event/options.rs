@@ -97,18 +97,18 @@ impl Display for Cpus {
 /// The error for text that is not a valid number of processors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("use a number of processors from 0.01 to 1024, such as 2 or 1.5, or 0 for no limit")]
-pub struct NoCpus;
+pub struct ParseCpusError;
 
 impl FromStr for Cpus {
-    type Err = NoCpus;
+    type Err = ParseCpusError;
 
-    fn from_str(text: &str) -> Result<Self, NoCpus> {
+    fn from_str(text: &str) -> Result<Self, ParseCpusError> {
         let (whole, fraction) = text.trim().split_once('.').unwrap_or((text.trim(), ""));
         let is_number =
             [whole, fraction].concat().bytes().map(|sign| sign.is_ascii_digit()).min() == Some(true);
         let fraction = fraction.trim_end_matches('0');
         let hundredths = format!("{whole}{fraction:0<2}").parse().ok().map(Self);
-        hundredths.filter(|cpus| is_number && fraction.len() <= 2 && *cpus <= Self::MAX).ok_or(NoCpus)
+        hundredths.filter(|cpus| is_number && fraction.len() <= 2 && *cpus <= Self::MAX).ok_or(ParseCpusError)
     }
 }
 
@@ -126,7 +126,7 @@ mod tests {
         for wrong in
             ["", ".", "-1", "+1", "1,5", "0.001", "1024.01", "1e3", "1.2.3", "NaN", "99999999999", "٣"]
         {
-            assert_eq!(wrong.parse::<Cpus>(), Err(NoCpus), "{wrong}");
+            assert_eq!(wrong.parse::<Cpus>(), Err(ParseCpusError), "{wrong}");
         }
     }
 }

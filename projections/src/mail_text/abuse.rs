@@ -14,8 +14,10 @@ impl Writer<'_> {
     pub(super) fn abuse(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let Event::Attack(cause) = cause else { return None };
         let (mail, kind, source) = match cause {
-            AttackEvent::Noted(noted) => (self.fraud(entry, noted), Abuse::AccountFraud, noted.source),
-            AttackEvent::Observed(attack) => (self.guessing(entry, attack), Abuse::Guessing, attack.source),
+            AttackEvent::Noted(noted) => (self.fraud_mail(entry, noted), Abuse::AccountFraud, noted.source),
+            AttackEvent::Observed(attack) => {
+                (self.password_guessing_mail(entry, attack), Abuse::Guessing, attack.source)
+            }
             AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => return None,
         };
         let pause = match Mail::pause_after(kind).as_secs() / 3_600 {
@@ -29,15 +31,15 @@ impl Writer<'_> {
         Some(mail.link("Open the page of this address", self.url(&format!("/ip/{source}"))))
     }
 
-    fn fraud(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {
+    fn fraud_mail(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {
         let NoteObserved { source, victim, account, count, user_agent, .. } = noted;
         let lead = format!(
             "An account on {victim} made {count} calls to countries that it had never called. Its password may be stolen."
         );
-        self.begin("Possible Toll Fraud", entry.accepted_at, lead)
-            .about(&format!("an account on {victim}"))
+        self.new_mail("Possible Toll Fraud", entry.accepted_at, lead)
+            .with_subject_detail(&format!("an account on {victim}"))
             .fact("Account", account.visible())
-            .fact("Telephone system", self.system(*victim))
+            .fact("Telephone system", self.system_label(*victim))
             .fact("Source", source.to_string())
             .fact("User Agent", user_agent.visible())
             .fact("Action", "Nothing was blocked: the calls may be real")
@@ -48,7 +50,7 @@ impl Writer<'_> {
             ))
     }
 
-    fn guessing(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
+    fn password_guessing_mail(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
         let AttackObserved { source, victim, account, rule, count, evidence, user_agent, .. } = attack;
         let (lead, why, advice) = match evidence {
             Evidence::Unproven => (
@@ -68,10 +70,10 @@ impl Writer<'_> {
                  find the device that guesses.",
             ),
         };
-        self.begin("Password Guessing Not Blocked", entry.accepted_at, lead)
-            .about(&format!("{source} to {victim}"))
+        self.new_mail("Password Guessing Not Blocked", entry.accepted_at, lead)
+            .with_subject_detail(&format!("{source} to {victim}"))
             .fact("Accounts", account.visible())
-            .fact("Telephone system", self.system(*victim))
+            .fact("Telephone system", self.system_label(*victim))
             .fact("Source", source.to_string())
             .fact("Reason", format!("The sender {}", describe_attack(*rule, *count)))
             .fact("User Agent", user_agent.visible())
@@ -81,7 +83,7 @@ impl Writer<'_> {
     }
 
     /// A system's address, with its name if it has one.
-    fn system(&self, address: IpAddr) -> String {
+    fn system_label(&self, address: IpAddr) -> String {
         let named = self.views.endpoints.of(address);
         named.map_or_else(|| address.to_string(), |named| format!("{} ({address})", named.name.visible()))
     }

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::{RenderedMail, Writer, visible};
 
-const IF_NOT_YOU: &str =
+const IF_NOT_YOU_NOTE: &str =
     "If this was not you or your administrator, change your password at once and tell an administrator.";
 
 impl Writer<'_> {
@@ -30,7 +30,8 @@ impl Writer<'_> {
             _ => return None,
         };
         let lead = format!("In your Palisade account {}, {what}.", visible(email));
-        let mut mail = self.begin("Security Notification", entry.accepted_at, lead).about(what);
+        let mut mail =
+            self.new_mail("Security Notification", entry.accepted_at, lead).with_subject_detail(what);
         match &**event {
             AccountEvent::UserChanged(changed) => mail = with_changes(mail, changed),
             AccountEvent::UserSignedIn(signed) => {
@@ -38,13 +39,18 @@ impl Writer<'_> {
             }
             _ => {}
         }
-        Some(self.with_caller(mail, entry).note(IF_NOT_YOU).link("Open your account", self.url("/account")))
+        Some(
+            self.with_caller(mail, entry)
+                .note(IF_NOT_YOU_NOTE)
+                .link("Open your account", self.url("/account")),
+        )
     }
 
     fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> RenderedMail {
         let lead =
             format!("An API token was created for your Palisade account {}.", visible(&created.user.email));
-        let mail = self.token("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
+        let mail =
+            self.token_mail("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
         let until =
             created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.in_words(at));
         let rights = if created.narrowing.is_read_only { "read only" } else { "read and write" };
@@ -60,11 +66,11 @@ impl Writer<'_> {
         at: Timestamp,
     ) -> RenderedMail {
         let lead = format!("One of your API tokens stops working on {}.", self.calendar.in_words(until));
-        self.token("API Token Ends Soon", token, lead, at)
+        self.token_mail("API Token Ends Soon", token, lead, at)
             .note("If a script still uses it, create a new token and replace this one.")
     }
 
-    fn token(
+    fn token_mail(
         &self,
         title: &str,
         (id, name): (ApiTokenId, &str),
@@ -72,13 +78,13 @@ impl Writer<'_> {
         at: Timestamp,
     ) -> RenderedMail {
         let id = id.to_string();
-        self.begin(title, at, lead)
+        self.new_mail(title, at, lead)
             .fact("Name", visible(name))
             .fact("Token ID", format!("ends in {}", id.get(4..).unwrap_or_default()))
             .link("Open your API tokens", self.url("/account/tokens"))
     }
 
-    pub(super) fn login_of(
+    pub(super) fn login_mail_for_event(
         &self,
         event: &MailEvent,
         link: Option<&str>,
@@ -93,7 +99,7 @@ impl Writer<'_> {
         let greeting =
             if person.name.is_empty() { String::new() } else { format!(" {}", visible(&person.name)) };
         let mail = self
-            .begin("Your Log-in Details", at, format!("Hello{greeting}, you have an account at Palisade."))
+            .new_mail("Your Log-in Details", at, format!("Hello{greeting}, you have an account at Palisade."))
             .fact("Console", self.console)
             .fact("E-mail", visible(&person.email))
             .fact("Role", user.map(|user| user.profile.role.clone()).unwrap_or_default())

@@ -14,7 +14,7 @@ use crate::block_table::network_of;
 use crate::countries::country_name;
 use crate::read::describe_attack;
 
-pub(super) const LAST: &str = "Many attacks arrive at once, so the next ones get no mail of their own for a \
+pub(super) const RATE_LIMIT_NOTE: &str = "Many attacks arrive at once, so the next ones get no mail of their own for a \
     while. They are blocked all the same, and are in the attack log and the daily summary.";
 
 /// The details that both an attack event and a block event carry.
@@ -49,7 +49,7 @@ impl Writer<'_> {
             }
         });
         let (facts, [action, note]) = if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = cause {
-            (Facts::of_block(blocked.source, &blocked.reason)?, self.block(blocked, entry))
+            (Facts::of_block(blocked.source, &blocked.reason)?, self.action_texts_for_block(blocked, entry))
         } else if let Event::Denylist(DenylistEvent::AddressDenied(denied)) = cause
             && let DenyReason::Threshold { blocks, last } = &denied.reason
         {
@@ -57,7 +57,7 @@ impl Writer<'_> {
             let note = format!("It had been blocked {blocks} times, and is on the denylist now");
             (Facts::of_block(denied.network.addr(), last)?, [action, note])
         } else {
-            (Facts::of_attack(observed?), unblocked(observed?))
+            (Facts::of_attack(observed?), action_texts_without_block(observed?))
         };
         let Facts { source, victim, attack, rule, count } = observed.map_or(facts, Facts::of_attack);
         let own = self.views.hosts.get(entry.origin.host).and_then(|host| host.addresses.first());
@@ -70,8 +70,8 @@ impl Writer<'_> {
         let is_sip = !matches!(attack, AttackKind::Tftp | AttackKind::Dns);
         let title = if is_sip { "SIP Attack Notification" } else { "Attack Notification" };
         let mail = self
-            .begin(title, entry.accepted_at, lead)
-            .about(&format!("{source} to {target}"))
+            .new_mail(title, entry.accepted_at, lead)
+            .with_subject_detail(&format!("{source} to {target}"))
             .fact("Method", method(attack))
             .fact("Action", action)
             .fact("Action Note", note)
@@ -93,7 +93,7 @@ impl Writer<'_> {
     }
 
     /// The texts "Action" and "Action Note" for a block.
-    fn block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
+    fn action_texts_for_block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
         let AddressBlocked { source, scope, sanction, until, strikes, .. } = *blocked;
         let subject = match scope {
             Scope::Address => format!("IP address {source}"),
@@ -117,7 +117,7 @@ impl Writer<'_> {
 
 /// The texts "Action" and "Action Note" for an attack that caused no block. The limits are those of
 /// docs/blocking.md.
-fn unblocked(observed: &AttackObserved) -> [String; 2] {
+fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
     let source = observed.source;
     let action = match (observed.sanction, observed.attack) {
         (Sanction::Shape, AttackKind::Tftp) => {

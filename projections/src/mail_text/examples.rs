@@ -47,7 +47,7 @@ impl Writer<'_> {
         let of_attack = |events: &[Event]| self.attack(&self.entry(events, now), events.last()?);
         let mut mail = match name {
             "test" => {
-                let mail = self.begin("Test Mail", now, "Mail from Palisade reaches you.".to_owned());
+                let mail = self.new_mail("Test Mail", now, "Mail from Palisade reaches you.".to_owned());
                 return Some(mail.link("Open the console", self.url("/")));
             }
             "sip-attack" => of_attack(&[

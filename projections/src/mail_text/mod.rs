@@ -70,13 +70,13 @@ impl<'a> Writer<'a> {
         match &message.topic {
             Topic::Attack { ordinal, is_last, .. } => {
                 let mail = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
-                Some(if *is_last { mail.note(attack::LAST) } else { mail })
+                Some(if *is_last { mail.note(attack::RATE_LIMIT_NOTE) } else { mail })
             }
             Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
             Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends((*token, name), *until, at)),
             Topic::Login { ordinal, .. } => {
                 let Event::Mail(event) = cause(ordinal)?.1 else { return None };
-                self.login_of(event, context.link.as_deref(), at)
+                self.login_mail_for_event(event, context.link.as_deref(), at)
             }
             Topic::TokenCreated { ordinal } | Topic::Security { ordinal } => {
                 cause(ordinal).and_then(|(entry, event)| self.account(entry, event))
@@ -88,7 +88,7 @@ impl<'a> Writer<'a> {
                 Some(self.replication([server, target], None, at))
             }
             Topic::Incident { ordinal } => {
-                cause(ordinal).and_then(|(entry, event)| self.of_copies(entry, event, at))
+                cause(ordinal).and_then(|(entry, event)| self.link_or_snapshot_mail(entry, event, at))
             }
             Topic::Abuse { ordinal, .. } => {
                 cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event))
@@ -97,7 +97,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn begin(&self, title: &str, at: Timestamp, lead: String) -> RenderedMail {
+    fn new_mail(&self, title: &str, at: Timestamp, lead: String) -> RenderedMail {
         RenderedMail::new(title, self.calendar.in_words(at), lead)
     }
 

@@ -21,9 +21,9 @@ impl Writer<'_> {
         let what = format!("The replication of {} to {}", server.visible(), target.visible());
         let mail = match reason {
             Some(reason) => self
-                .begin("Replication Failed", at, format!("{what} has failed, so its copy is getting old."))
+                .new_mail("Replication Failed", at, format!("{what} has failed, so its copy is getting old."))
                 .fact("Error", reason.visible()),
-            None => self.begin("Replication Recovered", at, format!("{what} works again.")),
+            None => self.new_mail("Replication Recovered", at, format!("{what} works again.")),
         };
         mail.link("Open the console", self.url("/replication"))
     }
@@ -33,32 +33,37 @@ impl Writer<'_> {
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
     )]
-    pub(super) fn of_copies(&self, entry: &Envelope, event: &Event, at: Timestamp) -> Option<RenderedMail> {
+    pub(super) fn link_or_snapshot_mail(
+        &self,
+        entry: &Envelope,
+        event: &Event,
+        at: Timestamp,
+    ) -> Option<RenderedMail> {
         let Event::Compute(event) = event else { return None };
         match &**event {
-            ComputeEvent::LinkJudged(judged) => Some(self.link(judged, at)),
-            ComputeEvent::PointChecked(checked) => Some(self.check(checked, at)),
-            ComputeEvent::PointLost(lost) => Some(self.loss(entry, lost, at)),
+            ComputeEvent::LinkJudged(judged) => Some(self.link_speed_mail(judged, at)),
+            ComputeEvent::PointChecked(checked) => Some(self.check_result_mail(checked, at)),
+            ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
             _ => None,
         }
     }
 
-    fn check(
+    fn check_result_mail(
         &self,
         PointChecked { subject, point, host, keeper, problem }: &PointChecked,
         at: Timestamp,
     ) -> RenderedMail {
-        let (title, what, page) = words_for(keeper);
+        let (title, what, page) = purpose_words_and_page(keeper);
         let what = format!("A {what} of {} on {}", visible(&subject.name), self.host_name(*host));
         let mail = match problem {
             Some(problem) => self
-                .begin(
+                .new_mail(
                     &format!("{title} Check Failed"),
                     at,
                     format!("{what} has failed its check, so do not rely on it."),
                 )
                 .fact("Error", visible(&problem.detail)),
-            None => self.begin(
+            None => self.new_mail(
                 &format!("{title} Check Passed"),
                 at,
                 format!("{what} has passed its check again."),
@@ -67,14 +72,14 @@ impl Writer<'_> {
         mail.fact("Point", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
     }
 
-    fn loss(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> RenderedMail {
-        let (title, what, page) = words_for(&lost.keeper);
+    fn lost_snapshot_mail(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> RenderedMail {
+        let (title, what, page) = purpose_words_and_page(&lost.keeper);
         let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
         let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::PointLost).count();
         let lead = format!(
             "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and has struck it from the list."
         );
-        self.begin(&format!("{title} Lost"), at, lead)
+        self.new_mail(&format!("{title} Lost"), at, lead)
             .fact("Taken", self.calendar.in_words(lost.taken_at))
             .fact("Pool", visible(&lost.place.pool))
             .fact("Snapshots of this server that are gone", count.to_string())
@@ -82,23 +87,25 @@ impl Writer<'_> {
     }
 
     /// The mail that a link has become too slow, or is fast enough again.
-    fn link(
+    fn link_speed_mail(
         &self,
         LinkJudged { schedule, target, is_slow, rate }: &LinkJudged,
         at: Timestamp,
     ) -> RenderedMail {
         let link = format!("The link to {}", visible(target));
         let mail = match is_slow {
-            true => self.begin(
+            true => self.new_mail(
                 "Replication Transfer Rate Low",
                 at,
                 format!(
                     "{link} carries less than {LOW_MBPS} Mbps, so copies take long and may miss their cycle."
                 ),
             ),
-            false => {
-                self.begin("Replication Transfer Rate Recovered", at, format!("{link} is fast enough again."))
-            }
+            false => self.new_mail(
+                "Replication Transfer Rate Recovered",
+                at,
+                format!("{link} is fast enough again."),
+            ),
         };
         let mail = mail.fact("Job", visible(schedule)).fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
         mail.fact("Data", bytes_in_words(rate.bytes)).link("Open the console", self.url("/replication"))
@@ -106,7 +113,7 @@ impl Writer<'_> {
 }
 
 /// The words for a snapshot's purpose in a title and in a sentence, and its console page.
-const fn words_for(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
+const fn purpose_words_and_page(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
     match keeper {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
         SnapshotPurpose::Replica(_) | SnapshotPurpose::Base(_) | SnapshotPurpose::Diverged => {

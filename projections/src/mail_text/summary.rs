@@ -60,8 +60,8 @@ impl Writer<'_> {
         let (title, when) =
             ("Daily Attack Summary", format!("{} ({})", day.in_words(), self.calendar.name()));
         let mail = if found.attacks == 0 {
-            self.begin(title, at, format!("No attacks occurred on {when}."))
-                .about(&format!("no attacks on {day}"))
+            self.new_mail(title, at, format!("No attacks occurred on {when}."))
+                .with_subject_detail(&format!("no attacks on {day}"))
         } else {
             let attacks = counted(found.attacks, "attack");
             let headings = ["Attacker IP", "Country", "Method", "Victim IP", "Blocks"].map(str::to_owned);
@@ -69,8 +69,8 @@ impl Writer<'_> {
                 let country = country.map_or_else(|| "unknown".to_owned(), country_name);
                 [source.to_string(), country, method(*attack), victim.to_string(), blocks.to_string()]
             });
-            self.begin(title, at, format!("Palisade detected {attacks} on {when}."))
-                .about(&format!("{attacks} on {day}"))
+            self.new_mail(title, at, format!("Palisade detected {attacks} on {when}."))
+                .with_subject_detail(&format!("{attacks} on {day}"))
                 .table([headings].into_iter().chain(rows).collect())
         };
         let mail = match found.rows_left_out {

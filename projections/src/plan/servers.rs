@@ -17,11 +17,11 @@ use engine_protocol::{
 
 /// Extra time that a takeover waits after lease and grace period, for killing the server and for
 /// clock drift.
-const MARGIN: Duration = Duration::from_secs(10);
+const TAKEOVER_SAFETY_MARGIN: Duration = Duration::from_secs(10);
 /// Seconds before the second, third and fourth attempt at a step.
-const RETRY_SOON: [u64; 3] = [2, 5, 10];
+const RETRY_DELAYS_SECONDS: [u64; 3] = [2, 5, 10];
 /// Seconds before each retry of a step of a scheduled copy; longer, since no person is waiting.
-const RETRY_LATER: [u64; 3] = [30, 120, 300];
+const SCHEDULED_RETRY_DELAYS_SECONDS: [u64; 3] = [30, 120, 300];
 
 /// Identifies an action. A running action is cancelled once its key is no longer planned.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,11 +119,15 @@ impl PlannedAction {
 /// The actions that a host has to perform now. `running` lists the servers that its engines run;
 /// `None`: that is not known.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
-    let steps = compute.open_jobs().filter_map(|job| step(compute, job, host));
+    let steps = compute.open_jobs().filter_map(|job| plan_job_step(compute, job, host));
     let own = compute.servers().filter(|vps| vps.place.host == host);
-    let powers = own.filter_map(|vps| power(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
+    let powers = own
+        .filter_map(|vps| plan_power_action(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
     let own = compute.leftovers().filter(|(leftover, _)| leftover.place.host == host);
-    steps.chain(powers).chain(own.filter_map(|(leftover, _)| clear(compute, leftover))).collect()
+    steps
+        .chain(powers)
+        .chain(own.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover)))
+        .collect()
 }
 
 /// The request that renews a host's leases (time-limited permissions to run replicated servers).
@@ -169,7 +173,7 @@ pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
         return Duration::ZERO;
     }
     let lease = compute.host(vps.place.host).map_or(0, |host| host.lease_seconds);
-    Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + MARGIN
+    Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + TAKEOVER_SAFETY_MARGIN
 }
 
 /// The snapshot transfer that a job's current step needs. A target host accepts no other.
@@ -197,7 +201,7 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
     })
 }
 
-fn step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
+fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
     let step = job.step().filter(|_| compute.awaited_by(job).is_none())?;
     let name = ActionKey::Step(job.id, step, job.failures);
     if let JobKind::Takeover { to, is_forced, .. } = &job.work
@@ -210,11 +214,11 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(PlannedAction { after, ..PlannedAction::new(name, Action::Report(lapsed)) });
     }
-    let action = (job.host() == host).then(|| action(compute, job, step))??;
+    let action = (job.host() == host).then(|| action_for_step(compute, job, step))??;
     let is_scheduled =
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
     let is_patient = job.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
-    let pauses = if is_patient { RETRY_LATER } else { RETRY_SOON };
+    let pauses = if is_patient { SCHEDULED_RETRY_DELAYS_SECONDS } else { RETRY_DELAYS_SECONDS };
     let pause = job.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)));
     Some(PlannedAction {
         after: Duration::from_secs(pause.copied().unwrap_or(0)),
@@ -222,7 +226,7 @@ fn step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
     })
 }
 
-fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
+fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
     let (own, vps) = (|| fence(compute, job.vps()?), || compute.vps(job.vps()?));
     let order = match (step, &job.work) {
         (Step::MakePool, JobKind::MakePool { kind, site }) => {
@@ -239,11 +243,13 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, job).map(Action::Transfer);
         }
-        (Step::CheckTarget | Step::RecheckTarget, _) => EngineRequest::Check(needs(compute, job, vps()?)?),
+        (Step::CheckTarget | Step::RecheckTarget, _) => {
+            EngineRequest::Check(target_requirements(compute, job, vps()?)?)
+        }
         (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, vps()?.profile.grace_seconds),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
-        (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_order(compute, vps()?))),
+        (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_request(compute, vps()?))),
         (Step::Start, _) => {
             let result = Ok(Output::Done);
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
@@ -253,7 +259,7 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Try, _) => {
             // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
             // settings.
-            let point = compute.tried_by(job);
+            let point = compute.point_booted_by(job);
             let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
             let mut definition = run_config(compute, profile, &job.at.pool);
             definition.isolate();
@@ -267,7 +273,7 @@ fn action(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
 
 /// What the target of a move or a takeover must have. A takeover goes on with too little memory,
 /// since the alternative may be no server at all.
-fn needs(compute: &Compute, job: &Job, vps: &Vps) -> Option<Needs> {
+fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> Option<Needs> {
     Some(Needs {
         vps: vps.id,
         definition: run_config(compute, &vps.profile, &job.work.target()?.pool),
@@ -276,7 +282,7 @@ fn needs(compute: &Compute, job: &Job, vps: &Vps) -> Option<Needs> {
     })
 }
 
-fn start_order(compute: &Compute, vps: &Vps) -> EngineRequest {
+fn start_request(compute: &Compute, vps: &Vps) -> EngineRequest {
     EngineRequest::Start(
         Fence { vps: vps.id, epoch: vps.epoch },
         run_config(compute, &vps.profile, &vps.place.pool),
@@ -340,9 +346,9 @@ fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
     }
 }
 
-fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<PlannedAction> {
+fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<PlannedAction> {
     let mut jobs = compute.open_jobs().filter(|job| job.vps() == Some(vps.id));
-    if jobs.any(Job::holds_power) {
+    if jobs.any(Job::controls_start_and_stop) {
         return None;
     }
     let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
@@ -353,7 +359,7 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Plan
             None,
         ),
         // The server already runs under its lease, so repairing it needs no majority.
-        (true, Some(running), _) if running.is_impaired => Action::Request(start_order(compute, vps), None),
+        (true, Some(running), _) if running.is_impaired => Action::Request(start_request(compute, vps), None),
         (true, Some(_), Some(nic)) if vps.is_mac_live => {
             Action::Request(EngineRequest::SetMac(fence, nic.mac), None)
         }
@@ -361,8 +367,8 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Plan
             return None;
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        (true, None, _) if compute.is_leased(vps) => Action::StartLeased(start_order(compute, vps)),
-        (true, None, _) => Action::Request(start_order(compute, vps), None),
+        (true, None, _) if compute.is_leased(vps) => Action::StartLeased(start_request(compute, vps)),
+        (true, None, _) => Action::Request(start_request(compute, vps), None),
         (false, None, _) if vps.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) => Action::Request(EngineRequest::Stop(fence, vps.stop_grace), None),
     };
@@ -374,7 +380,7 @@ fn power(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<Plan
     })
 }
 
-fn clear(compute: &Compute, leftover: &Leftover) -> Option<PlannedAction> {
+fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<PlannedAction> {
     let Leftover { place, vps, remains } = leftover.clone();
     let action = match remains {
         LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),

@@ -51,13 +51,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 host(added.place.host)
             )
         }
-        ComputeEvent::VpsChanged(changed) => change(changed),
-        ComputeEvent::VpsPowerSet(set) if set.is_on => format!("{} is to run.", server(&set.subject)),
+        ComputeEvent::VpsChanged(changed) => describe_change(changed),
+        ComputeEvent::VpsPowerSet(set) if set.is_on => format!("{} is to run.", server_phrase(&set.subject)),
         ComputeEvent::VpsPowerSet(set) => {
-            format!("{} is to stop within {} s.", server(&set.subject), set.grace_seconds)
+            format!("{} is to stop within {} s.", server_phrase(&set.subject), set.grace_seconds)
         }
         ComputeEvent::VpsObserved(observed) => {
-            format!("{} {}.", server(&observed.subject), condition(&observed.condition))
+            format!("{} {}.", server_phrase(&observed.subject), describe_condition(&observed.condition))
         }
         ComputeEvent::VpsMoved(moved) => {
             let held = moved
@@ -66,37 +66,41 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 .map(|holder| format!(", with a new MAC address: {} has the old one", named(holder)));
             format!(
                 "{} lives on {}{}.",
-                server(&moved.subject),
+                server_phrase(&moved.subject),
                 host(moved.to.host),
                 held.unwrap_or_default()
             )
         }
-        ComputeEvent::VpsRemoved(removed) => format!("{} is gone.", server(&removed.subject)),
-        ComputeEvent::JobStarted(started) => start(started, host),
+        ComputeEvent::VpsRemoved(removed) => format!("{} is gone.", server_phrase(&removed.subject)),
+        ComputeEvent::JobStarted(started) => describe_job_start(started, host),
         ComputeEvent::JobPlanned(planned) => match &planned.cause {
-            Some(cause) => format!("{} turns back: {}.", task(planned.job), named(&cause.detail)),
-            None => format!("{} has {}.", task(planned.job), counted(planned.steps.len() as u64, "step")),
+            Some(cause) => format!("{} turns back: {}.", task_phrase(planned.job), named(&cause.detail)),
+            None => {
+                format!("{} has {}.", task_phrase(planned.job), counted(planned.steps.len() as u64, "step"))
+            }
         },
         ComputeEvent::JobStepDone(done) => {
-            format!("{} has done the step {}.", task(done.job), done.step.name())
+            format!("{} has done the step {}.", task_phrase(done.job), done.step.name())
         }
         ComputeEvent::JobStepFailed(failed) => {
             format!(
                 "{} tries the step {} again: {}.",
-                task(failed.job),
+                task_phrase(failed.job),
                 failed.step.name(),
                 named(&failed.problem.detail)
             )
         }
         ComputeEvent::JobHandedOver(handed) => {
-            format!("{} goes on at {}.", task(handed.job), host(handed.to.host))
+            format!("{} goes on at {}.", task_phrase(handed.job), host(handed.to.host))
         }
         ComputeEvent::JobEnded(JobEnded { job, ending, .. }) => match ending {
-            JobOutcome::Completed => format!("{} is done.", task(*job)),
+            JobOutcome::Completed => format!("{} is done.", task_phrase(*job)),
             JobOutcome::Failed(problem) => {
-                format!("{} failed and is undone: {}.", task(*job), named(&problem.detail))
+                format!("{} failed and is undone: {}.", task_phrase(*job), named(&problem.detail))
             }
-            JobOutcome::Cancelled(by) => did(by, &format!("cancelled the {}", task(*job).to_lowercase())),
+            JobOutcome::Cancelled(by) => {
+                did(by, &format!("cancelled the {}", task_phrase(*job).to_lowercase()))
+            }
         },
         ComputeEvent::LeftoversNoted(noted) => {
             format!("Hosts have to remove {}.", counted(noted.leftovers.len() as u64, "leftover"))
@@ -149,7 +153,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             (Some(first), name) => format!("The job {name} runs first at {first}."),
             (None, name) => format!("The job {name} runs at its slots after {}.", reset.after),
         },
-        ComputeEvent::RunClaimed(claimed) => run(claimed),
+        ComputeEvent::RunClaimed(claimed) => describe_run(claimed),
         ComputeEvent::LinkJudged(judged) => {
             let verdict = if judged.is_slow { "too slow" } else { "fast enough again" };
             format!(
@@ -161,15 +165,15 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
     }
 }
 
-fn server(subject: &Subject) -> String {
+fn server_phrase(subject: &Subject) -> String {
     format!("The virtual server {}", named(&subject.name))
 }
 
-fn task(job: JobId) -> String {
+fn task_phrase(job: JobId) -> String {
     format!("Task {:.8}", job.to_string())
 }
 
-fn change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
+fn describe_change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
     let (new, old) = (after.addresses_beyond(before).next(), before.addresses_beyond(after).next());
     let mac = after.nics.iter().zip(&before.nics).find(|(now, then)| now.mac != then.mac);
     let what = match (new, old, mac) {
@@ -183,7 +187,7 @@ fn change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
     format!("The virtual server {} {what}.", named(&before.name))
 }
 
-fn condition(condition: &Condition) -> String {
+fn describe_condition(condition: &Condition) -> String {
     match condition {
         Condition::Running(Some(mac)) => format!("runs with the MAC address {mac}"),
         Condition::Running(None) => "runs".to_owned(),
@@ -196,7 +200,10 @@ fn condition(condition: &Condition) -> String {
     }
 }
 
-fn start(JobStarted { job, subject, at, work, by }: &JobStarted, host: impl Fn(HostId) -> String) -> String {
+fn describe_job_start(
+    JobStarted { job, subject, at, work, by }: &JobStarted,
+    host: impl Fn(HostId) -> String,
+) -> String {
     let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
         JobKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
@@ -210,10 +217,10 @@ fn start(JobStarted { job, subject, at, work, by }: &JobStarted, host: impl Fn(H
         JobKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
         JobKind::Drill { .. } => format!("start a copy of {name} in isolation"),
     };
-    did(by, &format!("started {} to {what}", task(*job).to_lowercase()))
+    did(by, &format!("started {} to {what}", task_phrase(*job).to_lowercase()))
 }
 
-fn run(RunClaimed { schedule, skip, servers, .. }: &RunClaimed) -> String {
+fn describe_run(RunClaimed { schedule, skip, servers, .. }: &RunClaimed) -> String {
     match skip {
         Some(skip) => format!("The job {} skips a run: {}.", named(schedule), skip.name().replace('_', " ")),
         None => format!(

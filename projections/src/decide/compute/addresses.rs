@@ -14,24 +14,24 @@ use crate::decide::{Refused, SYSTEM};
 
 impl<'a> Rules<'a> {
     pub(super) fn add_address(&self, id: VpsId, request: NicRequest) -> Decided {
-        let vps = self.vps_at_rest(id)?;
+        let vps = self.vps_free_for_address_change(id)?;
         let primary = vps.profile.addresses().next().map(|own| own.network.as_str());
         let network = self.usable_network(vps, &request, primary)?;
         let mut after = vps.profile.clone();
         self.give_address(&mut after, network, &request, 0)?;
-        Ok(self.readdress(vps, after))
+        Ok(self.address_change_events(vps, after))
     }
 
     pub(super) fn remove_address(&self, id: VpsId, address: IpAddr) -> Decided {
-        let vps = self.vps_at_rest(id)?;
+        let vps = self.vps_free_for_address_change(id)?;
         network_of(vps, address)?;
-        Ok(self.readdress(vps, without(&vps.profile, address)))
+        Ok(self.address_change_events(vps, spec_without_address(&vps.profile, address)))
     }
 
     /// The new address takes the place of the old one where it can, so the card keeps its name and
     /// its MAC address, to which licences inside are bound.
     pub(super) fn change_address(&self, id: VpsId, old: IpAddr, request: NicRequest) -> Decided {
-        let vps = self.vps_at_rest(id)?;
+        let vps = self.vps_free_for_address_change(id)?;
         let network = self.usable_network(vps, &request, Some(network_of(vps, old)?))?;
         if request.address == Some(old) && network.range.contains(&old) {
             return Ok(Vec::new());
@@ -46,17 +46,17 @@ impl<'a> Rules<'a> {
         if let Some(own) = stays {
             *own = self.choose_address(&vps.profile, network, request.address)?;
         } else {
-            after = without(&after, old);
+            after = spec_without_address(&after, old);
             self.give_address(&mut after, network, &request, 0)?;
         }
-        Ok(self.readdress(vps, after))
+        Ok(self.address_change_events(vps, after))
     }
 
     /// Finds a server whose addresses may be changed. It is refused while a job creates, moves or
     /// deletes it, since a job checks its target against the addresses only at its start.
-    fn vps_at_rest(&self, id: VpsId) -> Result<&'a Vps, Refused> {
+    fn vps_free_for_address_change(&self, id: VpsId) -> Result<&'a Vps, Refused> {
         let vps = self.vps(id, Privilege::VpsEdit)?;
-        self.need_free(vps, |job| job.holds_power() || job.is_switching()).map(|()| vps)
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.is_switching()).map(|()| vps)
     }
 
     /// The network in which a request wants an address, if the server's host has its bridge. A
@@ -79,7 +79,7 @@ impl<'a> Rules<'a> {
         self.need_bridge(network, vps.place.host).map(|()| network)
     }
 
-    fn readdress(&self, vps: &Vps, after: VpsSpec) -> Vec<Event> {
+    fn address_change_events(&self, vps: &Vps, after: VpsSpec) -> Vec<Event> {
         let before = vps.profile.clone();
         let named = name_endpoints(&after, after.addresses_beyond(&before));
         let unnamed = self.unname_endpoints(before.addresses_beyond(&after));
@@ -100,7 +100,7 @@ fn network_of(vps: &Vps, address: IpAddr) -> Result<&str, Refused> {
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }
 
-fn without(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
+fn spec_without_address(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
     let mut spec = spec.clone();
     spec.nics.iter_mut().for_each(|card| card.addresses.retain(|own| own.address != address));
     spec.nics.retain(|card| !card.addresses.is_empty());

@@ -24,7 +24,7 @@ impl Compute {
     }
 
     /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
-    pub fn tried_by(&self, job: &Job) -> Option<&Point> {
+    pub fn point_booted_by(&self, job: &Job) -> Option<&Point> {
         let JobKind::Drill { point } = job.work else { return None };
         self.point(job.vps()?, point, &job.at)
     }
@@ -32,10 +32,10 @@ impl Compute {
 
 impl Rules<'_> {
     /// The problem to report if a test boot stayed up but did not answer SIP, although it should.
-    pub(super) fn lost_sip(&self, job: &Job) -> Option<Problem> {
+    pub(super) fn missing_sip_answer(&self, job: &Job) -> Option<Problem> {
         let is_silent = job.output_of(Step::Try) == Some(&Output::Tried(false));
         let point =
-            self.compute.tried_by(job).filter(|point| is_silent && self.compute.expects_sip(point))?;
+            self.compute.point_booted_by(job).filter(|point| is_silent && self.compute.expects_sip(point))?;
         let when = if self.compute.answered_sip(point) {
             "when it was copied"
         } else {
@@ -48,19 +48,19 @@ impl Rules<'_> {
 
     /// Records the result of an ending drill on its snapshot. If that is the newest backup, the
     /// retention rule now removes older backups.
-    pub(super) fn conclude_check(
+    pub(super) fn record_check_result(
         &self,
         job: &Job,
         ending: &JobOutcome,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let Some(point) = self.compute.tried_by(job) else { return };
+        let Some(point) = self.compute.point_booted_by(job) else { return };
         let verdict = match ending {
             JobOutcome::Completed => Some(None),
             // A snapshot that has passed a check stays good if a later check cannot even boot it.
             JobOutcome::Failed(problem)
-                if self.compute.has_passed(point) == Some(true) && !is_about_the_copy(job, problem) =>
+                if self.compute.has_passed(point) == Some(true) && !is_fault_of_snapshot(job, problem) =>
             {
                 None
             }
@@ -75,10 +75,10 @@ impl Rules<'_> {
             };
             leftovers.extend(self.surplus_backups(dataset, &all, has_passed));
         }
-        events.extend(verdict.and_then(|problem| self.checked(point, problem)));
+        events.extend(verdict.and_then(|problem| self.point_checked_event(point, problem)));
     }
 
-    pub(super) fn checked(&self, point: &Point, problem: Option<Problem>) -> Option<Event> {
+    pub(super) fn point_checked_event(&self, point: &Point, problem: Option<Problem>) -> Option<Event> {
         let (subject, host, keeper) =
             (self.compute.subject_of(point), point.place.host, point.keeper.clone());
         self.compute
@@ -88,21 +88,21 @@ impl Rules<'_> {
 
     /// Queues one mail if these events show that snapshots were lost, or that a server's checks
     /// have begun to fail or pass again.
-    pub(super) fn mail_findings(&self, events: &[Event]) -> Option<Event> {
+    pub(super) fn mail_about_checks_and_losses(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
             let Event::Compute(event) = event else { return false };
             if let ComputeEvent::PointChecked(checked) = &**event {
-                return checked.problem.is_some() != self.has_failed_last(checked);
+                return checked.problem.is_some() != self.previous_check_failed(checked);
             }
             matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_)))
         };
         let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
-        self.mail(vec![Topic::Incident { ordinal }])
+        self.queue_mails(vec![Topic::Incident { ordinal }])
     }
 
     /// Whether the previous check failed, among this server's snapshots with the same host and
     /// purpose.
-    fn has_failed_last(&self, checked: &PointChecked) -> bool {
+    fn previous_check_failed(&self, checked: &PointChecked) -> bool {
         let is_peer = |point: &&Point| point.keeper == checked.keeper && point.place.host == checked.host;
         let peers = self.compute.points_of(checked.subject.id).iter().filter(is_peer);
         let last = peers.filter_map(|point| self.compute.check_of(point)).max_by_key(|check| check.at);
@@ -110,7 +110,7 @@ impl Rules<'_> {
     }
 }
 
-fn is_about_the_copy(job: &Job, problem: &Problem) -> bool {
+fn is_fault_of_snapshot(job: &Job, problem: &Problem) -> bool {
     job.output_of(Step::MakeVolume).is_some()
         && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid)
 }

@@ -12,7 +12,7 @@ use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
 use super::addresses::name_all_endpoints;
 use super::job::Job;
-use super::moves::moved;
+use super::moves::vps_moved_event;
 use super::retention;
 use super::rules::{Decided, Rules};
 use super::state::Vps;
@@ -20,13 +20,13 @@ use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 
 /// How many base snapshots for incremental copies a source host keeps per target. The second is
 /// used if the newest is lost.
-const BASES: usize = 2;
+const BASE_SNAPSHOTS_PER_TARGET: usize = 2;
 
 pub(super) fn snapshot(point: &Point) -> Leftover {
-    left(&point.place, point.vps, LeftoverKind::Snapshot(point.id))
+    leftover_in(&point.place, point.vps, LeftoverKind::Snapshot(point.id))
 }
 
-pub(super) fn left(place: &PoolRef, vps: VpsId, remains: LeftoverKind) -> Leftover {
+pub(super) fn leftover_in(place: &PoolRef, vps: VpsId, remains: LeftoverKind) -> Leftover {
     Leftover { place: place.clone(), vps, remains }
 }
 
@@ -53,7 +53,7 @@ impl Rules<'_> {
             None if job.has_switched() => {
                 refuse("has given the server to its new host; move it back afterwards")
             }
-            None => Ok(self.end(job, JobOutcome::Cancelled(self.by()))),
+            None => Ok(self.end(job, JobOutcome::Cancelled(self.actor()))),
             Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
             Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
         }
@@ -63,39 +63,45 @@ impl Rules<'_> {
     pub(super) fn end(&self, job: &Job, ending: JobOutcome) -> Vec<Event> {
         let mut events =
             vec![JobEnded { job: job.id, subject: job.subject.clone(), ending: ending.clone() }.into()];
-        let mut leftovers = scaffolding(job);
+        let mut leftovers = temporary_data_of(job);
         if let Some(vps) = job.vps().and_then(|id| self.compute.vps(id)) {
             match ending {
-                JobOutcome::Completed => self.complete(job, vps, &mut events, &mut leftovers),
+                JobOutcome::Completed => self.add_completion_events(job, vps, &mut events, &mut leftovers),
                 JobOutcome::Failed(_) | JobOutcome::Cancelled(_) => {
-                    self.undo(job, vps, &mut events, &mut leftovers)
+                    self.add_rollback_events(job, vps, &mut events, &mut leftovers)
                 }
             }
         }
-        self.conclude_check(job, &ending, &mut events, &mut leftovers);
-        events.extend(self.note(Some(job.id), leftovers));
-        self.tell_of_copy(job, &ending, &mut events);
+        self.record_check_result(job, &ending, &mut events, &mut leftovers);
+        events.extend(self.mark_for_removal(Some(job.id), leftovers));
+        self.add_mails_about_copy(job, &ending, &mut events);
         events
     }
 
-    fn complete(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+    fn add_completion_events(
+        &self,
+        job: &Job,
+        vps: &Vps,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
         let points = self.compute.points_of(vps.id).iter();
         match &job.work {
             JobKind::MakePool { .. } | JobKind::Drill { .. } => {}
             JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_all_endpoints(&vps.profile)),
             JobKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&vps.profile));
-                events.extend(self.rejoin_jobs(vps, *of));
+                events.extend(self.add_restored_to_schedules(vps, *of));
             }
             JobKind::Delete => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
-                events.extend(self.hand_jobs_on(vps));
+                events.extend(self.pass_schedules_to_successor(vps));
                 events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
                 leftovers.extend(
                     points.filter(|point| !matches!(point.keeper, SnapshotPurpose::Backup(_))).map(snapshot),
                 );
                 if job.step().is_some() {
-                    leftovers.push(left(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
+                    leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
             }
             JobKind::Copy { to, keeper, .. } => {
@@ -103,8 +109,8 @@ impl Rules<'_> {
                 for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
                     let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
                     let snapshot = job.result_of(Step::Snapshot);
-                    let taken_at = self.by_clock(snapshot.map_or(job.started_at, |done| done.at));
-                    self.keep(
+                    let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
+                    self.keep_point_and_prune(
                         job,
                         Point { vps: vps.id, id, place, keeper, taken_at, profile },
                         events,
@@ -113,21 +119,21 @@ impl Rules<'_> {
                 }
             }
             JobKind::Move { to } => {
-                events.extend((!job.has_switched()).then(|| moved(vps, to)));
-                leftovers.push(left(&job.at, vps.id, self.remains_at_source(job)));
+                events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
+                leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
                 // The former host keeps only the base snapshots that it shares with the new host.
                 let is_spent =
                     |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
                 leftovers.extend(points.filter(|point| point.place == job.at).filter(is_spent).map(snapshot));
             }
             JobKind::Takeover { to, point, .. } => {
-                events.extend(self.continue_from(vps, to, *point));
+                events.extend(self.takeover_events(vps, to, *point));
                 // Administrators stop a server to prepare its takeover, so a stopped one is started
                 // again.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
                 events
                     .extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
-                leftovers.push(left(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
+                leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
             }
         }
     }
@@ -135,11 +141,11 @@ impl Rules<'_> {
     /// The events that move a server to the host of a recovery point. Each card gets back the MAC
     /// address stored in that point, since software licences are bound to it, unless another server
     /// has taken it. The IP addresses stay as they are.
-    fn continue_from(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
+    fn takeover_events(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         let mut mac_held_by = None;
         for then in self.compute.point(vps.id, point, to).iter().flat_map(|point| &point.profile.nics) {
-            let holder = self.compute.other_holder(then.mac, Some(vps.id));
+            let holder = self.compute.other_server_with_mac(then.mac, Some(vps.id));
             let mac = if holder.is_some() { self.new_mac(&after.nics) } else { then.mac };
             let is_free = after.nics.iter().all(|card| card.mac != mac);
             if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
@@ -155,12 +161,18 @@ impl Rules<'_> {
             .collect()
     }
 
-    fn undo(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+    fn add_rollback_events(
+        &self,
+        job: &Job,
+        vps: &Vps,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
         match &job.work {
             JobKind::MakePool { .. } | JobKind::Drill { .. } | JobKind::Delete => {}
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
-                leftovers.push(left(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
+                leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
             }
             // A job that ends in the log entry that starts it never reached a host, so nothing is
             // left.
@@ -168,15 +180,16 @@ impl Rules<'_> {
             JobKind::Copy { to, .. } => {
                 let target = job.result_of(Step::Snapshot).map(|_| to);
                 let places = [&job.at].into_iter().chain(target);
-                leftovers
-                    .extend(places.map(|place| left(place, vps.id, LeftoverKind::Snapshot(job.point()))));
+                leftovers.extend(
+                    places.map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point()))),
+                );
             }
             JobKind::Move { to } | JobKind::Takeover { to, .. } => {
-                events.extend(job.has_switched().then(|| moved(vps, &job.at)));
+                events.extend(job.has_switched().then(|| vps_moved_event(vps, &job.at)));
                 // While the target still has an older volume to remove, this job has created no
                 // volume there.
                 if self.compute.awaited_by(job).is_none() {
-                    leftovers.push(left(to, vps.id, LeftoverKind::Volume(job.epoch)));
+                    leftovers.push(leftover_in(to, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
             }
         }
@@ -184,19 +197,27 @@ impl Rules<'_> {
 
     /// Records a new snapshot, and marks those beyond the retention limit for removal. A backup
     /// that gets a test boot displaces older ones only after that check.
-    fn keep(&self, job: &Job, point: Point, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+    fn keep_point_and_prune(
+        &self,
+        job: &Job,
+        point: Point,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
         let dataset = self.compute.dataset_of(&point);
-        let check = dataset.filter(|dataset| dataset.is_checked).map(|_| self.try_point(&point));
+        let check = dataset.filter(|dataset| dataset.is_checked).map(|_| self.start_test_boot(&point));
         let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
         let all: Vec<&Point> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
         let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
         leftovers.extend(match (&point.keeper, destination, dataset) {
-            (SnapshotPurpose::Base(_), ..) => self.surplus(&all, &(0..BASES).collect()),
+            (SnapshotPurpose::Base(_), ..) => {
+                self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
+            }
             (_, _, Some(dataset)) => {
                 self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
             }
             (_, Some(Destination::Host(_, keep)), None) => {
-                self.surplus(&all, &(0..usize::from(*keep)).collect())
+                self.points_not_kept(&all, &(0..usize::from(*keep)).collect())
             }
             (_, Some(Destination::Dataset(_)) | None, None) => Vec::new(),
         });
@@ -207,7 +228,7 @@ impl Rules<'_> {
                     ProblemCode::Missing,
                     format!("the check could not start: {}", Rejection::from(refused)),
                 );
-                Vec::from_iter(self.checked(&point, Some(problem)))
+                Vec::from_iter(self.point_checked_event(&point, Some(problem)))
             }
             None => Vec::new(),
         };
@@ -224,34 +245,41 @@ impl Rules<'_> {
         has_passed: impl Fn(&Point) -> Option<bool>,
     ) -> Vec<Leftover> {
         let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
-        let mut kept =
-            retention::kept(&times, dataset.retention, Calendar::of(&self.model.mail.notifications));
+        let mut kept = retention::indices_to_keep(
+            &times,
+            dataset.retention,
+            Calendar::of(&self.model.mail.notifications),
+        );
         let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
         kept.extend(newest(Some(true)).or_else(|| newest(None)));
-        self.surplus(all, &kept)
+        self.points_not_kept(all, &kept)
     }
 
-    fn surplus(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {
-        let surplus =
-            all.iter().enumerate().filter(|(place, point)| !kept.contains(place) && !self.is_held(point));
+    fn points_not_kept(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {
+        let surplus = all
+            .iter()
+            .enumerate()
+            .filter(|(place, point)| !kept.contains(place) && !self.is_used_by_open_job(point));
         surplus.map(|(_, point)| snapshot(point)).collect()
     }
 }
 
 /// The temporary snapshots and volumes of a job, which are removed when it ends.
-fn scaffolding(job: &Job) -> Vec<Leftover> {
+fn temporary_data_of(job: &Job) -> Vec<Leftover> {
     let Some(vps) = job.reads() else { return Vec::new() };
     match &job.work {
-        JobKind::Clone { .. } => vec![left(&job.at, vps, LeftoverKind::Snapshot(job.point()))],
+        JobKind::Clone { .. } => vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.point()))],
         JobKind::Move { to } => {
             let second = job.planned.as_ref().map(|_| job.second_point());
             let points = [job.point(), job.last_point()].into_iter().chain(second);
             points
-                .flat_map(|point| [&job.at, to].map(|place| left(place, vps, LeftoverKind::Snapshot(point))))
+                .flat_map(|point| {
+                    [&job.at, to].map(|place| leftover_in(place, vps, LeftoverKind::Snapshot(point)))
+                })
                 .collect()
         }
         JobKind::Drill { .. } => {
-            vec![left(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
+            vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
         JobKind::MakePool { .. }
         | JobKind::Create { .. }

@@ -64,20 +64,20 @@ pub struct Job {
 impl Job {
     /// All steps of the job, in order.
     pub fn steps(&self) -> &[Step] {
-        self.planned.as_deref().unwrap_or_else(|| steps::unplanned(&self.work, &self.at))
+        self.planned.as_deref().unwrap_or_else(|| steps::default_steps(&self.work, &self.at))
     }
 
     /// The job's current step; `None` once the job has ended.
     pub fn step(&self) -> Option<Step> {
-        self.open_steps().next().filter(|_| self.end.is_none())
+        self.remaining_steps().next().filter(|_| self.end.is_none())
     }
 
     /// Whether `step` comes after the job's current step.
     pub fn is_before(&self, step: Step) -> bool {
-        self.open_steps().skip(1).any(|later| later == step)
+        self.remaining_steps().skip(1).any(|later| later == step)
     }
 
-    fn open_steps(&self) -> impl Iterator<Item = Step> {
+    fn remaining_steps(&self) -> impl Iterator<Item = Step> {
         self.steps().iter().copied().filter(|step| self.result_of(*step).is_none())
     }
 
@@ -168,7 +168,7 @@ impl Job {
     }
 
     /// Whether only this job may start or stop its virtual server now.
-    pub fn holds_power(&self) -> bool {
+    pub fn controls_start_and_stop(&self) -> bool {
         let is_before_stop = matches!(self.work, JobKind::Move { .. }) && self.is_before(Step::Stop);
         self.is_making() || self.work == JobKind::Delete || (self.is_switching() && !is_before_stop)
     }

@@ -13,34 +13,35 @@ use log_format::event::{
 };
 use log_format::ids::PointId;
 
-use super::endings::left;
+use super::endings::leftover_in;
 use super::job::Job;
-use super::reports::may_pass;
+use super::reports::is_transient;
 use super::rules::Rules;
 use super::state::Vps;
 
-pub(super) fn moved(vps: &Vps, to: &PoolRef) -> Event {
+pub(super) fn vps_moved_event(vps: &Vps, to: &PoolRef) -> Event {
     VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
 }
 
 impl Rules<'_> {
     /// The events that follow a completed step of a move that is not finished yet.
-    pub(super) fn go_on_moving(&self, job: &Job, done: Step) -> Vec<Event> {
+    pub(super) fn events_after_move_step(&self, job: &Job, done: Step) -> Vec<Event> {
         let (JobKind::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
         else {
             return Vec::new();
         };
         if done == Step::SecondSend {
             // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
-            let first = [&job.at, to].map(|place| left(place, vps.id, LeftoverKind::Snapshot(job.point())));
-            return self.note(Some(job.id), first.into());
+            let first =
+                [&job.at, to].map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point())));
+            return self.mark_for_removal(Some(job.id), first.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
-        Vec::from_iter((done == Step::MakeVolume).then(|| moved(vps, to)))
+        Vec::from_iter((done == Step::MakeVolume).then(|| vps_moved_event(vps, to)))
     }
 
     /// The reason to roll a move back although the step `done` succeeded, if there is one.
-    pub(super) fn move_fails(&self, job: &Job, done: Step) -> Option<Problem> {
+    pub(super) fn reason_to_undo_move(&self, job: &Job, done: Step) -> Option<Problem> {
         let (vps, to) = (self.compute.vps(job.vps()?)?, self.host_name(job.work.target()?.host));
         let (name, source) = (&vps.profile.name, self.host_name(job.at.host));
         match (done, job.output_of(done)?, &job.cause) {
@@ -65,7 +66,7 @@ impl Rules<'_> {
     /// rolls back only if the engine itself refused the start: after any other failure the server
     /// may be running there, and starting it at the source would run it twice.
     pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
-        if job.step() != Some(Step::Start) || may_pass(problem.code) {
+        if job.step() != Some(Step::Start) || is_transient(problem.code) {
             return self.end(job, JobOutcome::Completed);
         }
         let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
@@ -76,14 +77,14 @@ impl Rules<'_> {
     /// source's volume may be the only one that works, so it stays as a snapshot.
     pub(super) fn remains_at_source(&self, job: &Job) -> LeftoverKind {
         if job.has_switched() && job.output_of(Step::Start).is_none() {
-            LeftoverKind::Diverged(job.epoch, PointId::new(self.fresh(b"left behind")))
+            LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
         } else {
             LeftoverKind::Volume(job.epoch)
         }
     }
 
     /// Adds the names of host and server to a problem found by a check of the target host.
-    pub(super) fn explained(&self, job: &Job, problem: Problem) -> Problem {
+    pub(super) fn explain_target_problem(&self, job: &Job, problem: Problem) -> Problem {
         let is_check = matches!(job.step(), Some(Step::CheckTarget | Step::RecheckTarget));
         let Some(subject) = job.subject.as_ref().filter(|_| is_check) else { return problem };
         let (host, name) = (self.host_name(job.host()), &subject.name);

@@ -15,7 +15,7 @@ use crate::decide::Refused;
 /// The most networks of a cluster: as many as there are VLANs.
 const MAX_NETWORKS: usize = 4_096;
 /// The longest name that Linux allows for a network device, in bytes.
-const LONGEST_BRIDGE: usize = 15;
+const MAX_BRIDGE_NAME_BYTES: usize = 15;
 
 impl Compute {
     /// The unused address ranges of all networks that have decoys on: no server, gateway or host is
@@ -53,7 +53,7 @@ impl Compute {
 }
 
 /// Whether a server or a gateway may have an address of this range.
-pub(super) fn is_usable(range: IpNet, address: IpAddr) -> bool {
+pub(super) fn is_assignable_address(range: IpNet, address: IpAddr) -> bool {
     range.contains(&address) && address != range.network() && address != range.broadcast()
 }
 
@@ -83,12 +83,13 @@ impl<'a> Rules<'a> {
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
         let has_form =
             bridge.starts_with(|first: char| first.is_ascii_alphabetic()) && bridge.chars().all(is_plain);
-        if !has_form || LONGEST_BRIDGE < bridge.len() {
-            let advice =
-                format!("is not the name of a bridge: up to {LONGEST_BRIDGE} letters and digits, as in br0");
+        if !has_form || MAX_BRIDGE_NAME_BYTES < bridge.len() {
+            let advice = format!(
+                "is not the name of a bridge: up to {MAX_BRIDGE_NAME_BYTES} letters and digits, as in br0"
+            );
             return Err(Refused::invalid("bridge", bridge, advice));
         }
-        if !is_usable(*range, *gateway) {
+        if !is_assignable_address(*range, *gateway) {
             return Err(Refused::invalid(
                 "gateway",
                 &gateway.to_string(),

@@ -7,7 +7,7 @@ use log_format::event::{Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
 use log_format::ids::VpsId;
 
 use super::command::NicRequest;
-use super::networks::is_usable;
+use super::networks::is_assignable_address;
 use super::rules::Rules;
 use super::state::{Compute, Vps};
 use crate::decide::{Refused, SYSTEM};
@@ -19,7 +19,7 @@ impl Compute {
         let mut free = network
             .range
             .hosts()
-            .filter(|address| is_usable(network.range, *address) && !taken.contains(address));
+            .filter(|address| is_assignable_address(network.range, *address) && !taken.contains(address));
         // Phones keep contacting a deleted server's address, so such addresses are assigned last.
         let first = free.next()?;
         [first].into_iter().chain(free).find(|address| !self.retired.contains(address)).or(Some(first))
@@ -44,7 +44,7 @@ impl Rules<'_> {
         number: u8,
     ) -> Result<(), Refused> {
         if VpsSpec::MAX_ADDRESSES <= spec.addresses().count() {
-            return Err(too_many(spec, "addresses", VpsSpec::MAX_ADDRESSES));
+            return Err(limit_reached_error(spec, "addresses", VpsSpec::MAX_ADDRESSES));
         }
         let address = self.choose_address(spec, network, request.address)?;
         if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
@@ -58,7 +58,7 @@ impl Rules<'_> {
         }
         let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
         let next = next.filter(|_| spec.nics.len() < VpsSpec::MAX_NICS);
-        let number = number.max(next.ok_or_else(|| too_many(spec, "cards", VpsSpec::MAX_NICS))?);
+        let number = number.max(next.ok_or_else(|| limit_reached_error(spec, "cards", VpsSpec::MAX_NICS))?);
         let mac =
             request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
         spec.nics.push(Nic { number, mac, addresses: vec![address] });
@@ -97,7 +97,7 @@ impl Rules<'_> {
 
     /// The settings of a clone or a restored server: cards with the old numbers, and an address in
     /// each of the old networks. `request` applies to the primary address.
-    pub(super) fn with_cards_like(
+    pub(super) fn spec_with_copied_cards(
         &self,
         old: &VpsSpec,
         request: &NicRequest,
@@ -183,14 +183,17 @@ impl Rules<'_> {
 
     fn check_address(&self, network: &VpsNetwork, address: IpAddr) -> Result<IpAddr, Refused> {
         let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
-        if !is_usable(network.range, address) {
+        if !is_assignable_address(network.range, address) {
             return invalid(format!("is no address of a host in {}", network.range));
         }
         if address == network.gateway || self.model.hosts.owner(address).is_some() {
             return invalid("belongs to the gateway or to a host of the cluster; choose another".to_owned());
         }
         self.compute.servers().find(|vps| vps.profile.has_address(address)).map_or(Ok(address), |holder| {
-            Err(Refused::Conflict("address_in_use", format!("{address} is in use by {}", self.shown(holder))))
+            Err(Refused::Conflict(
+                "address_in_use",
+                format!("{address} is in use by {}", self.describe_server_for_caller(holder)),
+            ))
         })
     }
 
@@ -203,8 +206,11 @@ impl Rules<'_> {
                 format!("{flaw}; use one like {}", self.new_mac(&[])),
             ));
         }
-        self.compute.other_holder(mac, own).map_or(Ok(mac), |holder| {
-            Err(Refused::Conflict("mac_in_use", format!("{mac} is in use by {}", self.shown(holder))))
+        self.compute.other_server_with_mac(mac, own).map_or(Ok(mac), |holder| {
+            Err(Refused::Conflict(
+                "mac_in_use",
+                format!("{mac} is in use by {}", self.describe_server_for_caller(holder)),
+            ))
         })
     }
 
@@ -212,7 +218,7 @@ impl Rules<'_> {
     /// always succeeds.
     pub(super) fn new_mac(&self, beside: &[Nic]) -> Mac {
         let attempts = (0..=u8::MAX).map(|attempt| {
-            let [a, b, c, d, e, ..] = self.fresh(&[b'm', attempt]);
+            let [a, b, c, d, e, ..] = self.unique_bytes(&[b'm', attempt]);
             Mac([2, a, b, c, d, e])
         });
         attempts
@@ -222,7 +228,7 @@ impl Rules<'_> {
     }
 
     /// Describes a server for an error message, by name only if the caller may see it.
-    fn shown(&self, vps: &Vps) -> String {
+    fn describe_server_for_caller(&self, vps: &Vps) -> String {
         match self.rights.reaches(&vps.profile.partition) {
             true => format!("the virtual server {}", vps.profile.name),
             false => "a virtual server of another partition".to_owned(),
@@ -230,7 +236,7 @@ impl Rules<'_> {
     }
 }
 
-fn too_many(spec: &VpsSpec, what: &str, most: usize) -> Refused {
+fn limit_reached_error(spec: &VpsSpec, what: &str, most: usize) -> Refused {
     let detail = format!("{} has {most} {what}, which is the limit; remove an address first", spec.name);
     Refused::Conflict("list_full", detail)
 }

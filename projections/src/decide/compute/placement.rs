@@ -16,7 +16,7 @@ use engine_protocol::bytes_in_words;
 const MAX_POOLS: usize = 32;
 /// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
 /// maximum is beyond what file systems can hold.
-const LOOP_BYTES: (u64, u64) = (256 << 20, 1 << 50);
+const LOOP_FILE_BYTES_RANGE: (u64, u64) = (256 << 20, 1 << 50);
 
 /// What a virtual server needs of a host.
 #[derive(Debug, Clone, Copy)]
@@ -44,17 +44,20 @@ impl<'a> Needs<'a> {
     }
 }
 
-fn lack(what: &str, remedy: &str) -> MissingPrerequisite {
+fn missing_prerequisite(what: &str, remedy: &str) -> MissingPrerequisite {
     MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() }
 }
 
-fn no_pool(kind: StoreKind) -> MissingPrerequisite {
+fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
     let options = match kind {
         StoreKind::Btrfs => "--loop 8G",
         StoreKind::Zfs => "--loop 8G --kind zfs",
         StoreKind::Qcow2 => "--kind qcow2",
     };
-    lack(&format!("it has no pool of {}", kind.name()), &format!("sudo palisade storage init {options}"))
+    missing_prerequisite(
+        &format!("it has no pool of {}", kind.name()),
+        &format!("sudo palisade storage init {options}"),
+    )
 }
 
 impl Compute {
@@ -62,8 +65,10 @@ impl Compute {
     pub fn survey_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
         match self.host(host) {
             Some(known) if known.is_answering => Ok(&known.survey),
-            Some(_) => Err(lack("its engine service does not answer", "sudo palisade storage init")),
-            None => Err(lack(
+            Some(_) => {
+                Err(missing_prerequisite("its engine service does not answer", "sudo palisade storage init"))
+            }
+            None => Err(missing_prerequisite(
                 "its engine service, which needs root, does not run",
                 "sudo palisade storage init --loop 8G",
             )),
@@ -85,7 +90,10 @@ impl Compute {
 
     /// A host's pool for snapshots of this kind of store.
     pub(super) fn pool_of(&self, host: HostId, kind: StoreKind) -> Result<&Pool, MissingPrerequisite> {
-        usable(self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind), no_pool(kind))
+        first_usable_pool(
+            self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind),
+            missing_pool(kind),
+        )
     }
 
     fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
@@ -99,7 +107,7 @@ impl Compute {
                 survey.templates.iter().find(|known| known.name == *name && known.engine == needs.engine);
             let unknown = format!("it has no template {name} for {}", needs.engine.name());
             found
-                .ok_or_else(|| lack(&unknown, "palisade template list"))?
+                .ok_or_else(|| missing_prerequisite(&unknown, "palisade template list"))?
                 .lack
                 .clone()
                 .map_or(Ok(()), Err)?;
@@ -111,17 +119,18 @@ impl Compute {
         };
         let usual = if needs.engine == EngineKind::Qemu { StoreKind::Qcow2 } else { StoreKind::Btrfs };
         let none = match needs.pool {
-            Some(name) => {
-                lack(&format!("it has no pool {name} for {}", needs.engine.name()), "palisade storage list")
-            }
-            None => no_pool(needs.store.unwrap_or(usual)),
+            Some(name) => missing_prerequisite(
+                &format!("it has no pool {name} for {}", needs.engine.name()),
+                "palisade storage list",
+            ),
+            None => missing_pool(needs.store.unwrap_or(usual)),
         };
-        usable(survey.pools.iter().filter(suits), none)
+        first_usable_pool(survey.pools.iter().filter(suits), none)
     }
 }
 
 /// The first pool that works. If none does, the error says what the first one lacks.
-fn usable<'a>(
+fn first_usable_pool<'a>(
     pools: impl Iterator<Item = &'a Pool>,
     none: MissingPrerequisite,
 ) -> Result<&'a Pool, MissingPrerequisite> {
@@ -130,14 +139,14 @@ fn usable<'a>(
 }
 
 impl Rules<'_> {
-    pub(super) fn not_ready(&self, host: HostId, lack: &MissingPrerequisite) -> Refused {
+    pub(super) fn host_not_ready_error(&self, host: HostId, lack: &MissingPrerequisite) -> Refused {
         Refused::Conflict(
             "host_not_ready",
             format!("host {} is not ready: {lack} there", self.host_name(host)),
         )
     }
 
-    pub(super) fn need_active(&self, host: HostId) -> Result<(), Refused> {
+    pub(super) fn need_active_host(&self, host: HostId) -> Result<(), Refused> {
         match self.model.host_is_active(host) {
             None => Err(Refused::NotFound("host", host.to_string())),
             Some(true) => Ok(()),
@@ -150,8 +159,8 @@ impl Rules<'_> {
 
     /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
     pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<PoolRef, Refused> {
-        self.need_active(host)?;
-        let survey = self.compute.survey_of(host).map_err(|lack| self.not_ready(host, &lack))?;
+        self.need_active_host(host)?;
+        let survey = self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))?;
         if needs.engine == EngineKind::Qemu
             && !needs.may_emulate
             && survey.virtualization != Virtualization::Active
@@ -165,7 +174,8 @@ impl Rules<'_> {
                 ),
             ));
         }
-        let pool = self.compute.pool_for(host, needs).map_err(|lack| self.not_ready(host, &lack))?;
+        let pool =
+            self.compute.pool_for(host, needs).map_err(|lack| self.host_not_ready_error(host, &lack))?;
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
         networks.try_for_each(|network| self.need_bridge(network, host))?;
@@ -189,17 +199,20 @@ impl Rules<'_> {
         self.rights.need(Privilege::StorageEdit)?;
         check_name("name", &place.pool)?;
         match &site {
-            PoolSite::Loop(bytes) if !(LOOP_BYTES.0..=LOOP_BYTES.1).contains(bytes) => {
+            PoolSite::Loop(bytes) if !(LOOP_FILE_BYTES_RANGE.0..=LOOP_FILE_BYTES_RANGE.1).contains(bytes) => {
                 let advice = "is no size for a pool; use 256M or more, as in 8G";
                 return Err(Refused::invalid("loop", &bytes_in_words(*bytes), advice));
             }
             PoolSite::Existing(path) => check_path("path", path)?,
             PoolSite::Default | PoolSite::Loop(_) => {}
         }
-        self.need_active(place.host)?;
-        let survey = self.compute.survey_of(place.host).map_err(|lack| self.not_ready(place.host, &lack))?;
+        self.need_active_host(place.host)?;
+        let survey = self
+            .compute
+            .survey_of(place.host)
+            .map_err(|lack| self.host_not_ready_error(place.host, &lack))?;
         if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
-            return Err(self.not_ready(place.host, lack));
+            return Err(self.host_not_ready_error(place.host, lack));
         }
         if self.compute.pool(&place).is_some() || self.compute.open_jobs().any(|job| job.at == place) {
             return Err(Refused::Exists("pool", place.pool));

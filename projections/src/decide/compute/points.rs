@@ -15,7 +15,7 @@ use super::state::Compute;
 use crate::decide::Calendar;
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.
-const MAX_STRUCK: usize = 256;
+const MAX_LOST_POINTS_PER_ENTRY: usize = 256;
 /// The shortest schedule interval, in minutes, whose recovery points get their size measured. With
 /// shorter intervals, measuring would cost more than copying.
 const SHORTEST_MEASURED_CYCLE: u16 = 60;
@@ -99,12 +99,12 @@ impl Compute {
     }
 
     /// The job that created a snapshot. Both have the same id.
-    fn maker_of(&self, point: PointId) -> Option<&Job> {
+    fn job_that_created(&self, point: PointId) -> Option<&Job> {
         self.job(JobId::new(point.get()))
     }
 
     pub(super) fn keep_point(&mut self, point: &Point) {
-        let asked = self.maker_of(point.id).and_then(|job| job.output_of(Step::Snapshot));
+        let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
         let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
         self.facts.entry(point.id).or_insert(PointFacts { order, answered_sip, ..PointFacts::default() });
         self.points.entry(point.vps).or_default().push(point.clone());
@@ -114,11 +114,13 @@ impl Compute {
         }
     }
 
-    pub(super) fn mark_point(&mut self, checked: &PointChecked, at: Timestamp) {
+    pub(super) fn record_check(&mut self, checked: &PointChecked, at: Timestamp) {
         let Some(facts) = self.facts.get_mut(&checked.point) else { return };
         let is_first = facts.check.replace(Check { at, problem: checked.problem.clone() }).is_none();
-        let run =
-            self.maker_of(checked.point).and_then(Job::run).filter(|_| is_first && checked.problem.is_some());
+        let run = self
+            .job_that_created(checked.point)
+            .and_then(Job::run)
+            .filter(|_| is_first && checked.problem.is_some());
         if let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
             run.tally.failed_checks += 1;
         }
@@ -140,10 +142,11 @@ impl Compute {
 
 impl Rules<'_> {
     /// Records that snapshots are missing from a pool, and fails a job that needed one of them.
-    pub(super) fn strike_points(&self, vps: VpsId, pool: &str, ids: &[PointId]) -> Vec<Event> {
+    pub(super) fn record_lost_points(&self, vps: VpsId, pool: &str, ids: &[PointId]) -> Vec<Event> {
         let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
         let there = self.compute.points_of(vps).iter().filter(|point| point.place == place);
-        let lost: Vec<&Point> = there.filter(|point| ids.contains(&point.id)).take(MAX_STRUCK).collect();
+        let lost: Vec<&Point> =
+            there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
         let mut events = Vec::new();
         for point in lost.iter().copied() {
             let (subject, keeper, taken_at) =
@@ -159,13 +162,13 @@ impl Rules<'_> {
             lost.iter().copied().find(|point| is_there && job.source_point() == Some(point.id))
         };
         if let Some((job, point)) = self.compute.open_jobs().find_map(|job| Some((job, wanted(job)?))) {
-            events.extend(self.end(job, JobOutcome::Failed(self.loss(point, ids))));
+            events.extend(self.end(job, JobOutcome::Failed(self.lost_point_problem(point, ids))));
         }
         events
     }
 
     /// The error that says that a snapshot is lost, and names the newest remaining one.
-    fn loss(&self, point: &Point, lost: &[PointId]) -> Problem {
+    fn lost_point_problem(&self, point: &Point, lost: &[PointId]) -> Problem {
         let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),
             |next| {
@@ -181,7 +184,7 @@ impl Rules<'_> {
         )
     }
 
-    pub(super) fn note_size(&self, vps: VpsId, id: PointId, bytes: u64) -> Option<Vec<Event>> {
+    pub(super) fn record_point_size(&self, vps: VpsId, id: PointId, bytes: u64) -> Option<Vec<Event>> {
         let is_held = |point: &&Point| point.id == id && point.place.host == self.command.origin.host;
         let facts = self.compute.facts(self.compute.points_of(vps).iter().find(is_held)?)?;
         facts.bytes.is_none().then(|| vec![PointMeasured { point: id, bytes }.into()])

@@ -25,7 +25,7 @@ impl History {
         Self { original: id, restored_from: None, had_job: false, had_replica: false, had_backup: false }
     }
 
-    fn take_over_from(&mut self, predecessor: Self) {
+    fn inherit_protection_from(&mut self, predecessor: Self) {
         self.had_job |= predecessor.had_job;
         self.had_replica |= predecessor.had_replica;
     }
@@ -145,7 +145,7 @@ impl Compute {
         self.vps(id).map(|vps| vps.history).or(self.deleted.get(&id).map(|gone| gone.history))
     }
 
-    fn listing(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
+    fn schedules_listing(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
         self.plans().filter(
             move |plan| matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id)),
         )
@@ -164,13 +164,13 @@ impl Compute {
     }
 
     /// Applies a completed restore: server `id` inherits the history of the original, `of`.
-    pub(super) fn inherit(&mut self, id: VpsId, of: VpsId) {
+    pub(super) fn inherit_history(&mut self, id: VpsId, of: VpsId) {
         let (Some(vps), Some(theirs)) = (self.vps(id), self.history_of(of)) else { return };
         let mut history = History { original: theirs.original, ..vps.history };
         if self.can_replace(vps, of) {
             history.restored_from = Some(of);
             if let Some(gone) = self.deleted.get_mut(&of) {
-                history.take_over_from(theirs);
+                history.inherit_protection_from(theirs);
                 gone.jobs.clear();
             }
         }
@@ -183,9 +183,10 @@ impl Compute {
         let Some((name, history)) = self.vps(id).map(|vps| (vps.profile.name.clone(), vps.history)) else {
             return;
         };
-        let mut jobs: Vec<String> = self.listing(id).map(|plan| plan.schedule.name.clone()).collect();
+        let mut jobs: Vec<String> =
+            self.schedules_listing(id).map(|plan| plan.schedule.name.clone()).collect();
         if let Some(successor) = self.successor_of(id).map(|vps| vps.id) {
-            self.servers.entry(successor).and_modify(|vps| vps.history.take_over_from(history));
+            self.servers.entry(successor).and_modify(|vps| vps.history.inherit_protection_from(history));
             jobs.clear();
         }
         if self.points.contains_key(&id) {
@@ -196,27 +197,27 @@ impl Compute {
 
 impl Rules<'_> {
     /// Puts a restored server into the schedules that listed its deleted original.
-    pub(super) fn rejoin_jobs(&self, restored: &Vps, of: VpsId) -> Vec<Event> {
+    pub(super) fn add_restored_to_schedules(&self, restored: &Vps, of: VpsId) -> Vec<Event> {
         let gone = self.compute.deleted.get(&of).filter(|_| self.compute.can_replace(restored, of));
         let plans = gone.into_iter().flat_map(|gone| &gone.jobs).filter_map(|name| self.compute.plan(name));
-        plans.flat_map(|plan| self.replace_in(plan, of, restored.id)).collect()
+        plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
     }
 
     /// Replaces a deleted server in its schedules with the server restored from it earlier, if any.
-    pub(super) fn hand_jobs_on(&self, deleted: &Vps) -> Vec<Event> {
+    pub(super) fn pass_schedules_to_successor(&self, deleted: &Vps) -> Vec<Event> {
         let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };
         self.compute
-            .listing(deleted.id)
-            .flat_map(|plan| self.replace_in(plan, deleted.id, successor.id))
+            .schedules_listing(deleted.id)
+            .flat_map(|plan| self.replace_in_schedule(plan, deleted.id, successor.id))
             .collect()
     }
 
-    fn replace_in(&self, plan: &ScheduleState, old: VpsId, new: VpsId) -> Vec<Event> {
+    fn replace_in_schedule(&self, plan: &ScheduleState, old: VpsId, new: VpsId) -> Vec<Event> {
         let mut schedule = plan.schedule.clone();
         let Selection::Listed(servers) = &mut schedule.selection else { return Vec::new() };
         servers.retain(|listed| ![old, new].contains(listed));
         servers.push(new);
         servers.sort();
-        self.redefine(schedule, None)
+        self.schedule_defined_events(schedule, None)
     }
 }

@@ -7,7 +7,7 @@ use log_format::event::{Limiter, Rate};
 pub const LOW_MBPS: f64 = 25.0;
 /// Above this rate a slow link counts as recovered. The gap to [`LOW_MBPS`] prevents a mail at
 /// every small change.
-pub(super) const MENDED_MBPS: f64 = 27.5;
+pub(super) const RECOVERED_LINK_MBPS: f64 = 27.5;
 
 /// The rate, in Mbit/s, of `bytes` sent in `millis` milliseconds.
 pub fn mbps(bytes: u64, millis: u64) -> f64 {

@@ -20,36 +20,42 @@ use super::state::Compute;
 const RETRIES: u8 = 3;
 /// How long a job waits for a host that does not answer. A host that merely restarts resumes the
 /// job.
-const PATIENCE: Duration = Duration::from_secs(30);
+const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Rules<'_> {
     pub(super) fn report(&self, report: Report) -> Vec<Event> {
         match report {
-            Report::Survey(survey, lease_seconds) => self.survey(survey, lease_seconds),
-            Report::Condition { vps, turn, condition } => self.observe(vps, turn, condition),
+            Report::Survey(survey, lease_seconds) => self.record_capabilities(survey, lease_seconds),
+            Report::Condition { vps, turn, condition } => self.record_condition(vps, turn, condition),
             Report::Step { job, step, failures, result } => {
                 let job =
                     self.compute.job(job).filter(|job| job.step() == Some(step) && job.failures == failures);
-                job.and_then(|job| self.step(job, step, result))
+                job.and_then(|job| self.record_step_result(job, step, result))
             }
-            Report::Cleared { leftover, is_kept } => self.clear(leftover, is_kept),
+            Report::Cleared { leftover, is_kept } => self.record_leftover_removed(leftover, is_kept),
             Report::Bridges(seen) => Some(self.observe_bridges(seen)),
-            Report::Lost { vps, pool, points } => Some(self.strike_points(vps, &pool, &points)),
-            Report::Measured(vps, point, bytes) => self.note_size(vps, point, bytes),
-            Report::Due => {
-                self.compute.open_jobs().find_map(|job| self.rescue(job)).or_else(|| self.advance_runs())
-            }
+            Report::Lost { vps, pool, points } => Some(self.record_lost_points(vps, &pool, &points)),
+            Report::Measured(vps, point, bytes) => self.record_point_size(vps, point, bytes),
+            Report::Due => self
+                .compute
+                .open_jobs()
+                .find_map(|job| self.hand_over_or_end_stuck_job(job))
+                .or_else(|| self.advance_runs()),
         }
         .unwrap_or_default()
     }
 
-    fn survey(&self, survey: Option<HostCapabilities>, lease_seconds: u32) -> Option<Vec<Event>> {
+    fn record_capabilities(
+        &self,
+        survey: Option<HostCapabilities>,
+        lease_seconds: u32,
+    ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let is_new = !self.compute.has_survey(host, survey.as_ref(), lease_seconds);
         is_new.then(|| vec![HostSurveyed { host, survey, lease_seconds }.into()])
     }
 
-    fn observe(&self, id: VpsId, turn: u64, condition: Condition) -> Option<Vec<Event>> {
+    fn record_condition(&self, id: VpsId, turn: u64, condition: Condition) -> Option<Vec<Event>> {
         let vps = self
             .compute
             .vps(id)
@@ -64,7 +70,12 @@ impl Rules<'_> {
         is_news.then(|| vec![VpsObserved { subject: vps.subject(), condition }.into()])
     }
 
-    fn step(&self, job: &Job, step: Step, result: Result<Output, Problem>) -> Option<Vec<Event>> {
+    fn record_step_result(
+        &self,
+        job: &Job,
+        step: Step,
+        result: Result<Output, Problem>,
+    ) -> Option<Vec<Event>> {
         let is_lapse = result == Ok(Output::Lapsed);
         let reporter = if is_lapse { job.work.target()?.host } else { job.host() };
         // A host that reports a failed stop is alive, so its server may still be running.
@@ -82,32 +93,32 @@ impl Rules<'_> {
                 let mut done = job.clone();
                 done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
                 let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
-                match self.ending_after(&done, step) {
+                match self.outcome_after_step(&done, step) {
                     Some(ending) => events.extend(self.end(&done, ending)),
-                    None => events.extend(self.go_on_moving(&done, step)),
+                    None => events.extend(self.events_after_move_step(&done, step)),
                 }
                 events
             }
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
-                match job.failures < RETRIES && may_pass(code) {
+                match job.failures < RETRIES && is_transient(code) {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
                     false if job.has_switched() => self.after_failed_start(job, problem),
-                    false => self.end(job, JobOutcome::Failed(self.explained(job, problem))),
+                    false => self.end(job, JobOutcome::Failed(self.explain_target_problem(job, problem))),
                 }
             }
         })
     }
 
     /// How a job ends now that this step is done; `None`: it goes on.
-    fn ending_after(&self, job: &Job, step: Step) -> Option<JobOutcome> {
-        let problem = self.lost_sip(job).or_else(|| self.move_fails(job, step));
+    fn outcome_after_step(&self, job: &Job, step: Step) -> Option<JobOutcome> {
+        let problem = self.missing_sip_answer(job).or_else(|| self.reason_to_undo_move(job, step));
         problem.map(JobOutcome::Failed).or(job.step().is_none().then_some(JobOutcome::Completed))
     }
 
-    fn clear(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
+    fn record_leftover_removed(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
         let job = *self
             .compute
             .leftovers
@@ -120,13 +131,13 @@ impl Rules<'_> {
                 Some(vps) => {
                     let (place, keeper, profile) =
                         (leftover.place.clone(), SnapshotPurpose::Diverged, vps.profile.clone());
-                    let taken_at = self.by_clock(self.now.log);
+                    let taken_at = self.to_clock_time(self.now.log);
                     let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
                     events.push(PointKept { point }.into());
                 }
                 None => rest.push(LeftoverKind::Snapshot(id)),
             }
-            events.extend(self.note(
+            events.extend(self.mark_for_removal(
                 job,
                 rest.into_iter().map(|remains| Leftover { remains, ..leftover.clone() }).collect(),
             ));
@@ -140,27 +151,27 @@ impl Rules<'_> {
     }
 
     /// Why a job cannot continue: a host that it needs has not answered for too long.
-    fn obstacle(&self, job: &Job) -> Option<Problem> {
+    fn reason_job_is_stuck(&self, job: &Job) -> Option<Problem> {
         let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.
             Some(to) => (Some(to.host), (0 < job.failures).then(|| job.host())),
             None => (self.removed_target(job), Some(job.host())),
         };
-        let is_long_ago = |since| PATIENCE <= self.now.log.since(since);
+        let is_long_ago = |since| INACTIVE_HOST_TIMEOUT <= self.now.log.since(since);
         let awaited = self.compute.awaited_by(job);
         let mut needed = [to, doer, awaited].into_iter().flatten();
         if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
-            return Some(self.inactive(lost));
+            return Some(self.host_inactive_problem(lost));
         }
         let host = awaited.filter(|_| is_long_ago(job.started_at))?;
         let lack = self.compute.survey_of(host).err()?;
-        Some(Problem::new(ProblemCode::EnginesUnreachable, self.not_ready(host, &lack)))
+        Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &lack)))
     }
 
     /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.
-    fn rescue(&self, job: &Job) -> Option<Vec<Event>> {
-        let problem = self.obstacle(job)?;
+    fn hand_over_or_end_stuck_job(&self, job: &Job) -> Option<Vec<Event>> {
+        let problem = self.reason_job_is_stuck(job)?;
         // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
         // later epoch, they would refuse that removal.
         let is_clean = |host| {
@@ -174,8 +185,11 @@ impl Rules<'_> {
             let volume =
                 Leftover { place: job.at.clone(), vps: job.vps()?, remains: LeftoverKind::Volume(job.epoch) };
             return Some(
-                [vec![JobHandedOver { job: job.id, to }.into()], self.note(Some(job.id), vec![volume])]
-                    .concat(),
+                [
+                    vec![JobHandedOver { job: job.id, to }.into()],
+                    self.mark_for_removal(Some(job.id), vec![volume]),
+                ]
+                .concat(),
             );
         }
         // A move is not rolled back once the target owns the server, which may be running there.
@@ -183,7 +197,7 @@ impl Rules<'_> {
         Some(self.end(job, if has_no_way_back { JobOutcome::Completed } else { JobOutcome::Failed(problem) }))
     }
 
-    pub(super) fn inactive(&self, host: HostId) -> Problem {
+    pub(super) fn host_inactive_problem(&self, host: HostId) -> Problem {
         Problem::new(ProblemCode::HostInactive, format!("host {} does not answer", self.host_name(host)))
     }
 }
@@ -197,7 +211,7 @@ impl Compute {
     }
 }
 
-pub(super) const fn may_pass(code: ProblemCode) -> bool {
+pub(super) const fn is_transient(code: ProblemCode) -> bool {
     use ProblemCode::{CopyTimeout, CorruptStream, EnginesUnreachable, TargetUnreachable};
     matches!(code, EnginesUnreachable | TargetUnreachable | CopyTimeout | CorruptStream)
 }

@@ -9,7 +9,11 @@ use crate::decide::Calendar;
 
 /// The indices of the backups to keep, given their times from newest to oldest. The newest is
 /// always kept. A day, week or month that already has a kept backup is not counted again.
-pub(super) fn kept(times: &[Timestamp], retention: Retention, calendar: Calendar) -> BTreeSet<usize> {
+pub(super) fn indices_to_keep(
+    times: &[Timestamp],
+    retention: Retention,
+    calendar: Calendar,
+) -> BTreeSet<usize> {
     let mut kept: BTreeSet<usize> = (0..usize::from(retention.last).min(times.len())).collect();
     let day = |at| calendar.day_of(at);
     let counts: [(u16, &dyn Fn(Timestamp) -> u32); 3] = [
@@ -38,7 +42,8 @@ mod tests {
         let newest = Timestamp::parse("2026-03-18T18:00:00Z").unwrap();
         let times: Vec<_> =
             (0..200).map(|halves| newest.before(Duration::from_secs(43_200) * halves)).collect();
-        let kept = kept(&times, Retention { last: 3, daily: 2, weekly: 1, monthly: 2 }, Calendar::UTC);
+        let kept =
+            indices_to_keep(&times, Retention { last: 3, daily: 2, weekly: 1, monthly: 2 }, Calendar::UTC);
         let days: Vec<_> = kept.iter().map(|place| Calendar::UTC.day_of(times[*place]).to_string()).collect();
         let expected = ["03-18", "03-18", "03-17", "03-16", "03-15", "03-08", "02-28", "01-31"];
         assert_eq!(days, expected.map(|day| format!("2026-{day}")));

@@ -60,8 +60,8 @@ pub(in crate::decide) fn decide(
         ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
         ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
         ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
-        ComputeCommand::Start(vps) => rules.power(vps, true, None),
-        ComputeCommand::Stop(vps, grace) => rules.power(vps, false, grace),
+        ComputeCommand::Start(vps) => rules.set_power(vps, true, None),
+        ComputeCommand::Stop(vps, grace) => rules.set_power(vps, false, grace),
         ComputeCommand::Delete(vps) => rules.delete(vps),
         ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
         ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
@@ -80,18 +80,18 @@ pub(in crate::decide) fn decide(
         ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
         ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
     }?;
-    events.extend(rules.mail_findings(&events));
+    events.extend(rules.mail_about_checks_and_losses(&events));
     Ok(events)
 }
 
 impl<'a> Rules<'a> {
-    pub(super) fn by(&self) -> Actor {
+    pub(super) fn actor(&self) -> Actor {
         self.command.by.actor.clone()
     }
 
     /// Derives 16 bytes for a new id. They are unique, since they hash `purpose` and the log
     /// entry's unique time.
-    pub(super) fn fresh(&self, purpose: &[u8]) -> [u8; 16] {
+    pub(super) fn unique_bytes(&self, purpose: &[u8]) -> [u8; 16] {
         let seed = Sha256::new()
             .chain_update(self.command.id.get())
             .chain_update(self.now.log.nanos().to_le_bytes());
@@ -123,7 +123,7 @@ impl<'a> Rules<'a> {
 
     /// Converts a recent log timestamp to the leader's clock. After a clock ran ahead, log
     /// timestamps can stay in the future for weeks, and would make every snapshot look new.
-    pub(super) fn by_clock(&self, log: Timestamp) -> Timestamp {
+    pub(super) fn to_clock_time(&self, log: Timestamp) -> Timestamp {
         if self.now.is_log_ahead() { self.now.clock.before(self.now.log.since(log)) } else { log }
     }
 
@@ -141,8 +141,13 @@ impl<'a> Rules<'a> {
 
     /// The event that starts a job. A log entry can start only one, since the job's id derives from
     /// the entry.
-    pub(super) fn started(&self, subject: Option<Subject>, at: PoolRef, work: JobKind) -> JobStarted {
-        JobStarted { job: JobId::new(self.fresh(b"job")), subject, at, work, by: self.by() }
+    pub(super) fn job_started_event(
+        &self,
+        subject: Option<Subject>,
+        at: PoolRef,
+        work: JobKind,
+    ) -> JobStarted {
+        JobStarted { job: JobId::new(self.unique_bytes(b"job")), subject, at, work, by: self.actor() }
     }
 
     /// The events that start a requested job and, if needed, list its steps. Refuses if too many
@@ -151,20 +156,20 @@ impl<'a> Rules<'a> {
         if MAX_OPEN_JOBS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
         }
-        let started = self.started(subject, at, work);
-        let planned = self.plan_of(&started);
+        let started = self.job_started_event(subject, at, work);
+        let planned = self.job_planned_event(&started);
         Ok([started.into()].into_iter().chain(planned).collect())
     }
 
     /// Queues mails to the recipients of notifications, if there are any.
-    pub(super) fn mail(&self, topics: Vec<Topic>) -> Option<Event> {
+    pub(super) fn queue_mails(&self, topics: Vec<Topic>) -> Option<Event> {
         let recipients = &self.model.mail.notifications.recipients;
         (!topics.is_empty() && self.model.mail.is_notifying() && !recipients.is_empty())
             .then(|| MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into())
     }
 
     /// The events that mark volumes and snapshots for removal. Those on removed hosts are skipped.
-    pub(super) fn note(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
+    pub(super) fn mark_for_removal(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
         leftovers.retain(|leftover| self.model.host_is_active(leftover.place.host).is_some());
         leftovers.sort();
         leftovers.dedup();

@@ -11,21 +11,21 @@ use log_format::ids::RunId;
 use log_format::time::Timestamp;
 
 use super::job::{Job, Run};
-use super::rate::{LOW_MBPS, MENDED_MBPS, link_mbps, mbps};
+use super::rate::{LOW_MBPS, RECOVERED_LINK_MBPS, link_mbps, mbps};
 use super::rules::{Decided, Rules};
 use super::slots::Slots;
 use super::state::{Compute, ScheduleState, Vps};
 use crate::decide::{CLOCK_TOLERANCE, Refused};
 
 /// How far back missed run times are counted.
-const COUNTED: Duration = Duration::from_secs(31 * 86_400);
+const MISSED_SLOTS_WINDOW: Duration = Duration::from_secs(31 * 86_400);
 /// The shortest time between two warnings about one slow link.
-const QUIET: Duration = Duration::from_secs(86_400);
+const SLOW_LINK_WARNING_INTERVAL: Duration = Duration::from_secs(86_400);
 /// The longest possible wait for a schedule's first run: a day, with a margin for the end of
 /// daylight saving time.
-const LONGEST_WAIT: Duration = Duration::from_secs(26 * 3_600);
+const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
 /// The most one-time backup exclusions that one log entry resets; an entry holds 1,024 events.
-const MAX_ENDED_EXCLUSIONS: usize = 512;
+const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
 
 impl Compute {
     /// Whether a run or a job may need a decision now, so that the leader should submit
@@ -34,7 +34,7 @@ impl Compute {
         let is_due = |plan: &ScheduleState| {
             plan.open_run().is_some()
                 || plan.next_slot().is_some_and(|slot| slot <= now)
-                || (self.has_level_5() && plan.is_ahead_of(now))
+                || (self.has_level_5() && plan.is_ahead_of_clock(now))
         };
         !self.open.is_empty() || self.plans().any(is_due)
     }
@@ -54,9 +54,9 @@ impl ScheduleState {
 
     /// Whether the schedule was advanced by a clock that ran ahead, so that it would skip slots
     /// that are still to come.
-    pub(super) fn is_ahead_of(&self, clock: Timestamp) -> bool {
+    pub(super) fn is_ahead_of_clock(&self, clock: Timestamp) -> bool {
         CLOCK_TOLERANCE < self.claimed_until.since(clock)
-            || self.first_slot.is_some_and(|first| LONGEST_WAIT < first.since(clock))
+            || self.first_slot.is_some_and(|first| MAX_WAIT_FOR_FIRST_RUN < first.since(clock))
     }
 }
 
@@ -66,13 +66,13 @@ impl Rules<'_> {
         if plan.open_run().is_some() {
             return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
         }
-        Ok(self.claim(plan, None, 0, None))
+        Ok(self.run_claimed_events(plan, None, 0, None))
     }
 
     /// The events for the first thing that is due: a reset of slots, a new run, or a run's next
     /// copy.
     pub(super) fn advance_runs(&self) -> Option<Vec<Event>> {
-        let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of(self.now.clock);
+        let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of_clock(self.now.clock);
         let reset =
             self.compute.plans().find(is_ahead).and_then(|plan| self.reset_slots(&plan.schedule.name, None));
         reset.map(|reset| vec![reset]).or_else(|| {
@@ -87,15 +87,16 @@ impl Rules<'_> {
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
         plan.next_slot().filter(|slot| *slot <= now)?;
-        let passed =
-            plan.slots_after(plan.claimed_until.max(now.before(COUNTED))).take_while(|slot| *slot <= now);
+        let passed = plan
+            .slots_after(plan.claimed_until.max(now.before(MISSED_SLOTS_WINDOW)))
+            .take_while(|slot| *slot <= now);
         let (missed, slot) = (0..).zip(passed).last()?;
         let is_late = slots.cycle() * 3 / 4 <= now.since(slot);
         let skip = plan.open_run().map(|_| Skip::StillRunning).or(is_late.then_some(Skip::TooLate));
-        Some(self.claim(plan, Some(slot), missed, skip))
+        Some(self.run_claimed_events(plan, Some(slot), missed, skip))
     }
 
-    fn claim(
+    fn run_claimed_events(
         &self,
         plan: &ScheduleState,
         slot: Option<Timestamp>,
@@ -114,11 +115,11 @@ impl Rules<'_> {
         // The server with the oldest copy comes first, so that a slow server starves no other.
         let mut servers: Vec<&Vps> = selected().filter(|vps| plan.copies(vps)).collect();
         servers.sort_by_cached_key(newest);
-        let (run, schedule) = (RunId::new(self.fresh(b"run")), plan.schedule.name.clone());
+        let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
         let servers = servers.into_iter().map(|vps| vps.id).collect();
         let once =
             selected().filter(|vps| !plan.is_replication() && vps.profile.exclusion == BackupExclusion::Next);
-        let included = once.take(MAX_ENDED_EXCLUSIONS).map(|vps| {
+        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|vps| {
             let after = VpsSpec { exclusion: BackupExclusion::Never, ..vps.profile.clone() };
             VpsChanged { vps: vps.id, after, before: vps.profile.clone(), is_live: false }.into()
         });
@@ -130,7 +131,8 @@ impl Rules<'_> {
 
     /// Starts the copy of the first waiting server that no other job changes or copies.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
-        let is_in_the_way = |job: &Job| job.run().is_some() || job.holds_power() || job.is_switching();
+        let is_in_the_way =
+            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.is_switching();
         let is_free =
             |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
         let waiting = run.is_idle().then_some(&run.waiting)?;
@@ -138,12 +140,12 @@ impl Rules<'_> {
         let (destination, limit_mbps) = &run.settings;
         let (to, problem) = self.target_of(vps, destination)?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
-        let problem = problem.or(silent.map(|host| self.inactive(host)));
+        let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
         let work =
             JobKind::Copy { run: run.id, to, keeper: purpose_of(plan, destination), limit_mbps: *limit_mbps };
-        let started = self.started(Some(vps.subject()), vps.place.clone(), work);
-        let planned = self.plan_of(&started);
-        let job = self.compute.job_of(&started, self.command.id, self.now.log);
+        let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
+        let planned = self.job_planned_event(&started);
+        let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
         let end = problem.map(|problem| self.end(&job, JobOutcome::Failed(problem)));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
@@ -156,7 +158,9 @@ impl Rules<'_> {
             (Destination::Host(host, _), Some(kind)) if *host != vps.place.host => {
                 match self.compute.pool_of(*host, kind) {
                     Ok(pool) => (PoolRef { host: *host, pool: pool.name.clone() }, None),
-                    Err(lack) => (vps.place.clone(), missing(self.not_ready(*host, &lack).to_string())),
+                    Err(lack) => {
+                        (vps.place.clone(), missing(self.host_not_ready_error(*host, &lack).to_string()))
+                    }
                 }
             }
             (Destination::Host(..), _) => {
@@ -174,7 +178,7 @@ impl Rules<'_> {
 
     /// Adds the mails about a copy: its first failure, its recovery, and a change in its link's
     /// speed.
-    pub(super) fn tell_of_copy(&self, job: &Job, outcome: &JobOutcome, events: &mut Vec<Event>) {
+    pub(super) fn add_mails_about_copy(&self, job: &Job, outcome: &JobOutcome, events: &mut Vec<Event>) {
         let (Some((plan, run)), Some(subject)) =
             (job.run().and_then(|run| self.compute.run(run)), &job.subject)
         else {
@@ -196,8 +200,8 @@ impl Rules<'_> {
         if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
             let is_slow = rate.limiter == Limiter::Link && link_mbps(&rate) < LOW_MBPS;
             let is_news = match plan.is_slow {
-                true => MENDED_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
-                false => is_slow && QUIET <= self.now.log.since(plan.slow_at),
+                true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
+                false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),
             };
             if is_news {
                 // `LinkJudged` is at this index in the entry, since the event of the copy's last
@@ -207,7 +211,7 @@ impl Rules<'_> {
                     .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());
             }
         }
-        events.extend(self.mail(topics));
+        events.extend(self.queue_mails(topics));
     }
 }
 

@@ -10,14 +10,14 @@ use super::endings::snapshot;
 use super::rules::{Decided, Rules};
 use super::slots::{CYCLES, SHORTEST_WITH_START, Slots};
 use super::state::ScheduleState;
-use super::values::{check_name, within};
+use super::values::{check_name, check_range};
 use crate::decide::{Calendar, Refused};
 
 /// The most schedules of a cluster, and also the most datasets.
 const MAX_SCHEDULES: usize = 256;
 /// The most recovery points that a schedule keeps of a server. It also limits each retention count
 /// of a dataset.
-const MAX_KEPT: u32 = 64;
+const MAX_KEPT_POINTS: u32 = 64;
 
 /// Whether a command adds its schedule or changes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,30 +29,30 @@ pub(super) enum ScheduleChange {
 impl<'a> Rules<'a> {
     /// Requires the privilege in the whole cluster, since a schedule copies servers of any
     /// partition.
-    fn need_replication(&self) -> Result<(), Refused> {
+    fn need_replication_privilege(&self) -> Result<(), Refused> {
         self.rights.need(Privilege::ReplicationEdit)
     }
 
     pub(super) fn plan(&self, name: &str) -> Result<&'a ScheduleState, Refused> {
-        self.need_replication()?;
+        self.need_replication_privilege()?;
         self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))
     }
 
     pub(super) fn define_schedule(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
         let schedule = self.checked_schedule(schedule, definition)?;
         let is_same = self.compute.plan(&schedule.name).is_some_and(|plan| plan.schedule == schedule);
-        Ok(if is_same { Vec::new() } else { self.redefine(schedule, None) })
+        Ok(if is_same { Vec::new() } else { self.schedule_defined_events(schedule, None) })
     }
 
     /// Adds or changes a schedule, and skips all runs until its configured start time.
     pub(super) fn start_schedule_at(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
         let schedule = self.checked_schedule(schedule, definition)?;
         let first = Slots::of(&schedule).first_after(self.now.clock);
-        Ok(self.redefine(schedule, first))
+        Ok(self.schedule_defined_events(schedule, first))
     }
 
     /// The events that give a schedule these settings.
-    pub(super) fn redefine(&self, schedule: Schedule, first: Option<Timestamp>) -> Vec<Event> {
+    pub(super) fn schedule_defined_events(&self, schedule: Schedule, first: Option<Timestamp>) -> Vec<Event> {
         // A schedule with a short interval has no start time, so it runs at its next regular time.
         let first = first.or((schedule.cycle_minutes < SHORTEST_WITH_START).then_some(self.now.clock));
         let reset = self.reset_slots(&schedule.name, first);
@@ -64,7 +64,7 @@ impl<'a> Rules<'a> {
     /// stays claimed, so that it does not run twice.
     pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Option<Event> {
         let clock = self.now.clock;
-        let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of(clock));
+        let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of_clock(clock));
         let after = sound.map_or(clock, |plan| plan.claimed_until.max(clock));
         let first = first.or(sound.and_then(|plan| plan.first_slot)).filter(|first| after < *first);
         self.compute.has_level_5().then(|| SlotsReset { schedule: name.to_owned(), after, first }.into())
@@ -76,7 +76,7 @@ impl<'a> Rules<'a> {
         definition: ScheduleChange,
     ) -> Result<Schedule, Refused> {
         let is_new = definition == ScheduleChange::New;
-        self.need_replication()?;
+        self.need_replication_privilege()?;
         check_name("name", &schedule.name)?;
         let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
         if is_new {
@@ -95,8 +95,8 @@ impl<'a> Rules<'a> {
             let advice = "is no cycle; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
             return Err(Refused::invalid("every", &shown, advice));
         }
-        within("at", schedule.start_minute.into(), 0, 1_439)?;
-        schedule.limit_mbps.map(|limit| within("limit_mbps", limit, 1, 1_000_000)).transpose()?;
+        check_range("at", schedule.start_minute.into(), 0, 1_439)?;
+        schedule.limit_mbps.map(|limit| check_range("limit_mbps", limit, 1, 1_000_000)).transpose()?;
         let advice = "is not a time zone; use a name such as Europe/Sarajevo";
         let calendar = Calendar::named(&schedule.time_zone);
         calendar
@@ -123,14 +123,17 @@ impl<'a> Rules<'a> {
     ) -> Result<(), Refused> {
         match (destination, before) {
             (Destination::Host(host, keep), None) => {
-                within("keep", (*keep).into(), 1, MAX_KEPT)?;
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS)?;
                 self.model
                     .host_is_active(*host)
                     .ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
-                self.compute.survey_of(*host).map(drop).map_err(|lack| self.not_ready(*host, &lack))
+                self.compute
+                    .survey_of(*host)
+                    .map(drop)
+                    .map_err(|lack| self.host_not_ready_error(*host, &lack))
             }
             (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
-                within("keep", (*keep).into(), 1, MAX_KEPT).map(drop)
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
             }
             (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
                 let advice = "is no dataset; `palisade backup dataset list` shows them";
@@ -144,16 +147,16 @@ impl<'a> Rules<'a> {
         let plan = self.plan(name)?;
         let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
-        events.extend(self.drop_with_bases(name, self.compute.points().filter(is_own).collect())?);
+        events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
         let run = plan.open_run().map(|run| run.id);
         let at_work = self.compute.open_jobs().filter(|job| run.is_some() && job.run() == run);
-        events.extend(at_work.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.by()))));
+        events.extend(at_work.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))));
         Ok(events)
     }
 
     /// Removes points, and the base snapshots that their source hosts keep for incremental copies.
-    fn drop_with_bases(&self, owner: &str, points: Vec<&Point>) -> Decided {
-        if points.iter().any(|point| self.is_held(point)) {
+    fn remove_points_and_bases(&self, owner: &str, points: Vec<&Point>) -> Decided {
+        if points.iter().any(|point| self.is_used_by_open_job(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
         let with_bases = points.into_iter().flat_map(|point| {
@@ -161,21 +164,21 @@ impl<'a> Rules<'a> {
                 |base: &&Point| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
             self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
         });
-        Ok(self.note(None, with_bases.map(snapshot).collect()))
+        Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
     }
 
     pub(super) fn add_dataset(&self, dataset: Dataset) -> Decided {
-        self.need_replication()?;
+        self.need_replication_privilege()?;
         check_name("name", &dataset.name)?;
         let Retention { last, daily, weekly, monthly } = dataset.retention;
         for (field, count) in
             [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
         {
-            within(field, count.into(), 0, MAX_KEPT)?;
+            check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
         }
         let host = dataset.place.host;
-        self.need_active(host)?;
-        self.compute.survey_of(host).map_err(|lack| self.not_ready(host, &lack))?;
+        self.need_active_host(host)?;
+        self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))?;
         if self.compute.pool(&dataset.place).is_none() {
             let advice =
                 format!("is no pool of host {}; `palisade storage list` shows them", self.host_name(host));
@@ -191,7 +194,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn remove_dataset(&self, name: &str, with_backups: bool) -> Decided {
-        self.need_replication()?;
+        self.need_replication_privilege()?;
         self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
         let destination = Destination::Dataset(name.to_owned());
         let uses = |plan: &ScheduleState| {
@@ -207,7 +210,10 @@ impl<'a> Rules<'a> {
             let detail = format!("the dataset {name} has backups; --with-backups removes them too");
             return Err(Refused::Conflict("still_in_use", detail));
         }
-        Ok([vec![DatasetRemoved { name: name.to_owned() }.into()], self.drop_with_bases(name, backups)?]
-            .concat())
+        Ok([
+            vec![DatasetRemoved { name: name.to_owned() }.into()],
+            self.remove_points_and_bases(name, backups)?,
+        ]
+        .concat())
     }
 }

@@ -55,7 +55,7 @@ impl<'a> Rules<'a> {
             self.place_on(new.host.unwrap_or(self.command.origin.host), needs).or_else(|refused| {
                 may_move.then(|| self.place_anywhere(needs, |_| true)).flatten().ok_or(refused)
             })?;
-        self.add(
+        self.add_server(
             profile,
             place,
             new.is_on,
@@ -88,11 +88,11 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let original = self.vps(original, Privilege::VpsEdit)?;
         self.check_new_name(&name)?;
-        self.need_free(original, |job| job.holds_power() || job.is_switching())?;
+        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.is_switching())?;
         let profile = VpsSpec {
             name,
             exclusion,
-            ..self.with_cards_like(&original.profile, &card, OldAddresses::Replaced)?
+            ..self.spec_with_copied_cards(&original.profile, &card, OldAddresses::Replaced)?
         };
         self.place_on(
             original.place.host,
@@ -100,15 +100,15 @@ impl<'a> Rules<'a> {
         )?;
         let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
         let mut events =
-            self.add(profile, original.place.clone(), true, JobKind::Clone { original: original.id })?;
+            self.add_server(profile, original.place.clone(), true, JobKind::Clone { original: original.id })?;
         if let Some(name) = replicate {
-            events.extend(self.include(&name, &clone)?);
+            events.extend(self.add_to_replication_job(&name, &clone)?);
         }
         Ok(events)
     }
 
     /// Adds a server to a replication job, unless the job already selects it.
-    fn include(&self, name: &str, vps: &Vps) -> Decided {
+    fn add_to_replication_job(&self, name: &str, vps: &Vps) -> Decided {
         self.rights.need(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
         let advice = "is no replication job; `palisade replication list` shows them";
@@ -125,7 +125,7 @@ impl<'a> Rules<'a> {
                 ));
             }
         }
-        Ok(self.redefine(schedule, None))
+        Ok(self.schedule_defined_events(schedule, None))
     }
 
     pub(super) fn restore(&self, point: PointId, name: Option<String>, card: Option<NicRequest>) -> Decided {
@@ -134,13 +134,19 @@ impl<'a> Rules<'a> {
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
         let profile = match card {
-            Some(card) => {
-                VpsSpec { name, ..self.with_cards_like(&point.profile, &card, OldAddresses::KeptIfFree)? }
-            }
+            Some(card) => VpsSpec {
+                name,
+                ..self.spec_with_copied_cards(&point.profile, &card, OldAddresses::KeptIfFree)?
+            },
             None => VpsSpec { name, nics: Vec::new(), ..point.profile.clone() },
         };
         self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..Needs::of(&profile) })?;
-        self.add(profile, point.place.clone(), true, JobKind::Restore { of: point.vps, point: point.id })
+        self.add_server(
+            profile,
+            point.place.clone(),
+            true,
+            JobKind::Restore { of: point.vps, point: point.id },
+        )
     }
 
     /// Finds a snapshot in the caller's partitions. If several pools hold it, a copy that is only a
@@ -165,10 +171,10 @@ impl<'a> Rules<'a> {
     }
 
     fn new_id(&self) -> VpsId {
-        VpsId::new(self.fresh(b"vps"))
+        VpsId::new(self.unique_bytes(b"vps"))
     }
 
-    fn add(&self, profile: VpsSpec, place: PoolRef, is_on: bool, work: JobKind) -> Decided {
+    fn add_server(&self, profile: VpsSpec, place: PoolRef, is_on: bool, work: JobKind) -> Decided {
         if MAX_SERVERS <= self.compute.servers.len() {
             return Err(Refused::Full("virtual servers", MAX_SERVERS));
         }
@@ -225,12 +231,12 @@ impl<'a> Rules<'a> {
         Ok(())
     }
 
-    pub(super) fn power(&self, id: VpsId, is_on: bool, grace: Option<u32>) -> Decided {
+    pub(super) fn set_power(&self, id: VpsId, is_on: bool, grace: Option<u32>) -> Decided {
         let vps = self.vps(id, Privilege::VpsOperate)?;
         let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
         let state = self.compute.state_of(vps);
         if state == VpsState::Deleting {
-            self.need_free(vps, Job::holds_power)?;
+            self.refuse_if_busy(vps, Job::controls_start_and_stop)?;
         }
         let is_so = state == if is_on { VpsState::Running } else { VpsState::Stopped };
         Ok((!is_so)
@@ -241,7 +247,7 @@ impl<'a> Rules<'a> {
 
     pub(super) fn delete(&self, id: VpsId) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
-        let mut events = self.make_way(vps, |job| job.run().is_some())?;
+        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
         Ok(events)
     }
@@ -264,24 +270,28 @@ impl<'a> Rules<'a> {
     }
 
     /// Refuses while a job that matches `is_in_the_way` is running on the server.
-    pub(super) fn need_free(&self, vps: &Vps, is_in_the_way: impl Fn(&Job) -> bool) -> Result<(), Refused> {
+    pub(super) fn refuse_if_busy(
+        &self,
+        vps: &Vps,
+        is_in_the_way: impl Fn(&Job) -> bool,
+    ) -> Result<(), Refused> {
         let own = |job: &&Job| is_in_the_way(job) && job.vps() == Some(vps.id);
-        self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(busy(vps, job)))
+        self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(server_busy_error(vps, job)))
     }
 
     /// Ends the server's jobs that match `gives_way`, or refuses if it has any other job.
-    pub(super) fn make_way(&self, vps: &Vps, gives_way: impl Fn(&Job) -> bool) -> Decided {
+    pub(super) fn end_jobs_or_refuse(&self, vps: &Vps, gives_way: impl Fn(&Job) -> bool) -> Decided {
         if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
-            return Err(busy(vps, job));
+            return Err(server_busy_error(vps, job));
         }
         let ending = |job: &Job| {
-            if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.by()) }
+            if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.actor()) }
         };
         Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, ending(job))).collect())
     }
 }
 
-fn busy(vps: &Vps, job: &Job) -> Refused {
+fn server_busy_error(vps: &Vps, job: &Job) -> Refused {
     let (name, work, id) = (&vps.profile.name, job.work.name(), job.id.to_string());
     let id = id.get(..8).unwrap_or_default();
     Refused::Conflict(

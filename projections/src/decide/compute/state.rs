@@ -276,12 +276,12 @@ impl Compute {
 
     /// The virtual server that has a MAC address.
     pub fn holder_of(&self, mac: Mac) -> Option<&Vps> {
-        self.other_holder(mac, None)
+        self.other_server_with_mac(mac, None)
     }
 
     /// The server other than `own` that has this MAC address, in its settings or because it still
     /// runs with it.
-    pub(super) fn other_holder(&self, mac: Mac, own: Option<VpsId>) -> Option<&Vps> {
+    pub(super) fn other_server_with_mac(&self, mac: Mac, own: Option<VpsId>) -> Option<&Vps> {
         self.servers().filter(|vps| Some(vps.id) != own).find(|vps| {
             vps.profile.nics.iter().any(|card| card.mac == mac)
                 || vps.condition.0 == Condition::Running(Some(mac))
@@ -291,7 +291,7 @@ impl Compute {
     /// The state of a virtual server, as its host last reported it.
     pub fn state_of(&self, vps: &Vps) -> VpsState {
         let mut own = self.open_jobs().filter(|job| job.vps() == Some(vps.id));
-        let job = own.rfind(|job| job.holds_power() || job.is_switching());
+        let job = own.rfind(|job| job.controls_start_and_stop() || job.is_switching());
         match (job, &vps.condition.0) {
             (Some(job), _) if job.is_making() => VpsState::Creating,
             (Some(job), _) if job.is_switching() => VpsState::Moving,

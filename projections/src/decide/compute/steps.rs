@@ -1,7 +1,8 @@
 //! The steps of each kind of job.
 //!
-//! To change the steps of a job, edit [`current`] only. The rules then write them into the log as
-//! `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next step.
+//! To change the steps of a job, edit [`current_steps`] only. The rules then write them into the
+//! log as `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next
+//! step.
 
 use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, Step};
 
@@ -9,7 +10,7 @@ use super::rules::Rules;
 
 /// The steps of a job whose log has no `JobPlanned`. These lists are part of the log's format, and
 /// never change.
-pub(super) fn unplanned(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+pub(super) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
     use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
     match work {
         JobKind::MakePool { .. } => &[MakePool],
@@ -26,7 +27,7 @@ pub(super) fn unplanned(work: &JobKind, at: &PoolRef) -> &'static [Step] {
 }
 
 /// The steps of a job that starts now. A step occurs once in a job.
-fn current(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
     match work {
         JobKind::Move { .. } => &[
             Step::CheckTarget,
@@ -48,16 +49,17 @@ fn current(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         | JobKind::Clone { .. }
         | JobKind::Delete
         | JobKind::Copy { .. }
-        | JobKind::Drill { .. } => unplanned(work, at),
+        | JobKind::Drill { .. } => default_steps(work, at),
     }
 }
 
 impl Rules<'_> {
-    /// The event that names the steps of a new job, if they differ from [`unplanned`]. While a host
-    /// cannot read that event, the job keeps the old steps, so an upgrade holds up no job.
-    pub(super) fn plan_of(&self, JobStarted { job, work, at, .. }: &JobStarted) -> Option<Event> {
-        let steps = current(work, at);
+    /// The event that lists the steps of a new job, if they differ from [`default_steps`]. While
+    /// any host cannot read that event, the job keeps the default steps, so an upgrade delays no
+    /// job.
+    pub(super) fn job_planned_event(&self, JobStarted { job, work, at, .. }: &JobStarted) -> Option<Event> {
+        let steps = current_steps(work, at);
         let planned = Event::from(JobPlanned { job: *job, steps: steps.to_vec(), cause: None });
-        (steps != unplanned(work, at) && planned.level() <= self.model.level()).then_some(planned)
+        (steps != default_steps(work, at) && planned.level() <= self.model.level()).then_some(planned)
     }
 }

@@ -20,13 +20,13 @@ impl<'a> Rules<'a> {
             Refused::Conflict("never_moved", detail)
         })?;
         self.need_another_host(vps, to)?;
-        self.need_active(vps.place.host)?;
+        self.need_active_host(vps.place.host)?;
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let mut known = self.compute.points_of(id).iter().rev().map(|point| &point.place).chain(former);
         let pool = known.find(|place| place.host == to).map(|place| place.pool.as_str());
         let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let to = self.place_on(to, Needs { store, pool, ..Needs::of(&vps.profile) })?;
-        let mut events = self.make_way(vps, |job| job.run().is_some())?;
+        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
         Ok(events)
     }
@@ -73,7 +73,7 @@ impl<'a> Rules<'a> {
             | JobKind::Delete
             | JobKind::Drill { .. } => false,
         };
-        let mut events = self.make_way(vps, gives_way)?;
+        let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
         let work = JobKind::Takeover { to, point: point.id, is_forced, reason };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
         Ok(events)
@@ -98,16 +98,16 @@ impl<'a> Rules<'a> {
 
     pub(super) fn drill(&self, id: VpsId, host: HostId) -> Decided {
         let vps = self.vps(id, Privilege::VpsTakeover)?;
-        self.try_point(self.replica(vps, host, None)?)
+        self.start_test_boot(self.replica(vps, host, None)?)
     }
 
     pub(super) fn check(&self, point: PointId) -> Decided {
         let point = self.point(point)?;
         self.rights.need(Privilege::VpsEdit)?;
-        self.try_point(point)
+        self.start_test_boot(point)
     }
 
-    pub(super) fn try_point(&self, point: &Point) -> Decided {
+    pub(super) fn start_test_boot(&self, point: &Point) -> Decided {
         let needs = Needs { pool: Some(&point.place.pool), nics: &[], ..Needs::of(&point.profile) };
         let place = self.place_on(point.place.host, needs)?;
         self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
@@ -116,15 +116,15 @@ impl<'a> Rules<'a> {
     pub(super) fn remove_point(&self, id: PointId) -> Decided {
         let point = self.point(id)?;
         self.rights.need(Privilege::ReplicationEdit)?;
-        if self.is_held(point) {
+        if self.is_used_by_open_job(point) {
             return Err(Refused::InUse(id.to_string(), "tasks at work"));
         }
         let copies = self.compute.points_of(point.vps).iter().filter(|copy| copy.id == id);
-        Ok(self.note(None, copies.map(snapshot).collect()))
+        Ok(self.mark_for_removal(None, copies.map(snapshot).collect()))
     }
 
     /// Whether an open job makes a volume from this snapshot.
-    pub(super) fn is_held(&self, held: &Point) -> bool {
+    pub(super) fn is_used_by_open_job(&self, held: &Point) -> bool {
         let uses = |job: &Job| job.source_point() == Some(held.id);
         !matches!(held.keeper, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
     }

@@ -12,7 +12,7 @@ pub const MAX_GRACE: u32 = 600;
 /// The default memory of a server, in bytes.
 pub(super) const DEFAULT_MEMORY: u64 = 512 << 20;
 /// The least and the most memory of a server, in bytes. No init starts with less; no host has more.
-const MEMORY: (u64, u64) = (16 << 20, 16 << 40);
+const MEMORY_BYTES_RANGE: (u64, u64) = (16 << 20, 16 << 40);
 /// The maximum length of a name, in bytes.
 const LONGEST_NAME: usize = 31;
 /// The maximum length of a path, in bytes.
@@ -42,15 +42,15 @@ pub(super) fn check_path(field: &'static str, path: &str) -> Result<(), Refused>
 
 pub(super) fn checked_memory(bytes: u64) -> Result<u64, Refused> {
     let advice = "is no size for memory; use 16M to 16T, as in 512M";
-    let is_within = (MEMORY.0..=MEMORY.1).contains(&bytes);
+    let is_within = (MEMORY_BYTES_RANGE.0..=MEMORY_BYTES_RANGE.1).contains(&bytes);
     if is_within { Ok(bytes) } else { Err(Refused::invalid("memory", &bytes_in_words(bytes), advice)) }
 }
 
 pub(super) fn checked_grace(seconds: u32) -> Result<u32, Refused> {
-    within("grace", seconds, 0, MAX_GRACE)
+    check_range("grace", seconds, 0, MAX_GRACE)
 }
 
-pub(super) fn within(field: &'static str, number: u32, least: u32, most: u32) -> Result<u32, Refused> {
+pub(super) fn check_range(field: &'static str, number: u32, least: u32, most: u32) -> Result<u32, Refused> {
     if (least..=most).contains(&number) {
         return Ok(number);
     }
@@ -64,7 +64,7 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     rules.modes.sort_by_key(|(rule, _)| *rule as usize);
     rules.modes.dedup_by_key(|(rule, _)| *rule);
     let limit = rules.bad_registrations_per_minute;
-    limit.map(|limit| within("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
+    limit.map(|limit| check_range("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
     Ok(rules)
 }
 

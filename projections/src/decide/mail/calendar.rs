@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 
 const SECONDS_A_DAY: u64 = 86_400;
 /// A quarter of an hour. Every zone's offset is a multiple of it.
-const QUARTER: Duration = Duration::from_secs(900);
+const QUARTER_HOUR: Duration = Duration::from_secs(900);
 
 /// A date, as days since 1970-01-01.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,7 +93,7 @@ impl Calendar {
     /// The first moment of a day. It is searched, since some zones skip or repeat midnight.
     pub fn start_of(self, day: Day) -> Timestamp {
         let early = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
-        let mut moments = (0..2 * 96).map(|quarters| early.after(QUARTER * quarters));
+        let mut moments = (0..2 * 96).map(|quarters| early.after(QUARTER_HOUR * quarters));
         moments.find(|at| day <= self.day_of(*at)).unwrap_or(early)
     }
 

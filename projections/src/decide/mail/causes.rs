@@ -29,14 +29,14 @@ pub(in crate::decide) fn queue_messages(
         queued.push(MessagesQueued { topics, to: Addressees::Webhook });
     }
     if mail.is_notifying() && matches!(asked, CommandBody::Observe(_)) {
-        queued.extend(match events.first().and_then(|first| abuse(model, first, at)) {
-            Some((kind, system)) => of_abuse(model, kind, system, at),
-            None if mail.notifications.each_attack => of_attacks(model, events, at),
+        queued.extend(match events.first().and_then(|first| abuse_shown_by(model, first, at)) {
+            Some((kind, system)) => abuse_mail(model, kind, system, at),
+            None if mail.notifications.each_attack => attack_mails(model, events, at),
             None => None,
         });
     }
     if mail.server.is_some()
-        && let Some((topic, addresses)) = events.first().and_then(|first| of_account(model, asked, first))
+        && let Some((topic, addresses)) = events.first().and_then(|first| account_mail(model, asked, first))
     {
         queued.push(MessagesQueued { topics: vec![topic], to: Addressees::Mail(addresses) });
     }
@@ -57,7 +57,7 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
 }
 
 /// The kind of abuse that an event shows, and the address of the abused telephone system.
-fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
+fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
     // `Topic::Abuse` has the same log format level as `StandingSeen`. An older host could not read
     // it and would stop.
     if model.level() < Kind::StandingSeen.level() {
@@ -80,7 +80,7 @@ fn abuse(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)>
 
 /// Queues the mail about abuse. Blocking cannot stop abuse, so the configured recipients get it
 /// even if mails for each attack are off.
-fn of_abuse(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option<MessagesQueued> {
+fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option<MessagesQueued> {
     if !model.mail.may_mail(kind, system, at) {
         return None;
     }
@@ -92,8 +92,8 @@ fn of_abuse(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option
 }
 
 /// One mail for each new block, or else one for the attack, within the rate limits.
-fn of_attacks(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
-    let left = Some(model.mail.attacks_left(at)).filter(|left| 0 < *left)?;
+fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
+    let left = Some(model.mail.attack_mails_left(at)).filter(|left| 0 < *left)?;
     // If a source is already blocked, a mail about it was due when that block began.
     let is_known =
         |source| matches!(model.verdict(source, at), Verdict::Blocked { .. } | Verdict::Denied { .. });
@@ -131,7 +131,7 @@ fn blocked_attacker(event: &Event) -> Option<IpAddr> {
 
 /// The mail about a user's own account. No setting turns these off, since an attacker who has taken
 /// over the account would do that first.
-fn of_account(model: &Model, asked: &CommandBody, first: &Event) -> Option<(Topic, Vec<String>)> {
+fn account_mail(model: &Model, asked: &CommandBody, first: &Event) -> Option<(Topic, Vec<String>)> {
     let to = |user: &Person| vec![user.email.clone()];
     if let Event::Mail(event) = first
         && let MailEvent::LoginOrdered(ordered) = &**event

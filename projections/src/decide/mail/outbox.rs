@@ -30,7 +30,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// The longest pause of a single message, such as one for a full mailbox.
 const LONGEST_DEFERRAL: Duration = Duration::from_secs(3_600);
 /// How long a host's exclusive right to send a message lasts: longer than any attempt may take.
-const CLAIM_HOLDS: Duration = Duration::from_secs(300);
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How a message is delivered. Each channel has its own queue, so that neither delays the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl Channel {
     }
 
     /// How long a message is retried. Five days are usual for mail (RFC 5321, 4.5.4.1).
-    const fn patience(self) -> Duration {
+    const fn retry_period(self) -> Duration {
         match self {
             Self::Mail => Duration::from_secs(5 * 86_400),
             Self::Webhook => Duration::from_secs(86_400),
@@ -101,7 +101,7 @@ impl Message {
     /// Whether a host may claim the message: it is unclaimed, the claiming host is inactive, or the
     /// claim has expired.
     pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
-        self.claim.is_none_or(|claim| !is_active(claim.host) || CLAIM_HOLDS <= now.since(claim.at))
+        self.claim.is_none_or(|claim| !is_active(claim.host) || CLAIM_TIMEOUT <= now.since(claim.at))
     }
 
     /// The attempt that is under way.
@@ -156,7 +156,7 @@ impl Queue {
     fn give_up(&mut self, number: MessageNumber, reason: &Text, at: Timestamp) {
         if let Some(message) = self.waiting.remove(&number) {
             let failed = Message { claim: None, due: at, error: Some(reason.clone()), ..message };
-            keep(&mut self.failed, failed, MAX_FAILED);
+            push_bounded(&mut self.failed, failed, MAX_FAILED);
         }
     }
 
@@ -168,15 +168,15 @@ impl Queue {
         }
     }
 
-    fn record_failure(&mut self, failed: &MessageFailed, patience: Duration, at: Timestamp) {
+    fn record_failure(&mut self, failed: &MessageFailed, retry_period: Duration, at: Timestamp) {
         let MessageFailed { attempt, setback, reason } = failed;
         let Some(message) = self.waiting.get_mut(&attempt.message) else { return };
         (message.claim, message.error) = (None, Some(reason.clone()));
-        let is_old = |message: &Message| patience <= at.since(message.tried_since);
+        let is_old = |message: &Message| retry_period <= at.since(message.tried_since);
         match setback {
             FailureScope::Server => {
                 self.setbacks = self.setbacks.saturating_add(1);
-                self.paused_until = at.after(pause(self.setbacks).min(LONGEST_PAUSE));
+                self.paused_until = at.after(retry_delay(self.setbacks).min(LONGEST_PAUSE));
                 self.error = Some(reason.clone());
                 // Defer this message so that another is tried next, in case this one causes the
                 // error.
@@ -185,14 +185,14 @@ impl Queue {
                 old.into_iter().for_each(|number| self.give_up(number, reason, at));
             }
             FailureScope::Message if !is_old(message) => {
-                message.due = at.after(pause(message.attempts).min(LONGEST_DEFERRAL));
+                message.due = at.after(retry_delay(message.attempts).min(LONGEST_DEFERRAL));
             }
             FailureScope::Message | FailureScope::Final => self.give_up(attempt.message, reason, at),
         }
     }
 
     /// Ends the retry delays of the queue and of all its messages.
-    fn wake(&mut self, at: Timestamp) {
+    fn end_retry_delays(&mut self, at: Timestamp) {
         (self.setbacks, self.paused_until, self.error) = (0, Timestamp::ZERO, None);
         self.waiting.values_mut().for_each(|message| message.due = message.due.min(at));
     }
@@ -286,18 +286,18 @@ impl Outbox {
     pub(super) fn finish(&mut self, number: MessageNumber, at: Timestamp) {
         let queue = self.queue_mut(self.channel_of(number));
         if let Some(message) = queue.waiting.remove(&number) {
-            keep(&mut queue.sent, Message { claim: None, due: at, error: None, ..message }, MAX_SENT);
+            push_bounded(&mut queue.sent, Message { claim: None, due: at, error: None, ..message }, MAX_SENT);
             (queue.setbacks, queue.paused_until, queue.error) = (0, Timestamp::ZERO, None);
         }
     }
 
     pub(super) fn record_failure(&mut self, failed: &MessageFailed, at: Timestamp) {
         let channel = self.channel_of(failed.attempt.message);
-        self.queue_mut(channel).record_failure(failed, channel.patience(), at);
+        self.queue_mut(channel).record_failure(failed, channel.retry_period(), at);
     }
 
-    pub(super) fn wake(&mut self, channel: Channel, at: Timestamp) {
-        self.queue_mut(channel).wake(at);
+    pub(super) fn end_retry_delays(&mut self, channel: Channel, at: Timestamp) {
+        self.queue_mut(channel).end_retry_delays(at);
     }
 
     /// Queues failed messages again, as far as there is room, and ends all pauses.
@@ -307,7 +307,7 @@ impl Outbox {
             let again =
                 queue.failed.drain(..count).map(|old| (old.number, Message { tried_since: at, ..old }));
             queue.waiting.extend(again);
-            queue.wake(at);
+            queue.end_retry_delays(at);
         }
     }
 
@@ -333,7 +333,7 @@ impl Outbox {
     }
 }
 
-fn keep(latest: &mut VecDeque<Message>, message: Message, most: usize) {
+fn push_bounded(latest: &mut VecDeque<Message>, message: Message, most: usize) {
     if most <= latest.len() {
         latest.pop_front();
     }
@@ -341,6 +341,6 @@ fn keep(latest: &mut VecDeque<Message>, message: Message, most: usize) {
 }
 
 /// The pause after this many failures, before any upper limit is applied.
-fn pause(setbacks: u32) -> Duration {
+fn retry_delay(setbacks: u32) -> Duration {
     FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(setbacks.saturating_sub(1)))
 }

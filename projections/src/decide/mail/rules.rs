@@ -51,11 +51,11 @@ pub(in crate::decide) fn decide(
             }
             (after != before).then(|| NotificationsSet { after, before }.into())
         }
-        MailEvent::Chosen(chosen) => choose(model, &rights, &chosen)?,
-        MailEvent::LoginOrdered(ordered) => Some(order_login(model, &rights, ordered)?),
+        MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
+        MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
         MailEvent::Queued(queued) => {
             need_a_host()?;
-            queued.topics.into_iter().next().and_then(|topic| queue(model, topic, now.clock))
+            queued.topics.into_iter().next().and_then(|topic| queue_if_due(model, topic, now.clock))
         }
         // A host repeats claims and results until they are confirmed, so a late one is ignored, not
         // refused.
@@ -77,17 +77,21 @@ pub(in crate::decide) fn decide(
     Ok(decided.into_iter().collect())
 }
 
-fn seen<'a>(model: &'a Model, rights: &Rights, id: log_format::ids::UserId) -> Result<&'a User, Refused> {
+fn visible_user<'a>(
+    model: &'a Model,
+    rights: &Rights,
+    id: log_format::ids::UserId,
+) -> Result<&'a User, Refused> {
     let user = model.accounts.user(id).filter(|user| rights.sees(user));
     user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
 }
 
-fn choose(
+fn choose_notifications(
     model: &Model,
     rights: &Rights,
     MailChosen { user, choice }: &MailChosen,
 ) -> Result<Option<Event>, Refused> {
-    let user = seen(model, rights, user.id)?;
+    let user = visible_user(model, rights, user.id)?;
     if !rights.is_wholly(user) {
         rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
     }
@@ -104,8 +108,8 @@ fn choose(
     Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
 }
 
-fn order_login(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Result<Event, Refused> {
-    let user = seen(model, rights, ordered.user.id)?;
+fn request_login_mail(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Result<Event, Refused> {
+    let user = visible_user(model, rights, ordered.user.id)?;
     rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
     if model.mail.server.is_none() {
         return Err(Refused::NoMailServer);
@@ -118,7 +122,7 @@ fn order_login(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Res
 
 /// Queues a message that no event causes, such as a summary. The leader checks that it is due, and
 /// chooses its addressees.
-fn queue(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
+fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
     let mail = &model.mail;
     let to = match &topic {
         Topic::Summary { day } => (mail.summary_due(now) == Some(Day(*day)))

@@ -12,7 +12,7 @@ use crate::url::WebUrl;
 /// Maximum recipients; for more, name a mailing list.
 const MAX_RECIPIENTS: usize = 32;
 /// The longest DNS name, in bytes.
-const LONGEST_HOST: usize = 253;
+const MAX_HOST_NAME_BYTES: usize = 253;
 const MINUTES_A_DAY: u16 = 24 * 60;
 
 /// Refuses a text that is no e-mail address.
@@ -90,5 +90,5 @@ pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notific
 fn is_host(host: &str) -> bool {
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
     let is_label = |label: &str| !label.is_empty() && label.chars().all(is_letter);
-    host.parse::<IpAddr>().is_ok() || (host.len() <= LONGEST_HOST && host.split('.').all(is_label))
+    host.parse::<IpAddr>().is_ok() || (host.len() <= MAX_HOST_NAME_BYTES && host.split('.').all(is_label))
 }

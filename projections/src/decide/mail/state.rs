@@ -19,18 +19,18 @@ use crate::decide::{Accounts, ApiToken, User};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The rate limits for mails about attacks: the most mails, and the time in which they count.
-const RATE_LIMITS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (ATTACKS_A_DAY, DAY)];
-const ATTACKS_A_DAY: usize = 100;
+const RATE_LIMITS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (MAX_ATTACK_MAILS_A_DAY, DAY)];
+const MAX_ATTACK_MAILS_A_DAY: usize = 100;
 /// How long after a mail about an address no second one about it is sent.
-const INCIDENT_LASTS: Duration = Duration::from_secs(3_600);
+const REPEAT_MAIL_INTERVAL: Duration = Duration::from_secs(3_600);
 /// The most mails a day about each kind of abuse. Mails about attacks do not count, so that a flood
 /// of them cannot hide a stolen account.
-const ABUSES_A_DAY: usize = 24;
+const MAX_ABUSE_MAILS_A_DAY: usize = 24;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The most daily summaries that are sent late after the cluster was down; older days get none.
-const SUMMARIES_MADE_UP: u32 = 7;
+const MAX_LATE_SUMMARIES: u32 = 7;
 /// How many days before an API token expires its owner is warned.
-const WARNINGS: [u8; 3] = [1, 3, 14];
+const TOKEN_WARNING_DAYS: [u8; 3] = [1, 3, 14];
 
 /// Everything about mail and the webhook's messages.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub struct Mail {
     /// The waiting, failed and recently sent messages.
     pub outbox: Outbox,
     pub(super) choices: BTreeMap<UserId, MailChoice>,
-    /// The last [`ATTACKS_A_DAY`] attacks that were mailed.
+    /// The last [`MAX_ATTACK_MAILS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
     /// The mails about abuse of the last day: time, kind and telephone system. It is pruned when
     /// the next one is queued.
@@ -93,14 +93,14 @@ impl Mail {
     pub(super) fn summary_due(&self, now: Timestamp) -> Option<Day> {
         let since = self.summaries_since?;
         let last_due = |at| Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, at);
-        let done = Day(self.last_summary).max(last_due(since)).max(last_due(now).before(SUMMARIES_MADE_UP));
+        let done = Day(self.last_summary).max(last_due(since)).max(last_due(now).before(MAX_LATE_SUMMARIES));
         Some(done.next()).filter(|next| *next <= last_due(now))
     }
 
     pub(super) fn warning_due(&self, token: &ApiToken, now: Timestamp) -> Option<Topic> {
         let until = token.narrowing.until.filter(|until| now < *until && self.server.is_some())?;
         let length = |days: u8| Duration::from_secs(u64::from(days) * 86_400);
-        let days = WARNINGS.into_iter().find(|days| until.since(now) <= length(*days))?;
+        let days = TOKEN_WARNING_DAYS.into_iter().find(|days| until.since(now) <= length(*days))?;
         // A token that is valid for a week does not get the 14-day warning on its first day.
         let is_news = length(days) + length(1) <= until.since(token.created_at)
             && self.warned.get(&token.id).is_none_or(|(last, _)| days < *last);
@@ -112,7 +112,7 @@ impl Mail {
     }
 
     /// How many more attacks may be mailed now.
-    pub(super) fn attacks_left(&self, now: Timestamp) -> usize {
+    pub(super) fn attack_mails_left(&self, now: Timestamp) -> usize {
         let left = RATE_LIMITS.map(|(most, within)| {
             most.saturating_sub(
                 self.attacks.iter().rev().take_while(|(at, _)| now.since(*at) < within).count(),
@@ -122,13 +122,13 @@ impl Mail {
     }
 
     pub(super) fn was_mailed(&self, group: IpAddr, now: Timestamp) -> bool {
-        self.attacks.iter().any(|(at, mailed)| *mailed == group && now.since(*at) < INCIDENT_LASTS)
+        self.attacks.iter().any(|(at, mailed)| *mailed == group && now.since(*at) < REPEAT_MAIL_INTERVAL)
     }
 
     /// Whether this abuse of a system may be mailed now.
     pub(super) fn may_mail(&self, kind: Abuse, system: IpAddr, now: Timestamp) -> bool {
         let recent = || self.abuses.iter().filter(|(at, mailed, _)| *mailed == kind && now.since(*at) < DAY);
-        recent().count() < ABUSES_A_DAY
+        recent().count() < MAX_ABUSE_MAILS_A_DAY
             && !recent().any(|(at, _, mailed)| *mailed == system && now.since(*at) < Self::pause_after(kind))
     }
 
@@ -136,7 +136,7 @@ impl Mail {
     /// password guessing, which can go on for days.
     pub(crate) const fn pause_after(kind: Abuse) -> Duration {
         match kind {
-            Abuse::AccountFraud => INCIDENT_LASTS,
+            Abuse::AccountFraud => REPEAT_MAIL_INTERVAL,
             Abuse::Guessing => Duration::from_secs(6 * 3_600),
         }
     }
@@ -145,14 +145,14 @@ impl Mail {
     /// chapter, a removed user and a raised level.
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         if let Event::Mail(event) = event {
-            self.evolve_own(event, index, at);
+            self.evolve_mail_event(event, index, at);
         } else if let Event::Settings(SettingsEvent::Changed(changed)) = event {
             for change in &changed.changes {
                 let SettingChange::Webhook(url) = change else { continue };
                 if url.is_empty() {
                     self.outbox.drop_webhook()
                 } else {
-                    self.outbox.wake(Channel::Webhook, at)
+                    self.outbox.end_retry_delays(Channel::Webhook, at)
                 }
             }
         } else if let Event::Chapter(_) = event {
@@ -168,17 +168,17 @@ impl Mail {
         }
     }
 
-    fn evolve_own(&mut self, event: &MailEvent, index: LogIndex, at: Timestamp) {
+    fn evolve_mail_event(&mut self, event: &MailEvent, index: LogIndex, at: Timestamp) {
         match event {
             MailEvent::ServerSet(set) => {
                 self.server.clone_from(&set.after);
-                self.outbox.wake(Channel::Mail, at);
+                self.outbox.end_retry_delays(Channel::Mail, at);
             }
             MailEvent::NotificationsSet(set) => self.notifications.clone_from(&set.after),
             MailEvent::Chosen(chosen) => _ = self.choices.insert(chosen.user.id, chosen.choice),
             MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
             MailEvent::Queued(queued) => {
-                queued.topics.iter().for_each(|topic| self.remember(topic, at));
+                queued.topics.iter().for_each(|topic| self.record_queued_topic(topic, at));
                 self.outbox.add(queued, index, at);
             }
             MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
@@ -191,10 +191,10 @@ impl Mail {
     }
 
     /// Records a queued topic, so that it is not queued again and counts towards the rate limits.
-    fn remember(&mut self, topic: &Topic, at: Timestamp) {
+    fn record_queued_topic(&mut self, topic: &Topic, at: Timestamp) {
         match *topic {
             Topic::Attack { group, .. } => {
-                if ATTACKS_A_DAY <= self.attacks.len() {
+                if MAX_ATTACK_MAILS_A_DAY <= self.attacks.len() {
                     self.attacks.pop_front();
                 }
                 self.attacks.push_back((at, group));

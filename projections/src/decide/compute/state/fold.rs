@@ -20,14 +20,14 @@ const MAX_ENDED_JOBS: usize = 5_000;
 /// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
 /// The most former server addresses that the state keeps.
-const MAX_RETIRED: usize = 4_096;
+const MAX_RETIRED_ADDRESSES: usize = 4_096;
 
 impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
             self.revision += 1;
-            self.evolve_own(event, command, at);
+            self.evolve_compute_event(event, command, at);
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
             self.revision += 1;
             self.forget_host(removed.host);
@@ -38,9 +38,9 @@ impl Compute {
     }
 
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
-    fn evolve_own(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
+    fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
-            ComputeEvent::HostSurveyed(surveyed) => self.survey(surveyed),
+            ComputeEvent::HostSurveyed(surveyed) => self.apply_host_surveyed(surveyed),
             ComputeEvent::NetworkDefined(defined) => {
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
             }
@@ -54,17 +54,17 @@ impl Compute {
             ComputeEvent::NetworkClassified(found) => {
                 self.bridges_mut(&found.network).is_own = Some(found.is_own)
             }
-            ComputeEvent::VpsAdded(added) => self.add(added, at),
-            ComputeEvent::VpsChanged(changed) => self.change(changed),
-            ComputeEvent::VpsPowerSet(set) => self.order(set.subject.id, |vps| {
+            ComputeEvent::VpsAdded(added) => self.apply_vps_added(added, at),
+            ComputeEvent::VpsChanged(changed) => self.apply_vps_changed(changed),
+            ComputeEvent::VpsPowerSet(set) => self.change_desired_state(set.subject.id, |vps| {
                 (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
                 vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
             }),
-            ComputeEvent::VpsObserved(observed) => self.observe(observed, at),
-            ComputeEvent::VpsMoved(moved) => self.switch(moved, at),
-            ComputeEvent::VpsRemoved(removed) => self.remove(removed.subject.id, at),
-            ComputeEvent::JobStarted(started) => self.start(started, command, at),
-            ComputeEvent::JobPlanned(planned) => self.follow_plan(planned),
+            ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
+            ComputeEvent::VpsMoved(moved) => self.apply_vps_moved(moved, at),
+            ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
+            ComputeEvent::JobStarted(started) => self.apply_job_started(started, command, at),
+            ComputeEvent::JobPlanned(planned) => self.apply_job_plan(planned),
             ComputeEvent::JobStepDone(done) => {
                 let Some(job) = self.jobs.get_mut(&done.job) else { return };
                 job.done.push(StepResult { step: done.step, at, output: done.output.clone() });
@@ -84,8 +84,8 @@ impl Compute {
                     (vps.place, vps.epoch) = (job.at.clone(), job.epoch);
                 }
             }
-            ComputeEvent::JobEnded(ended) => self.end(ended, at),
-            ComputeEvent::LeftoversNoted(noted) => self.note(noted),
+            ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
+            ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted),
             ComputeEvent::LeftoverRemoved(removed) => drop(self.leftovers.remove(&removed.leftover)),
             ComputeEvent::PointKept(kept) => self.keep_point(&kept.point),
             ComputeEvent::PointLost(lost) => {
@@ -96,12 +96,12 @@ impl Compute {
             ComputeEvent::PointMeasured(measured) => {
                 self.facts.entry(measured.point).and_modify(|facts| facts.bytes = Some(measured.bytes));
             }
-            ComputeEvent::PointChecked(checked) => self.mark_point(checked, at),
+            ComputeEvent::PointChecked(checked) => self.record_check(checked, at),
             ComputeEvent::DatasetDefined(defined) => {
                 self.datasets.insert(defined.dataset.name.clone(), defined.dataset.clone());
             }
             ComputeEvent::DatasetRemoved(removed) => drop(self.datasets.remove(&removed.name)),
-            ComputeEvent::ScheduleDefined(defined) => self.define(&defined.schedule, at),
+            ComputeEvent::ScheduleDefined(defined) => self.apply_schedule_defined(&defined.schedule, at),
             ComputeEvent::ScheduleRemoved(removed) => {
                 self.plans.remove(&removed.schedule);
                 self.deleted.values_mut().for_each(|gone| gone.jobs.retain(|job| *job != removed.schedule));
@@ -111,7 +111,7 @@ impl Compute {
                     (plan.claimed_until, plan.first_slot) = (reset.after, reset.first);
                 }
             }
-            ComputeEvent::RunClaimed(claimed) => self.claim(claimed, command, at),
+            ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
             ComputeEvent::LinkJudged(judged) => {
                 if let Some(plan) = self.plans.get_mut(&judged.schedule) {
                     plan.is_slow = judged.is_slow;
@@ -132,7 +132,7 @@ impl Compute {
         }
     }
 
-    fn survey(&mut self, HostSurveyed { host, survey, lease_seconds }: &HostSurveyed) {
+    fn apply_host_surveyed(&mut self, HostSurveyed { host, survey, lease_seconds }: &HostSurveyed) {
         if let Some(survey) = survey.clone() {
             self.hosts
                 .insert(*host, EngineHost { survey, is_answering: true, lease_seconds: *lease_seconds });
@@ -141,7 +141,7 @@ impl Compute {
         }
     }
 
-    fn add(&mut self, VpsAdded { vps: id, profile, place, is_on }: &VpsAdded, at: Timestamp) {
+    fn apply_vps_added(&mut self, VpsAdded { vps: id, profile, place, is_on }: &VpsAdded, at: Timestamp) {
         let mut vps = Vps {
             id: *id,
             profile: profile.clone(),
@@ -166,7 +166,7 @@ impl Compute {
         self.servers.insert(*id, vps);
     }
 
-    fn change(&mut self, VpsChanged { vps: id, after, before, is_live }: &VpsChanged) {
+    fn apply_vps_changed(&mut self, VpsChanged { vps: id, after, before, is_live }: &VpsChanged) {
         let Some(vps) = self.servers.get_mut(id) else { return };
         let primary_mac = |spec: &VpsSpec| spec.nics.first().map(|card| card.mac);
         let applies_at_once = after.engine == EngineKind::Lxc
@@ -176,19 +176,19 @@ impl Compute {
         vps.is_mac_live = *is_live || (vps.is_mac_live && primary_mac(after) == primary_mac(before));
         vps.is_outdated |= applies_at_once;
         if *is_live || (applies_at_once && vps.is_on) {
-            self.order(*id, |_| {});
+            self.change_desired_state(*id, |_| {});
         }
         self.retired.retain(|address| !after.has_address(*address));
-        self.retire(before.addresses_beyond(after));
+        self.retire_addresses(before.addresses_beyond(after));
     }
 
-    fn retire(&mut self, addresses: impl Iterator<Item = IpAddr>) {
+    fn retire_addresses(&mut self, addresses: impl Iterator<Item = IpAddr>) {
         self.retired.extend(addresses);
-        self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED));
+        self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED_ADDRESSES));
     }
 
-    fn switch(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
-        self.rehome(subject.id, to, at);
+    fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
+        self.set_new_host(subject.id, to, at);
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
         if let Some(job) =
@@ -199,14 +199,14 @@ impl Compute {
     }
 
     /// Changes a server's desired state, and marks it as not yet confirmed by its host.
-    fn order(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
+    fn change_desired_state(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
         if let Some(vps) = self.servers.get_mut(&id) {
             change(vps);
             (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
         }
     }
 
-    fn observe(&mut self, VpsObserved { subject, condition }: &VpsObserved, at: Timestamp) {
+    fn apply_vps_observed(&mut self, VpsObserved { subject, condition }: &VpsObserved, at: Timestamp) {
         let Some(vps) = self.servers.get_mut(&subject.id) else { return };
         let is_same = std::mem::discriminant(&vps.condition.0) == std::mem::discriminant(condition);
         vps.condition = (condition.clone(), if is_same { vps.condition.1 } else { at });
@@ -222,30 +222,30 @@ impl Compute {
         }
     }
 
-    fn rehome(&mut self, id: VpsId, to: &PoolRef, at: Timestamp) {
-        self.order(id, |vps| {
+    fn set_new_host(&mut self, id: VpsId, to: &PoolRef, at: Timestamp) {
+        self.change_desired_state(id, |vps| {
             vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
             (vps.condition, vps.is_outdated) = ((Condition::Stopped(None), at), false);
         });
         // No server is replicated to its own host.
         let is_there = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
-        self.plans.values_mut().filter(is_there).for_each(|plan| plan.leave_out(id, at));
+        self.plans.values_mut().filter(is_there).for_each(|plan| plan.remove_server_from_runs(id, at));
     }
 
-    fn remove(&mut self, id: VpsId, at: Timestamp) {
+    fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
         self.remember_deleted(id);
         let gone = self.servers.remove(&id);
-        self.retire(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
+        self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);
             }
-            plan.leave_out(id, at);
+            plan.remove_server_from_runs(id, at);
         }
     }
 
-    fn start(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
-        let job = self.job_of(started, command, at);
+    fn apply_job_started(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
+        let job = self.job_from_start_event(started, command, at);
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.waiting.retain(|waiting| Some(*waiting) != job.vps());
             run.jobs.push(job.id);
@@ -255,7 +255,7 @@ impl Compute {
         self.enter_epoch(started.job);
     }
 
-    fn follow_plan(&mut self, JobPlanned { job: id, steps, cause }: &JobPlanned) {
+    fn apply_job_plan(&mut self, JobPlanned { job: id, steps, cause }: &JobPlanned) {
         let Some(job) = self.jobs.get_mut(id) else { return };
         (job.planned, job.cause) = (Some(steps.clone()), cause.clone());
         if cause.is_some() {
@@ -273,7 +273,8 @@ impl Compute {
         {
             vps.epoch = job.epoch;
         }
-        if let Some(job) = self.jobs.get(&id).filter(|job| job.is_switching() && job.holds_power())
+        if let Some(job) =
+            self.jobs.get(&id).filter(|job| job.is_switching() && job.controls_start_and_stop())
             && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
         {
             vps.epoch = job.epoch;
@@ -281,7 +282,7 @@ impl Compute {
     }
 
     /// Builds the initial state of a job from its `JobStarted` event.
-    pub(in crate::decide::compute) fn job_of(
+    pub(in crate::decide::compute) fn job_from_start_event(
         &self,
         started: &JobStarted,
         command: CommandId,
@@ -310,7 +311,7 @@ impl Compute {
         if job.is_switching() { Job { epoch: job.epoch.next(), ..job } } else { job }
     }
 
-    fn end(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
+    fn apply_job_ended(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
         let Some(job) = self.jobs.get_mut(id) else { return };
         job.end = Some((at, ending.clone()));
         let job = job.clone();
@@ -323,10 +324,10 @@ impl Compute {
         if job.is_switching() {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
-            self.order(vps, |vps| vps.epoch = job.epoch.next());
+            self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
         }
         if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending) {
-            self.inherit(vps, *of);
+            self.inherit_history(vps, *of);
         }
         if let (JobKind::Drill { .. }, JobOutcome::Completed, Some(vps)) =
             (&job.work, ending, self.servers.get_mut(&vps))
@@ -354,7 +355,7 @@ impl Compute {
         plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
     }
 
-    fn note(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted) {
+    fn apply_leftovers_noted(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted) {
         for leftover in leftovers {
             if let LeftoverKind::Snapshot(id) = leftover.remains {
                 self.forget_points(leftover.vps, |point| point.id == id && point.place == leftover.place);
@@ -363,7 +364,7 @@ impl Compute {
         }
     }
 
-    fn define(&mut self, schedule: &Schedule, at: Timestamp) {
+    fn apply_schedule_defined(&mut self, schedule: &Schedule, at: Timestamp) {
         let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| ScheduleState {
             schedule: schedule.clone(),
             claimed_until: at,
@@ -377,7 +378,7 @@ impl Compute {
         self.servers.values_mut().filter(|vps| plan.copies(vps)).for_each(|vps| vps.history.had_job = true);
     }
 
-    fn claim(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
+    fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
         let RunClaimed { run: id, schedule, slot, missed, skip, servers } = claimed.clone();
         let Some(plan) = self.plans.get_mut(&schedule) else { return };
         plan.claimed_until = plan.claimed_until.max(slot.unwrap_or(Timestamp::ZERO));
@@ -405,7 +406,7 @@ impl Compute {
 }
 
 impl ScheduleState {
-    fn leave_out(&mut self, id: VpsId, at: Timestamp) {
+    fn remove_server_from_runs(&mut self, id: VpsId, at: Timestamp) {
         self.failing.remove(&id);
         for run in &mut self.runs {
             run.waiting.retain(|waiting| *waiting != id);
