@@ -1,4 +1,4 @@
-//! The commands about virtual servers, and the words that they share.
+//! The commands for virtual servers, and their shared helpers for requests and formatting.
 
 #![expect(
     clippy::indexing_slicing,
@@ -28,7 +28,7 @@ use super::client::{escaped, named};
 use super::print::{self, plain};
 use super::{Failure, Format, Host, ask};
 
-/// The options of a list.
+/// The options that all `list` commands share.
 #[derive(Args)]
 #[group(skip)]
 pub(super) struct List {
@@ -39,10 +39,10 @@ pub(super) struct List {
     host: Host,
 }
 
-/// One thing, by its name.
+/// The arguments of a command that acts on one named object, such as a server, network or job.
 #[derive(Args)]
 pub(super) struct Named {
-    /// Its name
+    /// The name of the virtual server, network, dataset or job
     #[arg(value_parser = named)]
     name: String,
     #[command(flatten)]
@@ -53,7 +53,7 @@ fn path_of(folder: &str, name: &str) -> String {
     format!("/{folder}/{}", escaped(name))
 }
 
-/// Reads an answer of the API. The structs ignore unknown members and fill in missing ones, so the
+/// Deserializes an API response. The structs ignore unknown fields and default missing ones, so the
 /// host may be older or newer than this program.
 fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
     Ok(T::deserialize(answer).context("read the host's answer")?)
@@ -67,7 +67,7 @@ fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
     read(&ask(host, "GET", path, None)?)
 }
 
-/// Sends an object without the members that were not given.
+/// Sends a JSON body to the API, leaving out the fields that are null.
 fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value, Failure> {
     if let Some(members) = body.as_object_mut() {
         members.retain(|_, value| !value.is_null());
@@ -92,12 +92,12 @@ fn size(typed: &str) -> Result<u64, String> {
     Ok((number * (1_u64 << shift) as f64) as u64)
 }
 
-/// A size with its unit; empty if there is none.
+/// Formats a byte count with its unit; `None` gives an empty string.
 fn bytes(count: Option<u64>) -> String {
     count.map(bytes_in_words).unwrap_or_default()
 }
 
-/// A length of time in its two largest units.
+/// Formats a duration in its two largest units, such as `2 h 5 min`.
 fn span(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
     let mut left = seconds;
@@ -120,27 +120,27 @@ fn time(Time(at): &Time) -> String {
     print::time(&at.as_str().into())
 }
 
-/// A text of the API; empty if there is none.
+/// Makes an optional string from the API safe to print; `None` gives an empty string.
 fn word(text: Option<&String>) -> String {
     text.map(|text| plain(text)).unwrap_or_default()
 }
 
-/// What went wrong; empty if nothing did.
+/// The description of a problem, safe to print; `None` gives an empty string.
 fn trouble(problem: Option<&VpsProblem>) -> String {
     word(problem.map(|problem| &problem.detail))
 }
 
-/// The part of an id that people type.
+/// The first 8 characters of an id, which is the form shown to users.
 fn short(id: &str) -> String {
     format!("{id:.8}")
 }
 
-/// What is missing and the command that brings it.
+/// Formats a missing prerequisite with the command that installs it.
 fn missing(Lack { what, remedy }: &Lack) -> String {
     format!("{}; run `{}`", plain(what), plain(remedy))
 }
 
-/// Prints names and values in two columns, without those that are empty.
+/// Prints names and values in two columns, and skips rows whose value is empty.
 fn print_facts(facts: &[(&str, String)]) {
     let width =
         facts.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.len()).max().unwrap_or(0);

@@ -39,7 +39,7 @@ const QUEUE: Table<8> = Table {
 
 #[derive(Subcommand)]
 pub(super) enum Command {
-    /// Set the SMTP server that takes the cluster's mail
+    /// Set the SMTP server through which the cluster sends mail
     Set(Set),
     /// Show the mail server, without its password
     Show {
@@ -64,7 +64,7 @@ pub(super) enum Command {
     },
     /// List the mails and webhook messages that wait or have failed, and why
     Queue {
-        /// Also list those that were sent last
+        /// Also list recently sent messages
         #[arg(long)]
         all: bool,
         /// Output format
@@ -80,11 +80,11 @@ pub(super) enum Command {
     },
     /// Print a mail without sending it
     Preview {
-        /// An ID of `palisade mail queue`; today, yesterday or a date for that day's summary; or a
-        /// kind as in `palisade mail test --help`
+        /// The mail to print: an ID from `palisade mail queue`; today, yesterday or a date for that
+        /// day's summary; or a kind of example from `palisade mail test --help`
         #[arg(value_parser = named)]
         what: String,
-        /// Print its HTML instead of its text
+        /// Print the mail's HTML instead of its plain text
         #[arg(long)]
         html: bool,
         #[command(flatten)]
@@ -97,11 +97,11 @@ pub(super) struct Set {
     /// Name or address of the mail server
     #[arg(long = "host", value_name = "NAME")]
     name: String,
-    /// Its port [default: 465 with tls, 587 with starttls, 25 with none]
+    /// The mail server's port [default: 465 with tls, 587 with starttls, 25 with none]
     #[arg(long)]
     port: Option<u16>,
-    /// tls: from the first byte; starttls: after the greeting [default: tls on port 465, else
-    /// starttls]
+    /// How the connection is encrypted: tls from the first byte, starttls after the greeting
+    /// [default: tls on port 465, else starttls]
     #[arg(long, value_parser = ["tls", "starttls", "none"])]
     encryption: Option<String>,
     /// Account at the mail server

@@ -56,13 +56,13 @@ pub struct VpsProblem {
     pub detail: String,
 }
 
-/// Makes the answers of one state at one time.
+/// Builds the API's responses about virtual servers from the read models at one point in time.
 #[derive(Clone, Copy)]
 pub(crate) struct ComputeView<'a> {
     pub(crate) views: &'a ReadModels,
     pub(crate) compute: &'a Compute,
     pub(crate) now: Timestamp,
-    /// What hosts say of the steps at work.
+    /// The progress that hosts report for the current step of each running task.
     pub(crate) progress: &'a [(JobId, Progress)],
 }
 
@@ -84,7 +84,7 @@ impl<'a> ComputeView<'a> {
     }
 }
 
-/// The hosts that could run virtual servers.
+/// The hosts that may run virtual servers: all except removed and sensor-only ones.
 pub(crate) fn members(views: &ReadModels) -> impl Iterator<Item = HostId> {
     let rows =
         views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
@@ -109,7 +109,7 @@ impl From<&event::Problem> for VpsProblem {
     }
 }
 
-/// Text of another host or of a virtual server, safe to show.
+/// Makes untrusted text from another host or a virtual server safe to display.
 fn visible(text: &str) -> String {
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }

@@ -1,5 +1,5 @@
-//! Virtual servers, and what the routes about them share: finding things by name, and answering
-//! with the task that a request has started.
+//! The routes for virtual servers, and their shared helpers: lookups by name or id, and responses
+//! that name the task which a request has started.
 
 pub(super) mod addresses;
 pub(super) mod backups;
@@ -51,7 +51,7 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<backups::PostRestore>,
 ];
 
-/// The fewest digits that name a task or a point.
+/// The minimum length of an id prefix that identifies a task, a run or a recovery point.
 const SHORTEST_ID: usize = 4;
 
 #[derive(Deserialize)]
@@ -72,14 +72,14 @@ fn listed<T, R>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T)
     List { total, ..List::whole(items, shown.views.applied(), shown.now) }
 }
 
-/// A virtual server of the caller's partitions, by id or name.
+/// Finds a virtual server by id or name, within the partitions that the caller may access.
 fn find_vps(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
     let vps = VpsId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.vps(id));
     let vps = vps.filter(|vps| rights.reaches(&vps.profile.partition));
     Ok(vps.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
 }
 
-/// The one among these whose id begins so.
+/// Finds the only id in `all` that starts with `typed`. An ambiguous prefix counts as not found.
 fn find_by_prefix<T: Ord + ToString>(
     what: &'static str,
     all: impl Iterator<Item = T>,
@@ -96,7 +96,7 @@ fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<PointI
     find_by_prefix("recovery point", own.map(|point| point.id), typed)
 }
 
-/// A member of the cluster, by name or id.
+/// Finds a host of the cluster by name or id.
 fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
     let views = app.ports.reads.views();
     let members = || views.hosts.rows().filter(|row| row.state != HostState::Removed);
@@ -107,12 +107,12 @@ fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
     found.map(|row| row.host).ok_or_else(|| ApiError::invalid_field(field, advice()))
 }
 
-/// The same; without one, the host that answers.
+/// Finds the named host, or returns the host that handles the request if no name is given.
 fn host_or_this(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
     typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
 }
 
-/// Reads a value such as an address; `form` is an example.
+/// Parses a request field such as an IP address. `form` describes a valid value in the error.
 fn parsed<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiError> {
     typed
         .trim()
@@ -120,7 +120,7 @@ fn parsed<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiErro
         .map_err(|_| ApiError::invalid_field(field, format!("{} is not {form}", quoted(typed))))
 }
 
-/// Reads one of a few names.
+/// Parses a request field that must be the name of one of the values in `all`.
 fn chosen<T: Copy>(field: &str, typed: &str, all: &[T], name: fn(T) -> &'static str) -> Result<T, ApiError> {
     all.iter().copied().find(|known| name(*known) == typed).ok_or_else(|| {
         let known = all.iter().map(|known| name(*known)).collect::<Vec<_>>().join(", ");
@@ -129,24 +129,25 @@ fn chosen<T: Copy>(field: &str, typed: &str, all: &[T], name: fn(T) -> &'static 
 }
 
 impl Call {
-    /// Waits until this host has what the cluster had, so that a name is found that another host has
-    /// just taken. Without a majority the write itself says so.
+    /// Waits until this host has applied the latest log entries, so that a name just created
+    /// through another host is found. A missing quorum is ignored here: the write that follows
+    /// reports it.
     async fn catch_up(&mut self) {
         self.app.ports.reads.confirm().await;
     }
 
-    /// The virtual server of the path, for a write.
+    /// Finds the virtual server named in the URL path, after catching up with the cluster's log.
     async fn vps(&mut self) -> Result<VpsId, ApiError> {
         self.catch_up().await;
         find_vps(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))
     }
 
-    /// Submits a wish that needs no task.
+    /// Submits a command that starts no task, and responds with its log index.
     async fn submit_compute(self, status: StatusCode, command: ComputeCommand) -> Result<Response, ApiError> {
         respond::written(status, self.submit(CommandBody::compute(command)).await?)
     }
 
-    /// Submits a wish, and answers with the task that it has started.
+    /// Submits a command, and responds with the id of the task that the command has started.
     async fn start(self, command: ComputeCommand) -> Result<Response, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
@@ -162,7 +163,7 @@ impl Call {
     }
 }
 
-/// Has those of these hosts that answer write down their bridges.
+/// Asks each of these hosts that is active to report the state of its bridges to the log.
 async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
     {
         let views = app.ports.reads.views();
@@ -171,7 +172,7 @@ async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
     join_all(hosts.into_iter().map(|host| app.ports.engines.report_bridges(host))).await;
 }
 
-/// What the hosts say of the open jobs that a page shows.
+/// Fetches from the hosts the progress of the running tasks that `is_shown` selects.
 async fn progress(app: &App, is_shown: impl Fn(&Job) -> bool) -> Vec<(JobId, Progress)> {
     let hosts: BTreeSet<HostId> = {
         let views = app.ports.reads.views();

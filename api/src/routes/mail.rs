@@ -1,4 +1,4 @@
-//! The mail server, tests of it and of the webhook, and mails to look at.
+//! Routes that configure the mail server, test it and the webhook, and preview mails.
 
 use http::StatusCode;
 use log_format::event::{Encryption, LoginMailOrdered, MailServer, MailServerSet, Privilege};
@@ -16,7 +16,7 @@ use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 use crate::proofs;
 
-/// Bytes of a password: providers hand out keys of some hundred.
+/// The longest SMTP password in bytes. Some providers issue keys of several hundred bytes.
 const LONGEST_PASSWORD: usize = 1_024;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -87,7 +87,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, call.submit(CommandBody::mail(removed)).await?)
 }
 
-/// The server, even if another host has just set it.
+/// The mail server's settings, read after catching up with changes made through other hosts.
 fn stored_server(call: &Call) -> impl Future<Output = Result<MailServer, Refused>> + Send + use<> {
     let reads = call.app.ports.reads.clone();
     async move {
@@ -162,7 +162,7 @@ async fn summary(call: Call) -> Result<Response, ApiError> {
     shown(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
 }
 
-/// A letter as an answer.
+/// Responds with a mail's subject, text and HTML as JSON.
 pub(super) fn shown(letter: &RenderedMail) -> Result<Response, ApiError> {
     respond::json(
         StatusCode::OK,
@@ -173,7 +173,7 @@ pub(super) fn shown(letter: &RenderedMail) -> Result<Response, ApiError> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct PostLogin {
-    /// The path that came with the user or with a new link.
+    /// The path of the user's login link, as returned when the user or a new link was created.
     link: Option<String>,
 }
 

@@ -12,25 +12,27 @@ use crate::cli::{Failure, ask};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
-    /// Give a virtual server another address: on its card on that network's bridge, or on a new card
+    /// Add an IP address to a virtual server. A network card is added if the server has none on
+    /// that network's bridge
     Add {
         #[command(flatten)]
         vps: Named,
-        /// The network [default: that of --address, or else that of its first address]
+        /// The network [default: the network of --address, or else of the server's first address]
         #[arg(long, value_name = "NAME")]
         network: Option<String>,
-        /// The address [default: the next free one]
+        /// The IP address to add [default: the next free one]
         #[arg(long)]
         address: Option<String>,
         /// The MAC address of a new card [default: a new one]
         #[arg(long)]
         mac: Option<String>,
     },
-    /// Replace an address of a virtual server. Phones that use the old one lose it
+    /// Replace an IP address of a virtual server. Phones that use the old address lose their
+    /// connection
     Change {
         #[command(flatten)]
         vps: Named,
-        /// The address that it has
+        /// The IP address to replace
         #[arg(value_parser = address)]
         old: IpAddr,
         /// The new address [default: the next free one]
@@ -40,11 +42,11 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_name = "NAME")]
         network: Option<String>,
     },
-    /// Take an address from a virtual server. A card goes with its last address
+    /// Remove an IP address from a virtual server. A network card is removed with its last address
     Remove {
         #[command(flatten)]
         vps: Named,
-        /// The address
+        /// The IP address to remove
         #[arg(value_parser = address)]
         address: IpAddr,
     },
@@ -89,7 +91,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The addresses that one state of a server has and the other lacks, each with its card.
+/// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
 fn beyond(one: &Vps, other: &Vps) -> Vec<(String, String)> {
     let has =
         |address: &str| other.nics.iter().flat_map(|card| &card.addresses).any(|own| own.address == address);

@@ -38,7 +38,7 @@ const DATASETS: Rows<api::compute::Dataset, 6> = Rows {
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
-    /// Manage datasets: the places for backups
+    /// Manage datasets: the storage pools that hold backups, each with a retention rule
     #[command(subcommand)]
     Dataset(Dataset),
     /// Manage the jobs that make backups
@@ -46,10 +46,10 @@ pub(in crate::cli) enum Command {
     Job(Job),
     /// List backups, the newest first
     List {
-        /// Only those in this dataset
+        /// List only the backups in this dataset
         #[arg(long, value_name = "NAME")]
         dataset: Option<String>,
-        /// Only those of this virtual server
+        /// List only the backups of this virtual server
         #[arg(long, value_name = "NAME")]
         vps: Option<String>,
         #[command(flatten)]
@@ -59,22 +59,23 @@ pub(in crate::cli) enum Command {
     Restore {
         #[command(flatten)]
         backup: Backup,
-        /// The new server's name [default: the one that it had]
+        /// The new server's name [default: the original server's name]
         #[arg(long = "as", visible_alias = "name", value_name = "NAME")]
         name: Option<String>,
-        /// Its network [default: the one that it had]
+        /// The new server's network [default: the original server's network]
         #[arg(long, value_name = "NAME")]
         network: Option<String>,
-        /// Its address [default: the one that it had, if that is free]
+        /// The new server's IP address [default: the original server's address, if that is free]
         #[arg(long)]
         address: Option<String>,
-        /// Give it no network
+        /// Restore the server without a network card
         #[arg(long, conflicts_with_all = ["network", "address"])]
         isolated: bool,
         #[command(flatten)]
         wait: Wait,
     },
-    /// Start a backup in isolation, to see that it boots and answers SIP as its server did
+    /// Test-boot a backup without a network, to check that it starts and answers SIP as its server
+    /// did
     Check {
         #[command(flatten)]
         backup: Backup,
@@ -83,7 +84,7 @@ pub(in crate::cli) enum Command {
     },
     /// Remove a backup
     Remove {
-        /// Its id, or the first digits
+        /// The backup's id, or its first digits
         #[arg(value_parser = named)]
         id: String,
         #[command(flatten)]
@@ -102,29 +103,31 @@ pub(in crate::cli) struct Backup {
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Dataset {
-    /// Add a dataset. Without counts it keeps the last 7 backups of each server
+    /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
     Add {
         #[command(flatten)]
         dataset: Named,
-        /// Its host, best one that runs none of the servers [default: the one that is asked]
+        /// The host that stores the backups, ideally one that runs none of the servers [default:
+        /// the host that receives this command]
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
         on: Option<String>,
-        /// Its pool, of the same kind as those of the servers [default: the host's first]
+        /// The pool for the backups, of the same kind as the servers' pools [default: the host's
+        /// first]
         #[arg(long, value_name = "NAME")]
         pool: Option<String>,
-        /// Keep so many of the newest backups
+        /// Keep the N newest backups of each server
         #[arg(long, visible_alias = "keep", value_name = "N")]
         keep_last: Option<u16>,
-        /// Before those, the newest backup of so many days
+        /// Of older backups, keep the newest of each day for N days
         #[arg(long, value_name = "N")]
         keep_daily: Option<u16>,
-        /// Before those, the newest of so many weeks
+        /// Of older backups, keep the newest of each week for N weeks
         #[arg(long, value_name = "N")]
         keep_weekly: Option<u16>,
-        /// Before those, the newest of so many months
+        /// Of older backups, keep the newest of each month for N months
         #[arg(long, value_name = "N")]
         keep_monthly: Option<u16>,
-        /// Start each new backup in isolation, to see that it boots and answers SIP
+        /// Test-boot each new backup without a network, to check that it starts and answers SIP
         #[arg(long)]
         check: bool,
     },
@@ -134,7 +137,7 @@ pub(in crate::cli) enum Dataset {
     Remove {
         #[command(flatten)]
         dataset: Named,
-        /// Remove its backups too
+        /// Also remove the backups in the dataset
         #[arg(long)]
         with_backups: bool,
     },
@@ -149,7 +152,7 @@ pub(in crate::cli) enum Job {
         /// The dataset that gets the backups
         #[arg(long, value_name = "NAME")]
         dataset: String,
-        /// Its cycle: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
+        /// The interval between runs: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
         #[arg(long, value_name = "TIME", value_parser = minutes, default_value = "24h")]
         every: u16,
         #[command(flatten)]

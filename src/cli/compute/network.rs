@@ -33,30 +33,30 @@ pub(in crate::cli) enum Command {
     Add {
         #[command(flatten)]
         network: Named,
-        /// Its addresses, such as 10.1.0.0/24
+        /// The network's IP range, such as 10.1.0.0/24
         range: String,
-        /// Its bridge on every host. If no host has it or reaches the range, each host makes it and
-        /// becomes the gateway [default: pal-NAME]
+        /// The network's bridge on every host. If no host has this bridge or a route to the range,
+        /// each host creates the bridge and becomes the gateway [default: pal-NAME]
         #[arg(long, value_name = "DEVICE")]
         bridge: Option<String>,
-        /// The default route of its servers [default: the first address]
+        /// The default gateway of the network's servers [default: the first address of the range]
         #[arg(long, value_name = "ADDRESS")]
         gateway: Option<String>,
-        /// The partition that owns it [default: system]
+        /// The partition that owns the network [default: system]
         #[arg(long, value_name = "NAME")]
         partition: Option<String>,
-        /// Make its unused addresses decoys: a source that calls one is scanning. Only for a range
-        /// in which there are no other machines
+        /// Use the unused addresses as decoys: a source that calls one counts as a scanner. Only
+        /// for a range that contains no other machines
         #[arg(long)]
         decoys: bool,
     },
     /// List the networks
     List(List),
-    /// Make the unused addresses of a network decoys, or end that
+    /// Turn decoys on or off: unused addresses of a network that detect scanners
     Decoys {
         #[command(flatten)]
         network: Named,
-        /// Whether they are decoys
+        /// Whether the network's unused addresses are decoys
         #[arg(value_parser = ["on", "off"])]
         state: String,
     },

@@ -18,7 +18,7 @@ pub(in crate::cli) enum Command {
         /// The host that keeps the copies
         #[arg(long, value_name = "HOST")]
         to: String,
-        /// Its cycle: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
+        /// The interval between runs: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
         #[arg(long, value_name = "TIME", value_parser = minutes)]
         every: u16,
         /// Recovery points to keep of each server, up to 64 [default: 2]
@@ -26,11 +26,11 @@ pub(in crate::cli) enum Command {
         keep: Option<u16>,
         #[command(flatten)]
         options: Options,
-        /// Do not measure the link
+        /// Do not measure the transfer rate to the target host
         #[arg(long)]
         no_measure: bool,
     },
-    /// Measure the link to a host, and foretell the time of a full copy
+    /// Measure the transfer rate to a host, and estimate how long a full copy takes
     Measure {
         /// The host that would keep the copies
         #[arg(long, value_name = "HOST")]
@@ -48,8 +48,8 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let (mut form, mut link) = (options.form(Some(*every)), options.selection());
             (form["name"], form["to"], form["keep"], link["to"]) =
                 (json!(job.name), json!(to), json!(keep), json!(to));
-            // A job for servers that are still to come has no link yet, and one that is down now may be
-            // up at its first run.
+            // A failed measurement does not stop the job from being added: its servers may not
+            // exist yet, or the link may be up again by the first run.
             let measured = (!no_measure).then(|| read(&send(&job.host, "POST", "/links/measure", link)?));
             send(&job.host, "POST", "/schedules", form)?;
             match measured {

@@ -1,4 +1,4 @@
-//! Lists of the API as tables of typed rows, or as JSON lines.
+//! Prints lists from the API as text tables or as JSON lines.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -7,16 +7,17 @@ use super::read_all;
 use crate::cli::table::Table;
 use crate::cli::{Failure, Format};
 
-/// How a list of `T` looks as text.
+/// The layout of a text table with `N` columns and one row for each `T`.
 pub(super) struct Rows<T, const N: usize> {
     pub(super) headings: [&'static str; N],
     pub(super) row: fn(&T) -> [String; N],
-    /// The line for an empty list.
+    /// The message that is printed if the list is empty.
     pub(super) empty: &'static str,
 }
 
 impl<T: DeserializeOwned, const N: usize> Rows<T, N> {
-    /// JSON lines are the host's own, also with members that this program does not know.
+    /// Prints the items. JSON lines pass them on unchanged, including fields unknown to this
+    /// program.
     pub(super) fn print(&self, items: &[Value], format: Format) -> Result<(), Failure> {
         match format {
             Format::Jsonl => self.table().print(items, format),
@@ -30,7 +31,7 @@ impl<T: DeserializeOwned, const N: usize> Rows<T, N> {
         self.table().print(&Vec::from_iter(cells), Format::Text);
     }
 
-    /// The table whose items are arrays of finished cells.
+    /// A `Table` with these headings, whose rows are JSON arrays of already formatted cells.
     fn table(&self) -> Table<N> {
         let row =
             |cells: &Value| std::array::from_fn(|column| cells[column].as_str().unwrap_or("").to_owned());

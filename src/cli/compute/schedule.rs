@@ -1,4 +1,4 @@
-//! What replication jobs and backup jobs share: their options, their runs, and their text.
+//! The options, subcommands and output that replication jobs and backup jobs share.
 
 use anyhow::anyhow;
 use api::compute::{Run, RunStarted, RunWithTasks, Schedule, VpsTask};
@@ -17,7 +17,7 @@ use crate::cli::print::plain;
 use crate::cli::table::items;
 use crate::cli::{DocumentFormat, Failure, Format, Host, ask};
 
-/// Runs that `show` lists.
+/// The most runs that the `show` command lists.
 const RUNS_SHOWN: usize = 10;
 
 const JOBS: Rows<Schedule, 7> = Rows {
@@ -72,25 +72,26 @@ const COPIES: Rows<VpsTask, 9> = Rows {
 /// When a job runs, and what it copies.
 #[derive(Args)]
 pub(in crate::cli) struct Options {
-    /// The time of its first run, such as 23:15; for cycles of 2h and more [default: from now]
+    /// The time of the job's first run, such as 23:15; for intervals of 2h and more [default: from
+    /// now]
     #[arg(long, value_name = "HH:MM")]
     at: Option<String>,
-    /// The zone of that time [default: that of the notifications]
+    /// The time zone of --at [default: the time zone of the notification settings]
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
-    /// Its virtual servers [default: all, also future ones]
+    /// The virtual servers to copy [default: all, including future ones]
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
     vps: Option<Vec<String>>,
-    /// All virtual servers of this partition
+    /// Copy all virtual servers of this partition
     #[arg(long, value_name = "NAME")]
     partition: Option<String>,
-    /// The highest rate in Mbps; 0: none
+    /// Limit the transfer rate, in Mbps; 0 means no limit
     #[arg(long, value_name = "MBPS")]
     limit_mbps: Option<u32>,
 }
 
 impl Options {
-    /// The servers, as the API takes them.
+    /// The JSON fields of an API request that select the job's servers.
     pub(super) fn selection(&self) -> Value {
         json!({ "vps": self.vps, "partition": self.partition })
     }
@@ -103,7 +104,7 @@ impl Options {
     }
 }
 
-/// Reads a cycle such as `4h`.
+/// Parses a job's interval, such as `4h`, into minutes.
 pub(super) fn minutes(typed: &str) -> Result<u16, String> {
     let minutes = Some(seconds(typed)?)
         .filter(|seconds| seconds % 60 == 0)
@@ -133,11 +134,11 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Change a job from its next run on
+    /// Change a job's settings. They apply from its next run
     Set {
         #[command(flatten)]
         job: Named,
-        /// Its cycle
+        /// The interval between runs, such as 4h
         #[arg(long, value_name = "TIME", value_parser = minutes)]
         every: Option<u16>,
         /// Recovery points to keep, for a replication job
@@ -146,15 +147,15 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         options: Options,
     },
-    /// Stop a job from running by itself. A run that is at work goes on
+    /// Pause a job's schedule. A run in progress continues
     Pause(Named),
-    /// Let a paused job run by itself again
+    /// Resume the schedule of a paused job
     Resume(Named),
-    /// Remove a job. Recovery points go with it; backups stay in their dataset
+    /// Remove a job and its recovery points. Backups stay in their dataset
     Remove(Named),
 }
 
-/// `kind` is the API's name for the jobs of this command.
+/// Runs a subcommand for jobs of one `kind`: `replication` or `backup`.
 pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
     let change = |job: &Named, form| {
         send(&job.host, "PATCH", &path(job, kind)?, form)?;
@@ -187,7 +188,7 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
     }
 }
 
-/// The path of a job, if it is of this kind.
+/// The API path of the named job. Fails if the job is not of this `kind` (replication or backup).
 fn path(Named { name, host }: &Named, kind: &str) -> Result<String, Failure> {
     let path = path_of("schedules", name);
     match get::<Schedule>(host, &path)?.kind.as_str() {
@@ -294,7 +295,7 @@ fn print_run(RunWithTasks { run, tasks }: &RunWithTasks) {
     }
 }
 
-/// A name of the API, such as `too_late`, as words.
+/// Turns an API identifier such as `too_late` into words: `too late`.
 fn spaced(name: &str) -> String {
     plain(name).replace('_', " ")
 }

@@ -1,4 +1,4 @@
-//! A virtual server as text.
+//! Formats virtual servers as text, and waits for them to reach the requested state.
 
 use api::compute::{Lack, Point, Vps, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage};
 use engine_protocol::bytes_in_words;
@@ -65,13 +65,13 @@ fn all_addresses(vps: &Vps) -> impl Iterator<Item = &String> {
     vps.nics.iter().flat_map(|card| &card.addresses).map(|own| &own.address)
 }
 
-/// Addresses in one cell. An older host names only the primary one.
+/// Joins a server's addresses for one table cell. An older host reports only the primary address.
 pub(super) fn addresses<'a>(primary: Option<&String>, all: impl Iterator<Item = &'a String>) -> String {
     let all: Vec<_> = all.map(|address| plain(address)).collect();
     if all.is_empty() { word(primary) } else { all.join(",") }
 }
 
-/// The rows about a server's network; with several addresses, one for each card.
+/// The output rows for a server's network. With several addresses, each network card gets a row.
 fn network_facts(vps: &Vps) -> Vec<(&str, String)> {
     if all_addresses(vps).nth(1).is_none() {
         let network = plain(vps.network.as_deref().unwrap_or("none"));
@@ -86,7 +86,7 @@ fn network_facts(vps: &Vps) -> Vec<(&str, String)> {
     vps.nics.iter().enumerate().map(row).collect()
 }
 
-/// The age of the newest recovery point.
+/// Formats the age of a server's newest recovery point.
 fn age(recovery: &VpsRecovery) -> String {
     match recovery.age_seconds {
         Some(age) => format!("{} old{}", span(age), if recovery.late { ", late" } else { "" }),
@@ -94,7 +94,7 @@ fn age(recovery: &VpsRecovery) -> String {
     }
 }
 
-/// The same beside its goal.
+/// Formats the age of a server's newest recovery point, with the highest acceptable age.
 pub(super) fn recovery(recovery: &VpsRecovery) -> String {
     let goal = recovery.goal_seconds.map(|goal| format!(" (goal: {})", span(goal)));
     format!("{}{}", age(recovery), goal.unwrap_or_default())
@@ -108,7 +108,7 @@ pub(super) fn stop(stop: &VpsStop) -> String {
     }
 }
 
-/// The MAC address, and the one in use if that differs.
+/// Formats a server's configured MAC address, and the address in use if that differs.
 pub(super) fn mac(vps: &Vps) -> String {
     let mac = word(vps.mac.as_ref());
     match &vps.running_mac {
@@ -162,7 +162,7 @@ pub(super) fn print(VpsWithUsage { vps, storage, load }: &VpsWithUsage) {
     }
 }
 
-/// Waits until a server's host has followed the last order.
+/// Waits until a server's host has carried out the last start, stop or change.
 pub(super) fn settled(host: &Host, vps: &str) -> Result<Vps, Failure> {
     let waiting = |vps: &Vps| {
         let is_open = !matches!(vps.state.as_str(), "running" | "stopped" | "failed") || !vps.settled;
@@ -181,8 +181,8 @@ pub(super) fn settled(host: &Host, vps: &str) -> Result<Vps, Failure> {
     }
 }
 
-/// Waits until a running container has its new addresses and options. The second value is false for
-/// a running machine, which gets them at its next start.
+/// Waits until a running container has its new addresses and options. The returned flag is false
+/// for a running virtual machine, which gets them at its next start.
 pub(super) fn applied(host: &Host, name: &str) -> Result<(Vps, bool), Failure> {
     let vps: Vps = get(host, &format!("{}?usage=false", path_of("vps", name)))?;
     match (vps.wanted == "running", vps.engine == "lxc") {
@@ -191,7 +191,8 @@ pub(super) fn applied(host: &Host, name: &str) -> Result<(Vps, bool), Failure> {
     }
 }
 
-/// Waits for the server of a task that is done, and says where it is.
+/// After a task has completed, waits until its server runs or is stopped, and prints the server's
+/// host and addresses.
 pub(super) fn announce(host: &Host, task: &VpsTask) -> Result<(), Failure> {
     let vps = settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
     println!("{}", whereabouts(&vps));
@@ -222,7 +223,7 @@ pub(super) fn whereabouts(vps: &Vps) -> String {
     format!("{} {does} on {} {card}", plain(&vps.name), plain(&vps.host.name))
 }
 
-/// Prints the servers; without any, what the cluster lacks to have one.
+/// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.
 pub(super) fn list(servers: &[Value], lack: Option<&Lack>, format: Format) -> Result<(), Failure> {
     if let Some(lack) = lack.filter(|_| servers.is_empty() && format == Format::Text) {
         println!("no virtual servers, and this host is not ready for one: {}", missing(lack));

@@ -23,12 +23,12 @@ use crate::cli::table::items;
 use crate::cli::{Failure, Format, Host, ask, block_on};
 use crate::config::Config;
 
-/// The package's unit, and the folder that it serves.
+/// The engine service's systemd unit from the package, and the directory that the unit uses.
 const UNIT: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
-/// How often, and how long apart, a unit that was just started is asked.
+/// How many times, and at what interval, a newly started engine service is polled.
 const KNOCKS: (u32, Duration) = (150, Duration::from_millis(200));
 
-/// A pool of the API with the host of its row.
+/// A storage pool together with its host: one row of `palisade storage list`.
 #[derive(Deserialize)]
 struct PoolOfHost {
     host: HostName,
@@ -72,19 +72,19 @@ pub(in crate::cli) enum Templates {
 
 #[derive(Args)]
 pub(in crate::cli) struct Init {
-    /// Keep the pool in a new file of this size, such as 8G, on any file system
+    /// Create the pool in a new loop file of this size, such as 8G, on any file system
     #[arg(long = "loop", value_name = "SIZE", value_parser = size, conflicts_with = "path")]
     loop_bytes: Option<u64>,
-    /// Keep it in this empty folder, or for zfs below this dataset
+    /// Create the pool in this empty folder, or for zfs below this dataset
     #[arg(long, value_name = "FOLDER|DATASET")]
     path: Option<String>,
-    /// btrfs or zfs for containers, qcow2 for virtual machines [default: btrfs]
+    /// The kind of pool: btrfs or zfs for containers, qcow2 for virtual machines [default: btrfs]
     #[arg(long, value_parser = ["btrfs", "zfs", "qcow2"])]
     kind: Option<String>,
     /// The pool's name [default: its kind]
     #[arg(long)]
     name: Option<String>,
-    /// Another host, whose engine service runs already
+    /// Create the pool on this other host. Its engine service must already be running
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
     #[command(flatten)]
@@ -164,7 +164,8 @@ fn survey(client: &Client) -> Option<HostCapabilities> {
     if let Ok(EngineResponse::Survey(survey)) = answer { Some(survey) } else { None }
 }
 
-/// Starts the engine service unless it runs: as the package's unit, or else by itself.
+/// Starts the engine service if it is not running, through systemd if the package's unit applies
+/// and otherwise directly. Returns the capabilities that the service reports.
 fn running_service(Config { data, engines: own, .. }: &Config) -> Result<HostCapabilities, Failure> {
     let (client, (unit, folder)) = (Client::at(own.clone()), UNIT);
     if let Some(survey) = survey(&client) {

@@ -1,4 +1,4 @@
-//! The commands of `palisade vps` about recovery points and other hosts.
+//! The subcommands of `palisade vps` for recovery points and for moving a server to another host.
 
 use api::compute::{HostStorage, Vps, VpsTask};
 use clap::Subcommand;
@@ -15,24 +15,26 @@ use crate::cli::{Failure, Format, Host, ask};
 pub(in crate::cli) enum Command {
     /// List the recovery points of a virtual server: their age and where they are
     Points {
-        /// Its name
+        /// The name of the virtual server
         #[arg(value_parser = named)]
         name: String,
-        /// Remove this point first
+        /// Remove this recovery point before listing the others
         #[arg(long, value_name = "POINT", value_parser = named)]
         remove: Option<String>,
         #[command(flatten)]
         list: List,
     },
-    /// Bring a virtual server to another host with all its data. It stops for the last changes only
+    /// Move a virtual server to another host with all its data. It is stopped only while the last
+    /// changes are copied
     Move {
         #[command(flatten)]
         target: Waited,
-        /// The new host
+        /// The host to move the server to
         #[arg(long, value_name = "HOST")]
         to: String,
     },
-    /// Continue a virtual server on another host from a recovery point, also if its host is down
+    /// Start a virtual server on another host from a recovery point, even if its current host is
+    /// down
     Takeover {
         #[command(flatten)]
         target: Waited,
@@ -45,14 +47,14 @@ pub(in crate::cli) enum Command {
         /// A note for the audit log
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// Do not wait until a silent host has surely stopped the server
+        /// Do not wait until the server's unreachable host is certain to have stopped the server
         #[arg(long, requires = "i_know_the_source_is_off")]
         force: bool,
-        /// Confirms --force: if that host is on, the server runs twice
+        /// Confirm --force. If the server's current host is still on, the server runs on two hosts
         #[arg(long, requires = "force")]
         i_know_the_source_is_off: bool,
     },
-    /// Start the newest recovery point in isolation, to see that a takeover would work
+    /// Test-boot the newest recovery point without a network, to check that a takeover would work
     Drill {
         #[command(flatten)]
         target: Waited,
@@ -115,7 +117,7 @@ fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A host that could keep copies of a server after its takeover: the former one if it answers.
+/// Suggests a replication target for a server after a takeover, preferring its former host.
 fn spare_host(host: &Host, task: &VpsTask) -> Option<String> {
     let all: Vec<HostStorage> = read_all(items(&ask(host, "GET", "/storage", None).ok()?)).ok()?;
     let is_spare =
@@ -124,7 +126,7 @@ fn spare_host(host: &Host, task: &VpsTask) -> Option<String> {
     Some(plain(&spare.host.name))
 }
 
-/// Says how a start in isolation went.
+/// Prints the result of a test boot of a recovery point or backup.
 pub(super) fn say_tried(task: &VpsTask) {
     let sip = if task.answers_sip == Some(true) {
         "answered SIP"

@@ -18,9 +18,9 @@ use crate::cli::print::plain;
 use crate::cli::table::items;
 use crate::cli::{Failure, Host, ask};
 
-/// The pause between two questions grows from the first to the second.
+/// The first and the longest pause between two polls of the API.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
-/// Questions in a row without an answer before a command stops waiting: a host may restart.
+/// How many polls in a row may fail before a command stops waiting. The host may be restarting.
 const MAX_SILENT: u32 = 60;
 
 const TABLE: Rows<VpsTask, 7> = Rows {
@@ -38,10 +38,10 @@ const TABLE: Rows<VpsTask, 7> = Rows {
 pub(in crate::cli) struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Only the tasks of this virtual server
+    /// List only the tasks of this virtual server
     #[arg(long, value_name = "NAME")]
     vps: Option<String>,
-    /// Show so many: those at work, then the newest
+    /// List at most N tasks: running ones first, then the newest
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u8).range(1..=200))]
     limit: u8,
     #[command(flatten)]
@@ -54,7 +54,7 @@ enum Command {
     Show(Task),
     /// Wait for the end of a task
     Wait(Task),
-    /// Undo a task that has not ended
+    /// Cancel a running task and roll back its changes
     Cancel(Task),
 }
 
@@ -70,7 +70,7 @@ struct Task {
 /// Whether a command waits for its task.
 #[derive(Args, Clone, Copy)]
 pub(in crate::cli) struct Wait {
-    /// Return at once; `palisade tasks` shows how it goes on
+    /// Do not wait for the result; `palisade tasks` shows the progress
     #[arg(long)]
     pub(super) no_wait: bool,
 }
@@ -118,12 +118,12 @@ pub(super) fn server(task: &VpsTask) -> String {
     word(task.vps.as_ref().map(|vps| &vps.name))
 }
 
-/// A rate with its unit; empty if there is none.
+/// Formats a transfer rate in Mbps; `None` gives an empty string.
 pub(super) fn rate(rate: Option<&TransferRate>) -> String {
     rate.map(|rate| format!("{:.1} Mbps", rate.mbps)).unwrap_or_default()
 }
 
-/// What is worth knowing of a task beside its state.
+/// Formats a task's details on one line: its current step, bytes copied, rate and any problem.
 pub(super) fn detail(task: &VpsTask) -> String {
     let is_open = task.state == "running";
     let data = match (task.done_bytes, task.total_bytes) {
@@ -149,7 +149,8 @@ pub(super) fn detail(task: &VpsTask) -> String {
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
-/// Asks until `waiting` says nothing, and shows what it says meanwhile: all of it on a terminal.
+/// Polls `path` until `waiting` returns `None`, and returns that response. Meanwhile, a terminal
+/// shows the text from `waiting` as a status line.
 pub(super) fn poll<T: DeserializeOwned>(
     host: &Host,
     path: &str,
@@ -180,7 +181,7 @@ pub(super) fn poll<T: DeserializeOwned>(
     }
 }
 
-/// Waits for a task; one that is undone is a failure.
+/// Waits for a task to end. A failed or cancelled task gives an error.
 fn follow(host: &Host, id: &str) -> Result<VpsTask, Failure> {
     let waiting = |task: &VpsTask| {
         (task.state == "running").then(|| format!("task {}: {}", short(&task.id), detail(task)))
@@ -200,7 +201,7 @@ fn follow(host: &Host, id: &str) -> Result<VpsTask, Failure> {
 }
 
 impl Wait {
-    /// The task that an answer names, once it is done; `None` if the command does not wait.
+    /// Waits for the task named in the response `started`, and returns it; `None` with `--no-wait`.
     pub(super) fn on(self, host: &Host, started: &Value) -> Result<Option<VpsTask>, Failure> {
         let started: VpsTaskStarted = read(started)?;
         let id = started.task.as_deref().unwrap_or("-");

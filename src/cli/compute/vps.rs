@@ -1,4 +1,4 @@
-//! `palisade vps`: the life of a virtual server.
+//! `palisade vps`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -36,7 +36,8 @@ pub(in crate::cli) enum Command {
     Start(Waited),
     /// Ask a virtual server to stop, and kill it after its grace period
     Stop {
-        /// Seconds until the kill, up to 600 [default: the server's own, 60]
+        /// Seconds until the server is killed, up to 600 [default: the server's setting, initially
+        /// 60]
         #[arg(long, value_name = "SECONDS", value_parser = grace)]
         grace: Option<u64>,
         #[command(flatten)]
@@ -60,7 +61,8 @@ pub(in crate::cli) enum Command {
         vps: Named,
         /// The new address, such as 02:00:5e:10:00:01
         mac: String,
-        /// Change it at once, and tell the neighbours. Without this it applies at the next start
+        /// Change the MAC address at once and announce it on the network, instead of at the next
+        /// start
         #[arg(long)]
         live: bool,
     },
@@ -68,7 +70,7 @@ pub(in crate::cli) enum Command {
     Clone(CloneVps),
     /// Stop a virtual server, and delete it with its data and recovery points. Its backups stay
     Delete {
-        /// Do not ask; only a terminal is asked
+        /// Do not ask for confirmation. The question is only asked on a terminal
         #[arg(long)]
         yes: bool,
         #[command(flatten)]
@@ -78,7 +80,7 @@ pub(in crate::cli) enum Command {
     Switch(switch::Command),
 }
 
-/// A virtual server, and whether to wait for it.
+/// The arguments that name a virtual server and say whether the command waits for the result.
 #[derive(Args)]
 pub(in crate::cli) struct Waited {
     #[command(flatten)]
@@ -89,13 +91,13 @@ pub(in crate::cli) struct Waited {
 
 #[derive(Args)]
 struct NicArguments {
-    /// Its network [default: the only one, or that of the original]
+    /// The server's network [default: the only network, or for a clone the original's network]
     #[arg(long, value_name = "NAME")]
     network: Option<String>,
-    /// Its address [default: the next free one]
+    /// The server's IP address [default: the next free one]
     #[arg(long)]
     address: Option<String>,
-    /// Its MAC address [default: a new one]
+    /// The server's MAC address [default: a new one]
     #[arg(long)]
     mac: Option<String>,
 }
@@ -107,39 +109,41 @@ pub(in crate::cli) struct Create {
     /// A template of `palisade template list` [default: busybox]
     #[arg(long, value_name = "NAME", conflicts_with = "image")]
     template: Option<String>,
-    /// An image on its host: an OCI layout, or for qemu a qcow2 disk
+    /// The path of an image on the server's host: an OCI layout, or for qemu a qcow2 disk
     #[arg(long, value_name = "PATH")]
     image: Option<PathBuf>,
-    /// Read root's password from standard input. An OCI image needs one that is not its own
+    /// Read the root password from standard input. An OCI image requires one that differs from the
+    /// image's built-in password
     #[arg(long)]
     root_password_stdin: bool,
     #[command(flatten)]
     card: NicArguments,
-    /// Its memory, such as 64M or 2G [default: 512M]
+    /// The server's memory, such as 64M or 2G [default: 512M]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<u64>,
-    /// The most processors that it uses, such as 2 or 1.5 [default: no limit; for qemu 1]
+    /// The CPU limit in processors, such as 2 or 1.5 [default: no limit; for qemu 1]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     cpus: Option<Cpus>,
-    /// Seconds that it gets to stop by itself [default: 60]
+    /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = grace)]
     grace: Option<u64>,
-    /// The host that runs it [default: the one that is asked, or another that can]
+    /// The host that runs the server [default: the host that receives this command, or else another
+    /// that is able to]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
-    /// Its pool [default: the host's first]
+    /// The storage pool for the server's volume [default: the host's first]
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
-    /// Its partition [default: system]
+    /// The partition that owns the server [default: system]
     #[arg(long, value_name = "NAME")]
     partition: Option<String>,
-    /// A container or a virtual machine [default: lxc]
+    /// lxc for a container, qemu for a virtual machine [default: lxc]
     #[arg(long, value_parser = ["lxc", "qemu"])]
     engine: Option<String>,
     /// Let qemu emulate the processor where virtualization is not active. That is many times slower
     #[arg(long)]
     allow_emulation: bool,
-    /// Leave it stopped
+    /// Do not start the server after creating it
     #[arg(long)]
     no_start: bool,
 }
@@ -172,23 +176,24 @@ pub(in crate::cli) struct Set {
 #[derive(Args)]
 #[group(required = true, multiple = true)]
 struct Changes {
-    /// Its memory from the next start on, such as 2G
+    /// The server's memory from its next start, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<u64>,
-    /// The most processors that it uses, such as 2 or 1.5; 0: no limit
+    /// The CPU limit in processors, such as 2 or 1.5; 0 means no limit
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     cpus: Option<Cpus>,
-    /// Seconds that it gets to stop by itself, up to 600
+    /// Seconds that the server gets to shut down before it is killed, up to 600
     #[arg(long, value_name = "SECONDS", value_parser = grace)]
     grace: Option<u64>,
-    /// When backup jobs leave it out
+    /// When backup jobs skip this server
     #[arg(long, value_name = "WHEN", value_parser = EXCLUSIONS)]
     exclude_from_backup: Option<String>,
     /// The mode of a rule for attacks on this server: off, observe, enforce, or cluster for the
     /// cluster's setting
     #[arg(long, value_name = "RULE=MODE", value_parser = rule_and_mode)]
     rule: Vec<(String, String)>,
-    /// Bad registrations a minute that block a source here; 0: the cluster's setting
+    /// Block a source after N failed SIP registrations a minute at this server; 0 uses the
+    /// cluster's setting
     #[arg(long, value_name = "N")]
     bad_registrations_per_minute: Option<u32>,
 }
@@ -248,7 +253,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl Waited {
-    /// Starts a task for this server, and returns it once it is done.
+    /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
     pub(super) fn start(&self, verb: &str, form: Value) -> Result<Option<VpsTask>, Failure> {
         let Named { name, host } = &self.vps;
         self.wait.on(host, &send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?)

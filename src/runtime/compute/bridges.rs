@@ -1,5 +1,6 @@
-//! Reports the state of the networks' bridges on this host. It needs no engine service, since a
-//! host without one can still show that a network is the administrator's.
+//! Reports the state of the networks' bridges on this host to the log. This also runs on a host
+//! without an engine service, since its bridges and routes can show that the administrator has set
+//! up a network already.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The shortest time between two checks of the bridges.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// The check reads the host's routes for each network, so each lengthens that time by this much.
+/// Extra time between two checks for each network, since the routes are read once per network.
 const FOR_EACH_NETWORK: Duration = Duration::from_millis(30);
 
 pub(crate) struct BridgeTask(pub(crate) Arc<EngineHost>);
@@ -32,7 +33,7 @@ impl BackgroundTask for BridgeTask {
 }
 
 impl EngineHost {
-    /// Brings the log up to date with this host's bridges.
+    /// Checks this host's bridges, and reports those whose state the log does not have yet.
     pub(super) async fn observe_bridges(&self) -> Result<(), String> {
         let _guard = self.reporting_bridges.lock().await;
         let networks: Vec<VpsNetwork> = {

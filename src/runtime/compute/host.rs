@@ -1,4 +1,5 @@
-//! This host's engine service, as tasks, the API and other hosts use it.
+//! Access to this host's engine service (the root process that runs virtual servers) for background
+//! tasks, the API and other hosts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,14 +24,14 @@ use super::released::Released;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
 
-/// Before a question of another host on the bulk connection.
+/// The prefix that marks another host's request on the bulk connection as one for this module.
 const QUESTION: &[u8] = b"engines:";
-/// How long a page waits for figures that are not in the log.
+/// How long an API request waits for live data from a host, such as progress or disk usage.
 const FIGURES_WITHIN: Duration = Duration::from_secs(4);
-/// How long a request that only looks may take.
+/// The timeout for a quick request to the engine service, such as a query or a lease renewal.
 pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(20);
 
-/// What other hosts may ask. None of it changes a virtual server.
+/// The requests that other hosts may send to this host. None of them changes a virtual server.
 #[derive(Serialize, Deserialize)]
 enum Question {
     Progress,
@@ -41,15 +42,15 @@ enum Question {
     Bridges,
 }
 
-/// This host's side of its engine service.
+/// This host's client for its engine service. It also renews leases and transfers snapshots.
 pub(crate) struct EngineHost {
     pub(super) host: Arc<HostHandle>,
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
     lease_seconds: u32,
-    /// Of the steps that this host is doing.
+    /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<JobId, Progress>>,
-    /// Surveys and renewals go one at a time, so that no old one overtakes a new one.
+    /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
     pub(super) reporting_bridges: tokio::sync::Mutex<()>,
     leasing: tokio::sync::Mutex<Released>,
@@ -82,7 +83,7 @@ impl EngineHost {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends a request that only looks.
+    /// Sends a quick request to the engine service, with a timeout.
     pub(super) async fn query(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         let late =
             || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
@@ -100,7 +101,8 @@ impl EngineHost {
         }
     }
 
-    /// Brings the log up to date with what the service can do. Returns whether that answers.
+    /// Queries the engine service's capabilities and reports changes to the log. Returns whether
+    /// the service answered.
     pub(super) async fn survey(&self) -> Result<bool, String> {
         let _turn = self.surveying.lock().await;
         let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
@@ -114,41 +116,43 @@ impl EngineHost {
         if self.host.views().compute.has_survey(self.this(), survey.as_ref(), lease) {
             return Ok(());
         }
-        // Other hosts rely on leases from this report on.
+        // Start the leases first: once this report is in the log, other hosts rely on them.
         if survey.is_some() && 0 < lease && !self.has_leases() {
             self.renew_leases().await.map_err(|problem| problem.detail)?;
         }
         self.report(Report::Survey(survey, lease)).await
     }
 
-    /// The configured lease, or none while the loss of one voter ends the majority: the failure of
-    /// another host must not stop this one's servers.
+    /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or
+    /// fewer. There, the failure of another host ends the majority, which must not stop this host's
+    /// servers.
     fn wanted_lease(&self) -> u32 {
         let is_fragile = self.host.picture().as_ref().is_some_and(|picture| picture.voters.len() <= 2);
         if is_fragile { 0 } else { self.lease_seconds }
     }
 
-    /// Whether the log says that this host has leases.
+    /// Whether the log records that this host runs its replicated servers under leases.
     pub(super) fn has_leases(&self) -> bool {
         self.host.views().compute.has_leases(self.this())
     }
 
-    /// Renews the leases. They count from before the majority was asked, so they end before a
-    /// takeover that the majority did not know of yet stops waiting.
+    /// Renews the leases of this host's servers, after confirming that a majority is reachable. A
+    /// lease counts from before that confirmation, so it expires before any later takeover starts
+    /// the server elsewhere.
     pub(super) async fn renew_leases(&self) -> Result<(), Problem> {
         let mut last = self.leasing.lock().await;
         let asked = self.host.clocks.now().monotonic;
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.host.confirm().await.ok_or_else(unconfirmed)?;
         let order = self.lease_order(asked);
-        // A request without an answer may have begun a lease.
+        // Reset the state first: a request that gets no answer may still have started a lease.
         let confirmed = std::mem::take(&mut *last).after(&order);
         self.query(order).await?;
         *last = confirmed;
         Ok(())
     }
 
-    /// Whether no server needs a lease, and the service is known to hold none for them.
+    /// Whether no server needs a lease, and the engine service has confirmed that it holds none.
     pub(super) async fn is_released(&self) -> bool {
         let last = self.leasing.lock().await;
         let order = self.lease_order(self.host.clocks.now().monotonic);
@@ -159,7 +163,7 @@ impl EngineHost {
         let (this, wanted) = (self.this(), self.wanted_lease());
         let compute = &self.host.views().compute;
         let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
-        // Leases begin before the log knows of them, and end after it knows of their end.
+        // Hold leases as soon as they are wanted, and until the log records that they have ended.
         match (compute.host(this).map_or(0, |host| host.lease_seconds), wanted) {
             (0, 0) => servers::release(compute, this),
             (0, seconds) | (seconds, _) => {
@@ -175,11 +179,12 @@ impl EngineHost {
         let sent = if transfer.to_host == self.this() {
             streams::copy(&self.client, transfer, report).await
         } else {
-            // From the first recovery point on, another host can take the server over.
+            // Hold a lease first: once a recovery point exists, another host can take the server
+            // over.
             self.renew_leases().await?;
             streams::ship(&self.client, || self.stream_to(transfer.to_host), transfer, report).await
         };
-        // The engine services know hosts only by their numbers.
+        // The engine service knows only host ids, so add the target's name to the error.
         sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
             Some(rest) => {
                 Problem::new(problem.code, format!("target {}{rest}", self.name_of(transfer.to_host)))
@@ -188,7 +193,8 @@ impl EngineHost {
         })
     }
 
-    /// Takes a transfer of another host, if the log wants exactly that one now.
+    /// Receives a snapshot from another host, but only if a running task in the log expects exactly
+    /// this transfer.
     pub(crate) async fn receive(self: Arc<Self>, from: HostId, request: StreamRequest) {
         let Ok(stream) = request.accept().await else { return };
         let (engines, host) = (&self, &self.host);
@@ -198,12 +204,14 @@ impl EngineHost {
                 let unconfirmed =
                     || Problem::new(ProblemCode::TargetUnreachable, "the target hears no majority");
                 host.confirm().await.ok_or_else(unconfirmed)?;
-                // Before the new point displaces an older one that may be the only whole one.
+                // Report lost snapshots first, or the new recovery point could displace the only
+                // intact one.
                 engines.compare_points(offered.fence.vps).await;
                 let views = host.views();
                 let job = views.compute.job(offered.job).filter(|job| job.host() == from);
                 let wanted = job.and_then(|job| servers::transfer_request(&views.compute, job));
-                // Points that were removed meanwhile change what is expected, and nothing else.
+                // Ignore the expected base snapshot: it changes if recovery points were removed
+                // meanwhile.
                 let wanted =
                     wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });
                 let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
@@ -239,7 +247,8 @@ impl EngineHost {
         opening.await.map_err(|error| self.unreachable(host, &error))
     }
 
-    /// Answers another host; `None`: its request is of another kind.
+    /// Answers another host's request about engines; `None` if the request lacks this module's
+    /// prefix.
     pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let question = serde_json::from_slice(request.strip_prefix(QUESTION)?);
         let only_senses = self.only_senses(from);

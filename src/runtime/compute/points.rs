@@ -1,4 +1,5 @@
-//! Compares the points that the log names with this host's pools, and measures their sizes.
+//! Checks that the recovery points and backups in the log still exist in this host's pools, and
+//! measures their sizes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,16 +13,16 @@ use tokio::time::{sleep, timeout};
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-/// The pause between two comparisons of all points.
+/// The pause between two checks that all of this host's snapshots still exist.
 const COMPARE_EVERY: Duration = Duration::from_secs(20);
-/// The pause between two servers: a pool of ZFS starts a program for each.
+/// The pause between the checks of two servers, since on ZFS each check starts a process.
 const BETWEEN_SERVERS: Duration = Duration::from_millis(500);
 /// How long the engine service may take to measure one snapshot.
 const MEASURE_WITHIN: Duration = Duration::from_secs(900);
 /// How long after a failed measurement of a snapshot the next one is tried.
 const MEASURE_AGAIN_AFTER: Duration = Duration::from_secs(600);
 
-/// Finds points that their pool has lost, even while no job uses them.
+/// Finds recovery points and backups that are missing from their pool, even while no job uses them.
 pub(crate) struct CompareTask(pub(crate) Arc<EngineHost>);
 
 impl BackgroundTask for CompareTask {
@@ -41,12 +42,12 @@ impl BackgroundTask for CompareTask {
     }
 }
 
-/// Measures the sizes of this host's new points, one at a time.
+/// Measures the sizes of this host's new recovery points and backups, one at a time.
 pub(crate) struct MeasureTask {
     engines: Arc<EngineHost>,
-    /// The points that were tried, each with the monotonic time of the attempt.
+    /// The snapshots whose measurement was attempted, each with the monotonic time of the attempt.
     tried: BTreeMap<PointId, Duration>,
-    /// The state's revision at which no point was left to measure.
+    /// The revision of the cluster's state at which no snapshot was left to measure.
     done_at: Option<u64>,
 }
 
@@ -77,7 +78,7 @@ impl BackgroundTask for MeasureTask {
             return TaskOutcome::ok(Next::OnLogOrAfter(MEASURE_AGAIN_AFTER));
         };
         self.tried.insert(point, now);
-        // The list shows an unknown size until an attempt succeeds.
+        // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
         if let Ok(Ok(EngineResponse::Bytes(bytes))) =
             timeout(MEASURE_WITHIN, self.engines.client.order(EngineRequest::Measure { vps, pool, point }))
                 .await
@@ -89,9 +90,9 @@ impl BackgroundTask for MeasureTask {
 }
 
 impl EngineHost {
-    /// Reports the points of a server that this host's pools have lost. A pool that cannot be read
-    /// proves nothing. The log is read before the pool, so a point that has just arrived is never
-    /// taken for a lost one.
+    /// Reports a server's snapshots that are in the log but missing from this host's pools. An
+    /// unreadable pool reports nothing. The log is read before the pool, so a snapshot that has
+    /// just arrived is never reported as lost.
     pub(super) async fn compare_points(&self, vps: VpsId) {
         let mut named = BTreeMap::<String, Vec<PointId>>::new();
         {
@@ -103,7 +104,7 @@ impl EngineHost {
             own.for_each(|point| named.entry(point.place.pool.clone()).or_default().push(point.id));
         }
         for (pool, points) in named {
-            // A list that is made while ZFS renames a dataset can miss a snapshot, so a loss must show twice.
+            // Check twice: a listing made while ZFS renames a dataset can miss a snapshot.
             let points = self.absent(vps, &pool, self.absent(vps, &pool, points).await).await;
             if !points.is_empty()
                 && let Err(problem) = self.report(Report::Lost { vps, pool, points }).await
@@ -113,7 +114,7 @@ impl EngineHost {
         }
     }
 
-    /// Those of these snapshots that a pool is known to lack.
+    /// Returns the snapshots in `points` that the pool lacks; none if the pool cannot be read.
     async fn absent(&self, vps: VpsId, pool: &str, mut points: Vec<PointId>) -> Vec<PointId> {
         if points.is_empty() {
             return points;

@@ -17,29 +17,31 @@ use tokio::time::sleep;
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-/// How often the engines are asked what runs, while the log says nothing new.
+/// How often the engine service is asked which servers run, while the log does not change.
 const OBSERVE_EVERY: Duration = Duration::from_secs(2);
-/// How long the same start, stop or removal waits after an attempt: a server that ends at once must
-/// not fill the log.
+/// The delay before the same start, stop or removal is tried again, so that a server that exits at
+/// once does not fill the log.
 const REST: Duration = Duration::from_secs(15);
-/// The same after an attempt that reached no engine, or that found a bridge or a pool missing. A
-/// report that changed nothing is not repeated at once either.
+/// The shorter retry delay: after an attempt that reached no engine or found a bridge or a pool
+/// missing, and after a report that changed nothing.
 const SHORT_REST: Duration = Duration::from_secs(1);
-/// Actions of each kind at work at once. A host that boots starts its servers in turns.
+/// The most actions of one kind that run at once, so a booting host starts its servers in batches.
 const MAX_AT_WORK: usize = 16;
-/// How long after its start a host without leases waits for a majority before it starts replicated
-/// servers: one of them may have been taken over by force.
+/// How long after startup a host without leases waits for a majority before it starts replicated
+/// servers anyway. It waits because another host may have taken one of them over by force.
 const ALONE_AFTER: Duration = Duration::from_secs(30);
-/// Attempts to report a server's condition. A server must be able to start without a majority.
+/// How many times a server's state is reported before giving up. The limit lets a server start
+/// without a majority.
 const CONDITION_TRIES: u32 = 5;
 
 pub(crate) struct Reconciler {
     engines: Arc<EngineHost>,
-    /// Each with its generation. It ends with the rest that it needs.
+    /// The running actions, each with its generation and its tokio task, which returns the retry
+    /// delay.
     at_work: BTreeMap<ActionKey, (u64, JoinHandle<Duration>)>,
-    /// The generation of an action's last attempt, and the end of its rest.
+    /// The actions in their retry delay: the generation last attempted, and when the delay ends.
     resting: BTreeMap<ActionKey, (u64, Duration)>,
-    /// The state's revision and the monotonic time of the last plan.
+    /// The revision of the cluster's state, and the monotonic time, when actions were last planned.
     planned: (u64, Duration),
 }
 
@@ -57,7 +59,7 @@ impl BackgroundTask for Reconciler {
             return TaskOutcome::ok(Next::After(OBSERVE_EVERY / 4));
         }
         let now = host.clocks.now().monotonic;
-        // Before the look at the engines, which must be newer than the end of every action.
+        // Collect finished actions first, so that the query below already reflects their effects.
         let has_reaped = self.reap(now);
         if has_reaped || revision != self.planned.0 || self.planned.1 + OBSERVE_EVERY <= now {
             self.planned = (revision, now);
@@ -71,7 +73,7 @@ impl BackgroundTask for Reconciler {
             let wanted = planned_actions(&host.views().compute, this, running.as_deref());
             self.follow(wanted);
         }
-        // An action ends a moment after its report is in the log.
+        // Poll faster while actions run, since each ends shortly after its report reaches the log.
         TaskOutcome::ok(Next::OnLogOrAfter(if self.at_work.is_empty() {
             OBSERVE_EVERY
         } else {
@@ -85,7 +87,7 @@ impl Reconciler {
         Self { engines, at_work: BTreeMap::new(), resting: BTreeMap::new(), planned: (0, Duration::ZERO) }
     }
 
-    /// Forgets the actions that have ended; returns whether one of them has reached an engine.
+    /// Moves finished actions into their retry delay. Returns whether any action has finished.
     fn reap(&mut self, now: Duration) -> bool {
         self.resting.retain(|_, (_, until)| now < *until);
         let mut has_reaped = false;
@@ -112,7 +114,8 @@ impl Reconciler {
                 |name: &&ActionKey| std::mem::discriminant(*name) == std::mem::discriminant(&planned.name);
             let is_resting =
                 self.resting.get(&planned.name).is_some_and(|(turn, _)| *turn == planned.generation);
-            // Waiting for a lease and telling cost nothing, and a takeover must not queue behind them.
+            // Actions that only wait and report are cheap and exempt from the limit, so that they
+            // cannot delay a takeover.
             let is_telling = matches!(planned.action, Action::Report(_));
             let has_room = is_telling || self.at_work.keys().filter(is_alike).count() < MAX_AT_WORK;
             if has_room && !is_resting && !self.at_work.contains_key(&planned.name) {
@@ -124,7 +127,7 @@ impl Reconciler {
     }
 }
 
-/// Does an action and reports on it; returns the rest that it needs before it is done again.
+/// Runs an action and reports its result. Returns the delay before the action may be repeated.
 async fn carry_out(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration {
     sleep(planned.after).await;
     let report = match &planned.action {
@@ -158,7 +161,8 @@ async fn carry_out(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration
     };
     let is_power = matches!(planned.name, ActionKey::Power(_));
     let Some(report) = report else { return if is_power { SHORT_REST } else { REST } };
-    // The leader ignores a report that comes late, so a step's result is repeated until it is heard.
+    // Retry a step's report until the log accepts it. That is safe: the leader ignores late
+    // reports.
     for _ in 0..if is_power { CONDITION_TRIES } else { u32::MAX } {
         match engines.report(report.clone()).await {
             Ok(()) => break,
@@ -182,7 +186,7 @@ async fn execute(
         *password = Some(Password(String::from_utf8_lossy(&opened).into_owned()));
     }
     if let Some(vps) = order.concerns_points_of() {
-        // A point that is gone is struck first, which also ends a job that needs it.
+        // Report lost snapshots first, which also fails any task that needs one of them.
         engines.compare_points(vps).await;
     }
     if let (EngineRequest::Start(fence, _), true) =
@@ -199,10 +203,11 @@ async fn execute(
     let is_check = matches!(order, EngineRequest::Check(_));
     let answer = engines.client.order_with_progress(order, report).await;
     match &answer {
-        // The log has a pool before its job ends.
+        // Record a new pool in the log before the task that created it ends.
         Ok(EngineResponse::Survey(_)) => drop(engines.survey().await),
         Ok(_) => {}
-        // A service that was not restarted after an upgrade must not keep a takeover from working.
+        // An engine service that was not restarted after an upgrade cannot parse the check. Skip
+        // it, so that a takeover still works.
         Err(problem) if is_check && problem.detail.starts_with(engines::UNREADABLE) => {
             return Ok(EngineResponse::Done);
         }
@@ -212,8 +217,8 @@ async fn execute(
     answer
 }
 
-/// Whether the log has this problem of a server already: one that waits for its bridge is tried
-/// every few seconds.
+/// Whether the log already records this problem for the server. This avoids a warning at every
+/// retry, such as while a server waits for its bridge.
 fn is_known(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
     let ActionKey::Power(vps) = planned.name else { return false };
     let views = engines.host.views();

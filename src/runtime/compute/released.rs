@@ -3,12 +3,13 @@
 use engine_protocol::EngineRequest;
 use log_format::ids::VpsId;
 
-/// How often in a row the service must confirm the same release. A delayed renewal may arrive after
-/// the first release and restore the lease; when that expired, the server would be stopped.
+/// How many times in a row the engine service must confirm the same lease release. A delayed
+/// renewal may arrive after the first release and restore the lease, whose expiry would then stop
+/// the server.
 const RELEASES: u8 = 3;
 
-/// The servers that the last confirmed lease requests released without renewing any, and how many
-/// such requests came in a row.
+/// The servers whose leases the last confirmed request released (renewing none), and how many such
+/// requests were confirmed in a row.
 #[derive(Default)]
 pub(super) struct Released {
     servers: Vec<VpsId>,
@@ -16,7 +17,7 @@ pub(super) struct Released {
 }
 
 impl Released {
-    /// The state after the service has confirmed this request.
+    /// Returns the new state after the engine service has confirmed this lease request.
     pub(super) fn after(self, request: &EngineRequest) -> Self {
         only_released(request).map_or_else(Self::default, |servers| Self {
             times: if servers == self.servers { self.times.saturating_add(1) } else { 1 },
@@ -24,7 +25,7 @@ impl Released {
         })
     }
 
-    /// Whether this request would change nothing, so that it need not be sent.
+    /// Whether this lease request repeats a release that was confirmed often enough to be skipped.
     pub(super) fn covers(&self, request: &EngineRequest) -> bool {
         RELEASES <= self.times && only_released(request) == Some(&self.servers)
     }

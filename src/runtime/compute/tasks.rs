@@ -14,23 +14,23 @@ use tokio::time::{sleep, timeout};
 use super::host::{EngineHost, LOOK_WITHIN};
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-/// How often the service is asked what it can do.
+/// How often the engine service is asked for its capabilities.
 const SURVEY_EVERY: Duration = Duration::from_secs(10);
-/// How often the service is asked while it does not answer.
+/// How often the capability query is retried while the engine service does not answer.
 const RETRY_EVERY: Duration = Duration::from_secs(2);
-/// How many surveys may go unanswered before the log records that, so that a restart is not
-/// reported.
+/// How many capability queries in a row may fail before the log records the engine service as down.
+/// A quick restart of the service is thus not recorded.
 const MISSES: u32 = 5;
 /// How often leases are renewed. Several renewals may fail before the shortest lease expires, so a
 /// short outage stops no server.
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 
-/// Starts the engine service of a host that root runs by hand, if `storage init` has made its
-/// folder and it does not run. The package has a unit for that. Call it before the process gives up
-/// its privileges.
+/// Starts the engine service for a host that root runs without the systemd unit, if `storage init`
+/// has created the service's folder and the service is not running. Call this before the process
+/// drops its privileges.
 ///
-/// Such a service ends when it gets no requests, and reading the log at the start may take long.
-/// The returned future keeps it alive with a request every few seconds.
+/// A service started this way exits when idle, and reading the log at startup may take long. The
+/// returned future keeps the service alive with a request every few seconds.
 pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + use<>> {
     let client = Client::at(folder.to_owned());
     if !rustix::process::geteuid().is_root() || !client.directory().exists() {
@@ -57,8 +57,8 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
     })
 }
 
-/// Records in the log what this host's engine service can do. A host that never had one records
-/// nothing.
+/// Records the capabilities of this host's engine service in the log. A host that never had an
+/// engine service records nothing.
 pub(crate) struct SurveyTask {
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) misses: u32,
@@ -97,8 +97,8 @@ impl BackgroundTask for LeaseTask {
     }
 }
 
-/// Asks the leader to do what is due: claim a schedule's slot, start a run's next copy, and end or
-/// reassign the jobs of silent hosts.
+/// Triggers the leader's timed work: starting scheduled runs, starting a run's next copy, and
+/// ending or reassigning the tasks of unreachable hosts.
 pub(crate) struct ScheduleTask {
     pub(crate) engines: Arc<EngineHost>,
     /// The state's revision and the monotonic time at which `Report::Due` was last submitted.

@@ -1,8 +1,8 @@
-//! Posts the incidents from before the cluster had an outbox: while a host is too old to read the
-//! outbox's events, the log itself is the webhook's queue.
+//! Posts incidents to the webhook directly from the log. This covers log entries from before the
+//! cluster had an outbox, which it gets only when all hosts are new enough to read its events.
 //!
-//! In their pings, hosts exchange the entry up to which all incidents were delivered. They save it,
-//! so that the next leader continues there.
+//! In their pings, hosts exchange the log index up to which all incidents were delivered. Each host
+//! saves that index, so that the next leader continues there.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub(super) struct Backlog {
     saved: LogIndex,
     /// The ids of the incidents about failing firewalls that were delivered.
     failing: BTreeSet<String>,
-    /// While the server fails: the monotonic times of its first failure and of the next attempt.
+    /// While the webhook fails: the monotonic times of the first failure and of the next attempt.
     outage: Option<(Duration, Duration)>,
 }
 
@@ -56,7 +56,8 @@ impl Backlog {
         }
     }
 
-    /// Delivers what is due; `None`: this host has nothing left to deliver from before the outbox.
+    /// Delivers the pending incidents. Returns `None` if this host has none left from before the
+    /// outbox.
     pub(super) async fn run(&mut self, failures: &[Topic]) -> Option<TaskOutcome> {
         let host = Arc::clone(&self.notifier.host);
         if host.views().settings.current().webhook.is_empty() {
@@ -87,7 +88,8 @@ impl Backlog {
         saved.or(named).unwrap_or_default()
     }
 
-    /// Publishes the position, and saves it if it has moved by `step` or was never saved.
+    /// Shares the last delivered log index with the other hosts. Saves the index to disk if it has
+    /// advanced by `step` entries or was never saved.
     fn advance(&mut self, delivered: LogIndex, step: u64) {
         self.delivered = Some(delivered);
         self.notifier.host.state.told.store(delivered.get(), Ordering::Relaxed);
@@ -122,7 +124,8 @@ impl Backlog {
                     (Vec::new(), host.cluster().applied)
                 }
             };
-            // The level may have been raised among these entries.
+            // The cluster may have switched to the outbox within these entries, so read the end
+            // again.
             let end = end.or(host.views().mail.outbox_since()).unwrap_or(upto);
             for (index, envelope) in entries.into_iter().filter(|(index, _)| *index <= end) {
                 let incidents = incidents::of_entry(index, &envelope, &host.cluster());
@@ -141,8 +144,8 @@ impl Backlog {
         }
     }
 
-    /// Posts an incident, unless a pause after a failure still lasts. An incident that is given up
-    /// counts as delivered.
+    /// Posts an incident, unless the retry delay after a failure is still running. Returns true if
+    /// the incident was delivered, or given up after a day of failures.
     async fn is_delivered(&mut self, incident: &Incident) -> bool {
         let now = self.notifier.host.clocks.now().monotonic;
         if self.outage.is_some_and(|(_, again)| now < again) {

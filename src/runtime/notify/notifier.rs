@@ -1,4 +1,5 @@
-//! Turns a message of the outbox into a mail or a POST request, and hands it to the server.
+//! Turns an outbox message into a mail or a POST request, and sends it to the mail server or the
+//! webhook.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,12 +25,12 @@ use crate::config::{Config, SharedKey};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::secrets::vault::Vault;
 
-/// How long a mail server may take for one mail. Some scan it for minutes, but the attempt must end
-/// before its claim does, after five.
+/// The timeout for sending one mail. Some mail servers scan a mail for minutes, but the attempt
+/// must end before this host's five-minute claim on the message expires.
 const MAIL_TIME: Duration = Duration::from_secs(240);
 /// How long a mail server may take for a test mail, for which a person waits.
 const TEST_TIME: Duration = Duration::from_secs(30);
-/// How long the webhook's server may take.
+/// The timeout for one POST request to the webhook.
 const POST_TIME: Duration = Duration::from_secs(10);
 /// The most delivery tests that run at once.
 const MAX_TESTS: usize = 4;
@@ -41,7 +42,7 @@ pub(crate) struct Notifier {
     fetcher: Fetcher,
     vault: Vault,
     console: String,
-    /// Signs the webhook's bodies.
+    /// The HMAC key that signs the bodies of webhook requests.
     key: Option<SharedKey>,
     tests: Semaphore,
 }
@@ -161,7 +162,8 @@ impl Notifier {
             .await
     }
 
-    /// A mail's Message-ID. It must be equal at every host and attempt, so it uses no setting.
+    /// Builds a mail's Message-ID. The id must be the same on every host and for every attempt, so
+    /// it depends on no setting.
     fn message_id(&self, at: Timestamp, number: &str) -> String {
         format!("{}.{number}@{}.palisade", at.nanos(), self.host.identity.cluster)
     }

@@ -15,7 +15,7 @@ use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState,
 use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
 
-/// How often the queue is checked, since pauses and claims end without an entry in the log.
+/// How often the queue is polled, since retry delays and claims expire without a log entry.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The most messages in one run, so that the task's other work is not starved.
 const MAX_IN_A_RUN: usize = 200;
@@ -24,7 +24,7 @@ const INTERRUPTED: &[u8] = b"the host stopped during an attempt, so the message 
 pub(super) struct OutboxWorker {
     pub(super) notifier: Arc<Notifier>,
     channel: Channel,
-    /// A result that the log lacks yet. It is kept, so that the message is not sent again.
+    /// The result of a delivery that is not in the log yet. Keeping it prevents a second delivery.
     unrecorded: Option<MailEvent>,
 }
 
@@ -33,7 +33,8 @@ impl OutboxWorker {
         Self { notifier, channel, unrecorded: None }
     }
 
-    /// Sends what is due if this host leads. Every host records the results of its own attempts.
+    /// Sends the due messages if this host is the leader. Every host records the results of its own
+    /// attempts.
     pub(super) async fn run(&mut self) -> TaskOutcome {
         let next = Next::OnLogOrAfter(LOOK_EVERY);
         if let Err(error) = self.send_all().await {
@@ -43,7 +44,8 @@ impl OutboxWorker {
         error.map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
     }
 
-    /// Queues a message that has no cause in the log. The leader checks and addresses it.
+    /// Queues a message that no log event triggers, such as a daily summary. The leader validates
+    /// the message and fills in its recipients.
     pub(super) async fn queue(&self, topic: Topic) {
         let queued = MessagesQueued { topics: vec![topic], to: Addressees::Mail(Vec::new()) };
         // If this fails, the topic stays due, and the next run tries again.
@@ -69,8 +71,8 @@ impl OutboxWorker {
         Ok(())
     }
 
-    /// The event that fails a claim which this host holds without a running attempt, as after a
-    /// crash.
+    /// Returns a failure event for a message that this host has claimed but is not sending, as
+    /// happens after a crash.
     fn interrupted(&self) -> Option<MailEvent> {
         let (views, this) = (self.notifier.host.views(), self.notifier.host.identity.host);
         let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);

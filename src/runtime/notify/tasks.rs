@@ -1,5 +1,5 @@
-//! The background tasks `mail` and `webhook`. Each queues the messages that no event causes, and
-//! sends its queue.
+//! The background tasks `mail` and `webhook`. Each queues the messages that no log event triggers,
+//! such as daily summaries, and sends the messages in its queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ use crate::runtime::runner::{BackgroundTask, TaskOutcome};
 const CALENDAR_EVERY: Duration = Duration::from_secs(5);
 /// The most summaries and token warnings that one check queues.
 const MAX_QUEUED: usize = 100;
-/// How long a firewall must fail to be an incident: it retries every 2 s.
+/// How long a host's firewall updates must keep failing before the webhook is notified. The updates
+/// are retried every 2 s.
 const FAILING_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct MailTask {
@@ -58,7 +59,7 @@ impl BackgroundTask for MailTask {
 pub(crate) struct WebhookTask {
     worker: OutboxWorker,
     backlog: Backlog,
-    /// Since when each failure of a firewall is seen, by the monotonic clock.
+    /// When each firewall failure was first seen, by the monotonic clock.
     failing: BTreeMap<(HostId, LogIndex), Duration>,
 }
 

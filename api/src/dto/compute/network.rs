@@ -1,11 +1,11 @@
-//! A network of virtual servers.
+//! API responses about the IP networks of virtual servers.
 
 use log_format::event;
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, members};
 
-/// A range from which virtual servers get their addresses.
+/// An IP range from which virtual servers get their addresses.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -14,9 +14,10 @@ pub struct VpsNetwork {
     pub partition: String,
     pub range: String,
     pub bridge: String,
-    /// Whether hosts make its bridge and are its gateway; null: not all hosts have reported on it.
+    /// Whether each host creates the network's bridge and acts as its gateway. Null until all hosts
+    /// have reported on the bridge.
     pub own: Option<bool>,
-    /// The hosts that cannot run its servers.
+    /// The hosts that lack the network's bridge, and so cannot run its servers.
     pub bridge_missing: Vec<MissingBridge>,
     pub gateway: String,
     pub decoys: bool,

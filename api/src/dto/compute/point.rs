@@ -1,4 +1,4 @@
-//! Recovery points and backups, and the gaps in a server's protection.
+//! API responses about recovery points and backups, and warnings about servers that lack them.
 
 use log_format::event::{self, SnapshotPurpose};
 use projections::decide::{CLOCK_TOLERANCE, Exposure, Vps};
@@ -14,39 +14,41 @@ pub struct Point {
     pub id: String,
     pub vps: VpsName,
     pub vps_exists: bool,
-    /// The id that its server had before any restore.
+    /// The id of the original server, if this point's server was restored from a backup; otherwise
+    /// the server's own id.
     pub original_vps_id: String,
-    /// base: a source keeps it for the next incremental copy. diverged: what a former host wrote
-    /// after the point of a takeover.
+    /// Why the snapshot is kept. `base`: the source host needs it for the next incremental copy.
+    /// `diverged`: it has the data that the former host wrote after the recovery point of a
+    /// takeover.
     #[cfg_attr(test, schemars(extend("enum" = ["replica", "backup", "base", "diverged"])))]
     pub kind: String,
-    /// The replication job or the dataset.
+    /// The name of the replication job or the backup dataset that keeps this point.
     pub keeper: Option<String>,
     pub host: HostName,
     pub pool: String,
     pub taken_at: Time,
     pub age_seconds: u64,
-    /// Whether taken_at lies in the future, because a clock was ahead.
+    /// Whether the age is unknown: `taken_at` lies in the future, because a host's clock was ahead.
     pub age_unknown: bool,
-    /// All its data, also what it shares with other points; null: not counted.
+    /// The size of the snapshot, including data shared with other snapshots. Null if not measured.
     pub size_bytes: Option<u64>,
-    /// Its last start in isolation.
+    /// The result of the last test boot of this snapshot, without a network.
     pub check: Option<PointCheck>,
 }
 
-/// A point's last start in isolation.
+/// The result of the last test boot of a recovery point or backup, without a network.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct PointCheck {
     #[cfg_attr(test, schemars(extend("enum" = ["running", "passed", "failed"])))]
     pub state: String,
-    /// The end of the last check.
+    /// When the last test boot ended.
     pub at: Option<Time>,
     pub problem: Option<VpsProblem>,
 }
 
-/// What a server has lost of its protection.
+/// A warning that a server is not fully covered by replication or backups, with the reason.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -82,12 +84,12 @@ impl ComputeView<'_> {
         }
     }
 
-    /// Whether a clock that was ahead gave a point its time.
+    /// Whether a point's timestamp lies in the future, because a host's clock was ahead.
     pub(super) fn is_in_the_future(self, point: &event::Point) -> bool {
         CLOCK_TOLERANCE < point.taken_at.since(self.now)
     }
 
-    /// `None` for a point that was never checked.
+    /// The state of a point's last test boot; `None` if the point was never checked.
     pub(super) fn check(self, point: &event::Point) -> Option<PointCheck> {
         let last = self.compute.check_of(point);
         let state = match last {

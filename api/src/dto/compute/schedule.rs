@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsTask};
 
-/// How far ahead slots are listed.
+/// How far into the future a job's upcoming runs are listed.
 const AHEAD: Duration = Duration::from_secs(86_400);
 
 /// A replication job or a backup job.
@@ -29,18 +29,19 @@ pub struct Schedule {
     pub vps: Vec<VpsName>,
     pub enabled: bool,
     pub every_minutes: u16,
-    /// HH:MM of its first run, for cycles of two hours and more.
+    /// The time of day of the job's first run, as HH:MM. Set only for intervals of two hours or
+    /// more.
     pub at: Option<String>,
     pub time_zone: String,
     pub limit_mbps: Option<u32>,
     pub next_run_at: Option<Time>,
-    /// Empty for cycles under 30 minutes.
+    /// The runs due in the next 24 hours. Empty if the job's interval is under 30 minutes.
     pub next_24_hours: Vec<Slot>,
     pub usual_duration_ms: Option<u64>,
     pub slow_link: bool,
-    /// Two slots in a row found the run before them at work.
+    /// Whether the last two runs were skipped because an earlier run had not finished.
     pub cycle_too_short: bool,
-    /// Whether it has no server to copy.
+    /// Whether the job has no server to copy.
     pub without_servers: bool,
     pub last_run: Option<Run>,
 }
@@ -51,11 +52,11 @@ pub struct Schedule {
 #[serde(default)]
 pub struct Slot {
     pub at: Time,
-    /// The jobs that are expected to run at the same time.
+    /// The names of other jobs that are expected to run at the same time.
     pub overlaps: Vec<String>,
 }
 
-/// One run of a job.
+/// One run of a replication job or a backup job.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -65,7 +66,7 @@ pub struct Run {
         "running", "completed", "completed_with_errors", "failed", "cancelled", "skipped"
     ])))]
     pub state: String,
-    /// null: it was asked for.
+    /// The time for which the run was scheduled. Null if the run was started manually.
     pub scheduled_at: Option<Time>,
     pub missed: u32,
     #[cfg_attr(test, schemars(extend("enum" = ["previous_still_running", "too_late"])))]
@@ -75,19 +76,19 @@ pub struct Run {
     pub duration_ms: u64,
     pub bytes: u64,
     pub rate: Option<TransferRate>,
-    /// Virtual servers.
+    /// The number of virtual servers that were copied successfully.
     pub completed: usize,
-    /// Virtual servers.
+    /// The number of virtual servers whose copy failed.
     pub failed: usize,
-    /// Virtual servers.
+    /// The number of virtual servers that still wait to be copied.
     pub waiting: usize,
-    /// Backups of this run that are being checked.
+    /// The number of this run's backups whose test boot is in progress.
     pub checking: usize,
-    /// Points of this run that failed their first check.
+    /// The number of this run's recovery points or backups that failed their first test boot.
     pub failed_checks: usize,
 }
 
-/// A run with the task of each server that the caller may see.
+/// A run of a job, with the copy task of each server that the caller may see.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -96,7 +97,7 @@ pub struct RunWithTasks {
     pub tasks: Vec<VpsTask>,
 }
 
-/// The run that a request has started.
+/// The response to a request that starts a run of a job.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -105,7 +106,7 @@ pub struct RunStarted {
     pub run: Option<String>,
 }
 
-/// The rate of a link, and an estimate for the first copy over it.
+/// The measured transfer rate between two hosts, and an estimate for the first full copy.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -117,7 +118,7 @@ pub struct LinkMeasured {
     pub first_copy_seconds: Option<u64>,
 }
 
-/// A place for backups, and how many of each server it keeps.
+/// A storage pool for backups, with the number of backups to keep of each server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -129,7 +130,7 @@ pub struct Dataset {
     pub keep_daily: u16,
     pub keep_weekly: u16,
     pub keep_monthly: u16,
-    /// Whether each new backup is started in isolation.
+    /// Whether each new backup is checked by a test boot without a network.
     pub check: bool,
     pub backups: usize,
 }
@@ -178,8 +179,8 @@ impl ComputeView<'_> {
         }
     }
 
-    /// The slots of the next day, each with the other jobs that begin while it is expected to run.
-    /// Cycles of minutes overlap everything, so they have no list.
+    /// A job's start times in the next 24 hours, each with the other jobs expected to overlap that
+    /// run. Jobs with an interval under 30 minutes are left out, since they overlap everything.
     fn slots(
         self,
         plan: &ScheduleState,

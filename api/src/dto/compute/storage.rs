@@ -1,4 +1,4 @@
-//! What each host can run, its pools, and the catalogue of templates.
+//! API responses about each host's capabilities, its storage pools, and the server templates.
 
 use engine_protocol::Space;
 use log_format::event::{self, HostCapabilities, MissingPrerequisite, Virtualization};
@@ -7,16 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, Time, members, visible};
 
-/// What a host can run, and its pools.
+/// A host's support for virtual servers: its engines, kinds of storage and pools.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct HostStorage {
     pub host: HostName,
     pub active: bool,
-    /// What it lacks to run a container.
+    /// The prerequisite that the host lacks to run a container, if any.
     pub missing: Option<Lack>,
-    /// active, or the reason why not.
+    /// `active` if hardware-assisted virtualization works on the host; otherwise the reason why
+    /// not.
     pub virtualization: Option<String>,
     pub virtualization_warning: Option<String>,
     pub engines: Vec<Ability>,
@@ -25,7 +26,7 @@ pub struct HostStorage {
     pub servers: usize,
 }
 
-/// A place on a host for the volumes of virtual servers.
+/// A host's storage pool, which holds the volumes of virtual servers.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -39,7 +40,7 @@ pub struct Pool {
     pub missing: Option<Lack>,
 }
 
-/// An engine or a kind of pool, and what a host lacks for it.
+/// An engine (such as lxc) or a kind of pool (such as zfs), and what a host lacks to use it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -48,14 +49,14 @@ pub struct Ability {
     pub missing: Option<Lack>,
 }
 
-/// A missing prerequisite.
+/// A prerequisite that a host lacks, such as a package, and how to get it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Lack {
-    /// What a host lacks.
+    /// A description of the missing prerequisite.
     pub what: String,
-    /// The command that brings it.
+    /// The shell command that installs or sets up the prerequisite.
     pub remedy: String,
 }
 
@@ -65,17 +66,18 @@ pub struct Lack {
 #[serde(default)]
 pub struct TemplateList {
     pub items: Vec<Template>,
-    /// Rows on all pages.
+    /// The total number of items on all pages.
     pub total: usize,
-    /// The log index at which this is true.
+    /// The index of the last log entry that this response reflects.
     pub as_of: u64,
-    /// This host's clock, for counting down. RFC 3339 in UTC.
+    /// The responding host's current time, for countdowns in a client. RFC 3339 in UTC.
     pub now: Time,
-    /// Set if no host is ready: what the host that answers lacks.
+    /// The prerequisite that the responding host lacks. Set only if no host can run virtual
+    /// servers.
     pub missing: Option<Lack>,
 }
 
-/// A system from which virtual servers are made.
+/// An operating system template from which virtual servers are created.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -130,11 +132,11 @@ impl ComputeView<'_> {
         })
     }
 
-    /// `this` is the host that answers.
+    /// Lists the templates of all hosts. `this` is the host that handles the request.
     pub(crate) fn templates(self, this: HostId) -> TemplateList {
         let surveys = members(self.views).filter_map(|host| self.compute.survey_of(host).ok());
         let mut all: Vec<_> = surveys.flat_map(|survey| &survey.templates).collect();
-        // A template lacks something only if it does on every host.
+        // Report a missing prerequisite only if no host can use the template.
         all.sort_by_key(|template| (&template.name, template.engine, template.lack.is_some()));
         all.dedup_by_key(|template| (template.name.clone(), template.engine));
         let is_ready = members(self.views).any(|host| self.compute.lack_of(host).is_none());

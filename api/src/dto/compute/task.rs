@@ -1,4 +1,4 @@
-//! A job of the log, which people know as a task.
+//! API responses about tasks on virtual servers. The event log calls such a task a `Job`.
 
 #[cfg(test)]
 use log_format::event;
@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, PointCheck, Time, VpsName, VpsProblem, VpsStop, visible};
 
-/// The warning under a run whose rate is low.
+/// The warning shown for a transfer whose rate is low.
 const LOW_RATE: &str = "Replication transfer rate low.";
-/// A transfer that is over sooner has made no one wait, whatever its average.
+/// Transfers shorter than this get no low-rate warning, since they delay nothing.
 const SHORTEST_JUDGED_MILLIS: u64 = 2_000;
 
 /// A task that makes, copies, moves or deletes a virtual server, or makes a pool.
@@ -25,16 +25,16 @@ pub struct VpsTask {
         "drill"
     ])))]
     pub kind: String,
-    /// A task that failed or was cancelled is undone.
+    /// The state of the task. The changes of a failed or cancelled task are rolled back.
     #[cfg_attr(test, schemars(extend("enum" = ["running", "completed", "failed", "cancelled"])))]
     pub state: String,
-    /// Whether hosts still remove what it left.
+    /// Whether hosts are still removing volumes or snapshots that the task left behind.
     pub cleaning_up: bool,
     pub can_cancel: bool,
     pub vps: Option<VpsName>,
-    /// The first of addresses.
+    /// The server's primary IP address: the first item of `addresses`.
     pub address: Option<String>,
-    /// All that its server had when the task started.
+    /// All IP addresses that the server had when the task started.
     pub addresses: Vec<String>,
     pub memory_bytes: Option<u64>,
     pub template: Option<String>,
@@ -49,9 +49,9 @@ pub struct VpsTask {
     pub steps_done: usize,
     pub attempt: u16,
     pub waits_for: Option<String>,
-    /// Of the step at work.
+    /// The bytes that the current step has processed so far.
     pub done_bytes: Option<u64>,
-    /// Of the step at work.
+    /// The bytes that the current step has to process in total, if known.
     pub total_bytes: Option<u64>,
     #[cfg_attr(test, schemars(extend("enum" = ["full", "incremental"])))]
     pub sync: Option<String>,
@@ -59,11 +59,12 @@ pub struct VpsTask {
     pub fallback_reason: Option<String>,
     pub resumed_from: u64,
     pub stop: Option<VpsStop>,
-    /// Of a drill.
+    /// For a test boot (drill): whether the booted copy answered SIP.
     pub answers_sip: Option<bool>,
-    /// Of a copy: the check of the point that it made.
+    /// For a replication or backup task: the test boot of the recovery point or backup that it
+    /// made.
     pub check: Option<PointCheck>,
-    /// Of a takeover: the server that has the MAC address of the recovery point.
+    /// For a takeover: the other server that already uses the recovery point's MAC address.
     pub mac_held_by: Option<String>,
     pub problem: Option<VpsProblem>,
     pub by: String,
@@ -73,7 +74,7 @@ pub struct VpsTask {
     pub duration_ms: u64,
 }
 
-/// The task that a request has started, and its server.
+/// The response to a request that starts a task: the ids of the task and of its server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -83,29 +84,29 @@ pub struct VpsTaskStarted {
     pub vps: Option<String>,
 }
 
-/// The rate of a transfer.
+/// The size, duration and rate of a data transfer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct TransferRate {
     pub bytes: u64,
     pub duration_ms: u64,
-    /// The average.
+    /// The average rate of the whole transfer, in Mbit/s.
     pub mbps: f64,
-    /// While the link had data to carry.
+    /// The rate in Mbit/s, counting only the time in which the link had data to carry.
     pub link_mbps: f64,
     #[cfg_attr(test, schemars(extend("enum" = event::Limiter::ALL.map(event::Limiter::name))))]
     pub limiter: String,
-    /// Set if the average is under 25 Mbps, unless the transfer was small and short.
+    /// A warning that the average rate is under 25 Mbps. Small or short transfers get none.
     pub warning: Option<String>,
-    /// What is to blame for that.
+    /// The likely cause of the low rate. Set together with `warning`.
     pub cause: Option<String>,
 }
 
 impl From<Rate> for TransferRate {
     fn from(rate: Rate) -> Self {
         let average = mbps(rate.bytes, rate.millis);
-        // A backup within one pool sends nothing.
+        // A backup within one pool transfers no bytes, so it gets no warning.
         let is_judged =
             0 < rate.bytes && SHORTEST_JUDGED_MILLIS <= rate.millis && rate.limiter != Limiter::TooLittleData;
         let is_low = is_judged && average < LOW_MBPS;
@@ -175,14 +176,14 @@ impl ComputeView<'_> {
         }
     }
 
-    /// The server of a job, under its present name if it still exists.
+    /// The server that a task works on, under its current name if the server still exists.
     fn subject(self, job: &Job) -> Option<VpsName> {
         let subject = job.subject.as_ref()?;
         let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
         Some(VpsName::new(subject.id, name))
     }
 
-    /// Why an open job makes no progress, if the log knows.
+    /// Why a running task makes no progress, if the cluster's state shows a reason.
     fn waits_for(self, job: &Job) -> Option<String> {
         let (step, host) = (job.step()?, self.host_name(job.host()));
         if let Some(host) = self.compute.awaited_by(job) {

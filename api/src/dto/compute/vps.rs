@@ -1,4 +1,4 @@
-//! A virtual server.
+//! API responses that describe a virtual server, its network cards and its resource usage.
 
 use std::time::Duration;
 
@@ -10,16 +10,17 @@ use serde_json::{Map, Value};
 
 use super::{ComputeView, HostName, Time, VpsExposure, VpsProblem, visible};
 
-/// A virtual server.
+/// A virtual server (a container or a virtual machine), with its settings and its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Vps {
-    /// It stays through renames and moves.
+    /// The server's id, which does not change when the server is renamed or moved.
     pub id: String,
     pub name: String,
     pub partition: String,
-    /// unknown: its host or that host's engine service does not answer.
+    /// The server's state. `unknown` means that its host or the host's engine service does not
+    /// answer.
     #[cfg_attr(test, schemars(extend("enum" = [
         "creating", "starting", "running", "stopping", "stopped", "failed", "moving", "deleting", "unknown"
     ])))]
@@ -27,7 +28,7 @@ pub struct Vps {
     pub since: Time,
     #[cfg_attr(test, schemars(extend("enum" = ["running", "stopped"])))]
     pub wanted: String,
-    /// Whether its host has answered the last order.
+    /// Whether the server's host has reported the result of the last start, stop or change.
     pub settled: bool,
     pub problem: Option<VpsProblem>,
     pub host: HostName,
@@ -36,24 +37,25 @@ pub struct Vps {
     pub pool: String,
     #[cfg_attr(test, schemars(extend("enum" = event::EngineKind::ALL.map(event::EngineKind::name))))]
     pub engine: String,
-    /// The template, or the path of the image.
+    /// The name of the template, or the path of the image, from which the server was created.
     pub template: String,
     pub memory_bytes: u64,
-    /// The most processors that it uses; null: no limit.
+    /// The server's CPU limit, as a number of processors. Null means no limit.
     pub cpus: Option<f64>,
     pub allow_emulation: bool,
     pub grace_seconds: u32,
-    /// Of the primary address.
+    /// The name of the network that contains the server's primary address.
     pub network: Option<String>,
-    /// The primary address: the first one of the first card.
+    /// The primary IP address: the first address of the first network card.
     pub address: Option<String>,
-    /// Of the first card.
+    /// The configured MAC address of the first network card.
     pub mac: Option<String>,
     pub nics: Vec<VpsNic>,
-    /// As read back from the running server. If it differs, mac applies at the next start.
+    /// The MAC address that the running server uses. If `mac` differs, it applies at the next
+    /// start.
     pub running_mac: Option<String>,
     pub last_stop: Option<VpsStop>,
-    /// Modes that differ from the cluster's, by rule.
+    /// The protection rules whose mode for this server overrides the cluster's, by rule name.
     #[cfg_attr(test, schemars(extend(
         "additionalProperties" = { "type": "string", "enum": event::RuleMode::ALL.map(event::RuleMode::name) }
     )))]
@@ -66,10 +68,10 @@ pub struct Vps {
     pub replication_jobs: Vec<String>,
     pub backup_jobs: Vec<String>,
     pub recovery: Option<VpsRecovery>,
-    /// What it has lost of its protection.
+    /// Set if the server is not fully covered by replication or backups.
     pub exposure: Option<VpsExposure>,
     pub drilled_at: Option<Time>,
-    /// The newest task that is at work on it.
+    /// The id of the newest running task on this server.
     pub task: Option<String>,
     pub created_at: Time,
 }
@@ -79,7 +81,7 @@ pub struct Vps {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsNic {
-    /// As a container sees it, such as eth0.
+    /// The interface name inside a container, such as eth0.
     pub name: String,
     pub mac: String,
     pub bridge: Option<String>,
@@ -100,29 +102,30 @@ pub struct VpsAddress {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsStop {
-    /// Whether it ended by itself within its grace period.
+    /// Whether the server shut down within its grace period, without being killed.
     pub graceful: bool,
     pub grace_seconds: u32,
     pub took_ms: u64,
 }
 
-/// The age of a server's newest recovery point beside its goal.
+/// The age of a server's newest recovery point, and the highest acceptable age.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsRecovery {
-    /// Of the newest recovery point on another host.
+    /// When the newest recovery point on another host was taken.
     pub taken_at: Option<Time>,
-    /// Of the newest recovery point on another host.
+    /// The host that stores the server's newest recovery point.
     pub host: Option<HostName>,
-    /// Of the newest recovery point on another host.
+    /// The age of the newest recovery point on another host.
     pub age_seconds: Option<u64>,
-    /// Two cycles and an hour.
+    /// The age above which the recovery point is late: two replication intervals plus a margin of
+    /// up to an hour.
     pub goal_seconds: Option<u64>,
     pub late: bool,
 }
 
-/// A virtual server with what its host reports now.
+/// A virtual server with its current storage, memory and CPU usage, as its host reports them.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -133,7 +136,7 @@ pub struct VpsWithUsage {
     pub load: Option<VpsLoad>,
 }
 
-/// A server's volume.
+/// The pool and the disk usage of a server's volume.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -141,22 +144,22 @@ pub struct VpsStorage {
     pub pool: String,
     #[cfg_attr(test, schemars(extend("enum" = event::StoreKind::ALL.map(event::StoreKind::name))))]
     pub kind: Option<String>,
-    /// The size to which it can grow.
+    /// The size to which the volume can grow.
     pub provisioned_bytes: Option<u64>,
-    /// Its data.
+    /// The size of all data in the volume, including data shared with snapshots or clones.
     pub referenced_bytes: Option<u64>,
-    /// The data that no snapshot or clone shares.
+    /// The size of the data that the volume shares with no snapshot or clone.
     pub exclusive_bytes: Option<u64>,
 }
 
-/// What a running server uses.
+/// The memory usage and the busiest processes of a running server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsLoad {
     pub memory_bytes: Option<u64>,
     pub processes: Vec<VpsProcess>,
-    /// Set if the host was too busy for a new sample.
+    /// When these figures were sampled. Set only if the host was too busy to take a new sample.
     pub stale_since: Option<Time>,
 }
 
@@ -176,7 +179,7 @@ impl ComputeView<'_> {
         let (profile, primary, state) =
             (&vps.profile, vps.profile.addresses().next(), self.compute.state_of(vps));
         let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
-        // What is not heard is unknown. A job's own state is in the log.
+        // The state is unknown while the host does not answer, unless a running task determines it.
         let is_known = answers || matches!(state, VpsState::Creating | VpsState::Moving | VpsState::Deleting);
         let (running_mac, failure) = match &vps.condition.0 {
             Condition::Running(mac) => (*mac, None),
@@ -237,13 +240,13 @@ impl ComputeView<'_> {
         }
     }
 
-    /// The names of the jobs of one kind that select a server.
+    /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
     fn jobs(self, vps: &decide::Vps, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
         let own = self.compute.plans().filter(|plan| is_of_kind(plan) && plan.selects(vps));
         own.map(|plan| plan.schedule.name.clone()).collect()
     }
 
-    /// `None` for a server with neither a recovery point nor a goal.
+    /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     fn recovery(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans = self.compute.plans().filter(|plan| plan.is_replication() && plan.copies(vps));
         let (goal, newest) =

@@ -1,4 +1,4 @@
-//! The addresses of a virtual server.
+//! Routes that add, change and remove the IP addresses of a virtual server.
 
 use std::net::IpAddr;
 
@@ -24,11 +24,11 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PostVpsAddress {
-    /// By default that of the address, or else that of the primary address.
+    /// The network's name. Defaults to the network of `address`, or else of the primary address.
     network: Option<String>,
-    /// By default the next free one.
+    /// The IP address to add. Defaults to the network's next free address.
     address: Option<String>,
-    /// Only for a new card.
+    /// The MAC address, if the new IP address needs a new network card.
     mac: Option<String>,
 }
 
@@ -43,7 +43,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PutVpsAddress {
-    /// By default that of the new address, or else that of the old one.
+    /// The network's name. Defaults to the network of the new address, or else of the old address.
     network: Option<String>,
     /// The new address; by default the next free one.
     address: Option<String>,

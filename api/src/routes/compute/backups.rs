@@ -1,4 +1,4 @@
-//! Datasets, the backups in them, and what can be done with any recovery point.
+//! Routes for datasets and their backups, and for restoring, checking and removing recovery points.
 
 use std::cmp::Reverse;
 
@@ -28,7 +28,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
 ];
 
-/// Backups of each server that a dataset keeps if no number is given.
+/// How many backups of each server a dataset keeps if the request gives no number.
 const USUAL_KEEP: u16 = 7;
 
 async fn datasets(mut call: Call) -> Result<Response, ApiError> {
@@ -51,7 +51,7 @@ pub(super) struct PostDataset {
     keep_daily: Option<u16>,
     keep_weekly: Option<u16>,
     keep_monthly: Option<u16>,
-    /// Whether each new backup is started in isolation.
+    /// Whether each new backup is checked by a test boot without a network.
     #[serde(default)]
     check: bool,
 }
@@ -113,7 +113,8 @@ async fn backups(mut call: Call) -> Result<Response, ApiError> {
             let advice = format!("there is no dataset {}; `palisade backup dataset list` shows them", super::quoted(name));
             return Err(ApiError::new(Code::NotFound, advice));
         }
-        // A name means the living server of that name. Backups outlive their server, so without one it means the deleted ones.
+        // A name refers to the existing server of that name. If there is none, it refers to deleted
+        // servers of that name, since backups outlive their server.
         let living = vps.as_deref().and_then(|typed| views.compute.vps(super::find_vps(views, rights, typed).ok()?));
         let is_meant = |point: &Point, typed: &String| match living {
             Some(living) => views.compute.belongs_to(point, living),
@@ -140,7 +141,7 @@ pub(super) struct PostRestore {
     name: Option<String>,
     network: Option<String>,
     address: Option<String>,
-    /// Give it no network.
+    /// Whether to restore the server without a network card.
     #[serde(default)]
     isolated: bool,
 }

@@ -1,4 +1,4 @@
-//! The networks of virtual servers.
+//! Routes that list, add, change and remove the IP networks of virtual servers.
 
 use http::StatusCode;
 use ipnet::IpNet;
@@ -60,7 +60,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     };
     let app = call.app.clone();
     let added = call.submit_compute(StatusCode::CREATED, ComputeCommand::AddNetwork(network)).await?;
-    // What the hosts have at this moment decides whether they will make the bridge.
+    // Have the hosts report now: their existing bridges and routes decide whether they create the
+    // network's bridge themselves.
     let hosts = Vec::from_iter(members(&app.ports.reads.views()));
     ask_for_bridges(&app, hosts).await;
     app.ports.reads.confirm().await;

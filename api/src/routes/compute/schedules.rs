@@ -1,4 +1,4 @@
-//! Replication jobs and backup jobs, their runs, and the measurement of a link.
+//! Routes for replication and backup jobs, their runs, and measuring the rate between two hosts.
 
 use std::collections::BTreeMap;
 
@@ -36,9 +36,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .audited(Audit::HostLog),
 ];
 
-/// Recovery points of a job for which no number is given.
+/// How many recovery points of each server a job keeps if the request gives no number.
 const USUAL_KEEP: u16 = 2;
-/// Servers whose size is asked for an estimate; the others count as their average.
+/// The most servers whose size is fetched for an estimate. The rest are assumed to be average.
 const MAX_SIZED: usize = 32;
 
 fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, ApiError> {
@@ -46,7 +46,7 @@ fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, Api
     Ok(views.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
 }
 
-/// Answers with what `read` makes of the state and of the progress of all copies.
+/// Fetches the progress of all running copies, then responds with the JSON that `read` builds.
 async fn with_progress<T: Serialize>(
     mut call: Call,
     read: fn(ComputeView<'_>, &Call) -> Result<T, ApiError>,
@@ -94,7 +94,7 @@ async fn run(call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-/// The fields of a schedule. A change leaves out those that stay.
+/// The request body that adds or changes a job. In a change, omitted fields keep their values.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Form {
@@ -149,7 +149,7 @@ impl Form {
     }
 }
 
-/// An empty list means all servers.
+/// Parses which servers a job copies. An empty `vps` list means all servers.
 fn selection(
     call: &Call,
     vps: Option<Vec<String>>,
@@ -217,7 +217,8 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
         return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
     }
-    // A form sends the start time with every change, and the same time again delays nothing.
+    // The console sends the start time with every change. An unchanged time must not postpone the
+    // next run.
     let old_start = before.start_minute;
     let schedule = form.apply(&call, before)?;
     let is_timed = schedule.start_minute != old_start && knows_first_runs(&call);
@@ -229,7 +230,8 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::OK, command).await
 }
 
-/// Whether every host could read a first run. Until then the start time only places the slots.
+/// Whether all hosts are new enough to read the event that sets a job's first run. Until then, the
+/// start time only aligns the times of the runs.
 fn knows_first_runs(call: &Call) -> bool {
     call.app.ports.reads.views().compute.has_level_5()
 }
@@ -261,7 +263,8 @@ pub(super) struct PostMeasure {
     partition: Option<String>,
 }
 
-/// Measures the link from the host with most of these servers, and foretells their first copy.
+/// Measures the transfer rate from the host that has most of the selected servers to the target,
+/// and estimates the size and duration of their first full copy.
 async fn measure(mut call: Call) -> Result<Response, ApiError> {
     let PostMeasure { to, vps, partition } = call.json().await?;
     call.confirm_caller().await?;

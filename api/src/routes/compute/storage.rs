@@ -1,4 +1,4 @@
-//! What each host can run, its pools, and the catalogue of templates.
+//! Routes that list the hosts' capabilities, pools and server templates, and create a pool.
 
 use futures_util::future::join_all;
 use log_format::event::{PoolSite, Privilege, StoreKind};
@@ -49,9 +49,9 @@ pub(super) struct PostPool {
     name: Option<String>,
     #[cfg_attr(test, schemars(extend("enum" = StoreKind::ALL.map(StoreKind::name))))]
     kind: Option<String>,
-    /// Keep it in a new file of this size.
+    /// Create the pool in a new loop file of this size, in bytes.
     loop_bytes: Option<u64>,
-    /// Keep it in this empty folder, or below this dataset of ZFS.
+    /// Create the pool in this empty folder, or below this ZFS dataset.
     path: Option<String>,
 }
 

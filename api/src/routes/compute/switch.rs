@@ -1,4 +1,4 @@
-//! Recovery points, and giving a virtual server another host.
+//! Routes that list a server's recovery points, test-boot one, and move the server to another host.
 
 use log_format::event::Privilege;
 use projections::decide::ComputeCommand;
@@ -35,7 +35,7 @@ async fn points(mut call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsTarget"))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PostTarget {
-    /// A host, by name or id.
+    /// The target host, by name or id.
     to: String,
 }
 
@@ -57,9 +57,10 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
 pub(super) struct PostTakeover {
     /// The host with the recovery point.
     to: String,
-    /// By default the newest.
+    /// The id of the recovery point to start from. Defaults to the newest.
     point: Option<String>,
-    /// Do not wait for a silent host. Needs vps.takeover.force.
+    /// Confirms that the server's current host is powered off, so the takeover does not wait for
+    /// it. Needs the privilege vps.takeover.force.
     #[serde(default)]
     source_is_off: bool,
     #[serde(default)]

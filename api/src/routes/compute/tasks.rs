@@ -1,4 +1,5 @@
-//! The tasks that make, copy and move virtual servers. `/tasks` has those of the host process.
+//! Routes for the tasks that create, copy and move virtual servers. The separate route `/tasks`
+//! lists the background tasks of the host process.
 
 use http::StatusCode;
 use log_format::event::Privilege;
@@ -18,7 +19,7 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-tasks", |call| Box::pin(list(call))).may(Privilege::VpsRead),
     Route::get("/vps-tasks/{task}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
-    // The rule asks for the privilege that the task needed.
+    // The cancel command also checks for the privilege that was needed to start the task.
     Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel(call))).may(Privilege::VpsOperate),
 ];
 

@@ -1,4 +1,4 @@
-//! The life of a virtual server on one host.
+//! Routes that create, show, change, start, stop, clone and delete a virtual server.
 
 use std::collections::BTreeMap;
 
@@ -30,9 +30,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
 ];
 
-/// The template of a server for which none is named.
+/// The template for a new server if the request names neither a template nor an image.
 const USUAL_TEMPLATE: &str = "busybox";
-/// Bytes of root's password: from what is still a password, to what `crypt` takes.
+/// The minimum and maximum length of the root password in bytes. `crypt` sets the maximum.
 const PASSWORD_BYTES: (usize, usize) = (8, 256);
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
@@ -77,32 +77,35 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PostVps {
-    /// Up to 31 of a-z, 0-9 and hyphens.
+    /// The server's name: up to 31 characters of a-z, 0-9 and hyphens.
     name: String,
-    /// busybox by default.
+    /// The name of the template to create the server from. Defaults to busybox.
     template: Option<String>,
     /// A path on the server's host: an OCI layout, or a qcow2 disk. Needs storage.edit.
     image: Option<String>,
-    /// 8 to 256 bytes. An OCI image needs one that is not its own.
+    /// The root password, 8 to 256 bytes. An OCI image requires one that differs from the image's
+    /// built-in password.
     root_password: Option<String>,
     partition: Option<String>,
-    /// Name or id. By default the host that answers, or another one that can.
+    /// The host that runs the server, by name or id. Defaults to the host that handles the request,
+    /// or else another host that is able to.
     host: Option<String>,
     pool: Option<String>,
     #[cfg_attr(test, schemars(extend("enum" = EngineKind::ALL.map(EngineKind::name))))]
     engine: Option<String>,
     memory_bytes: Option<u64>,
-    /// The most processors that it uses, from 0.01; a whole number for qemu. 0: no limit.
+    /// The CPU limit as a number of processors, from 0.01; a whole number for qemu. 0 means no
+    /// limit.
     cpus: Option<f64>,
     grace_seconds: Option<u32>,
     #[serde(default)]
     allow_emulation: bool,
-    /// By default the only one.
+    /// The name of the server's network. May be omitted if there is only one network.
     network: Option<String>,
-    /// By default the next free one.
+    /// The server's IP address. Defaults to the network's next free address.
     address: Option<String>,
     mac: Option<String>,
-    /// true by default.
+    /// Whether to start the server once it is created. Defaults to true.
     start: Option<bool>,
 }
 
@@ -171,7 +174,7 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
         call.hide_body()?;
         password = Some(app.ports.secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?);
     }
-    // What the host lacked may have been installed a moment ago.
+    // Check the host again: a missing prerequisite may have been installed a moment ago.
     let host = host_or_this(&app, form.host.as_deref())?;
     if app.ports.reads.views().compute.lack_of(host).is_some() {
         app.ports.engines.refresh(host).await;
@@ -185,7 +188,8 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
 pub(super) struct PatchVps {
     name: Option<String>,
     memory_bytes: Option<u64>,
-    /// 0: no limit. A container gets it at once, a machine at its next start.
+    /// The CPU limit as a number of processors; 0 means no limit. It applies to a container at
+    /// once, and to a virtual machine at its next start.
     cpus: Option<f64>,
     grace_seconds: Option<u32>,
     #[cfg_attr(test, schemars(extend(
@@ -236,7 +240,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 #[serde(deny_unknown_fields)]
 pub(super) struct PutMac {
     mac: String,
-    /// Change it in a running container at once.
+    /// Whether to change the MAC address of a running container at once, not at its next start.
     #[serde(default)]
     live: bool,
 }
@@ -262,7 +266,7 @@ async fn start(mut call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsStop"))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PostStop {
-    /// 0 to 600; by default the server's own.
+    /// Seconds to wait before the server is killed, 0 to 600. Defaults to the server's own setting.
     grace_seconds: Option<u32>,
 }
 
@@ -280,7 +284,7 @@ pub(super) struct PostClone {
     network: Option<String>,
     address: Option<String>,
     mac: Option<String>,
-    /// The replication job that includes the clone.
+    /// The name of a replication job to add the clone to.
     replicate: Option<String>,
     #[cfg_attr(test, schemars(extend(
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
