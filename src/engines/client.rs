@@ -12,7 +12,7 @@ use tokio::net::UnixStream;
 use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 
 /// The state directory of a host that was installed from the Debian package.
-const PACKAGE_STATE: &str = "/var/lib/palisade";
+const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
 
 /// The start of the error text with which a service of any version refuses an unknown request.
 pub const UNREADABLE: &str = "the engine service cannot read the order";
@@ -30,7 +30,7 @@ impl Client {
     /// to that directory, not inside it, so that the host's user cannot replace it.
     pub fn beside(data: &Path) -> Self {
         // The package also makes the host's user the owner of the data directory's parent.
-        let owned = if data.starts_with(PACKAGE_STATE) { Path::new(PACKAGE_STATE) } else { data };
+        let owned = if data.starts_with(PACKAGE_STATE_DIR) { Path::new(PACKAGE_STATE_DIR) } else { data };
         let mut directory = owned.components().as_path().as_os_str().to_owned();
         directory.push("-engines");
         Self::at(directory.into())
@@ -70,25 +70,27 @@ impl Client {
             );
             return Err(Problem::new(ProblemCode::Missing, detail));
         }
-        self.ask(order, report).await.map_err(|problem| match problem.detail.starts_with(UNREADABLE) {
-            true => Problem::new(
-                problem.code,
-                format!("{UNREADABLE}, so it may be older than this host; {RESTART}"),
-            ),
-            false => problem,
+        self.send_request(order, report).await.map_err(|problem| {
+            match problem.detail.starts_with(UNREADABLE) {
+                true => Problem::new(
+                    problem.code,
+                    format!("{UNREADABLE}, so it may be older than this host; {RESTART}"),
+                ),
+                false => problem,
+            }
         })
     }
 
     /// The version of the protocol that the service speaks.
     pub async fn version(&self) -> Result<u32, Problem> {
-        match self.ask(EngineRequest::Version, |_| {}).await {
+        match self.send_request(EngineRequest::Version, |_| {}).await {
             Ok(EngineResponse::Version(version)) => Ok(version),
             Err(problem) if !problem.detail.starts_with(UNREADABLE) => Err(problem),
             Ok(_) | Err(_) => Ok(1),
         }
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         order: EngineRequest,
         report: impl FnMut(Progress),

@@ -116,7 +116,7 @@ pub(crate) trait Guest: Send + Sync {
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem>;
 
     /// Whether `definition` has changed addresses or options that can be applied without a restart.
-    fn takes(&self, definition: &RunConfig) -> bool;
+    fn has_live_changes(&self, definition: &RunConfig) -> bool;
 
     /// Applies changed addresses and options to the running server. Its bridges must exist.
     fn reconfigure(&self, definition: &RunConfig) -> Result<(), Problem>;

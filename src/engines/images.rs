@@ -18,7 +18,7 @@ use self::root::Root;
 use crate::engine::VolumeSource;
 use crate::lxc::ROOTFS;
 use crate::lxc::launch::{self, Launch};
-use crate::problem::{Doing, invalid};
+use crate::problem::{IoContext, invalid};
 use crate::records;
 use crate::stores::CallContext;
 
@@ -30,7 +30,7 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     match source.contents {
         Contents::Template(name) => {
             let root = Root::create(&rootfs)?;
-            complete(draft, &root, &catalogue::build(name, &root, source.cache, context)?)?;
+            finish_volume(draft, &root, &catalogue::build(name, &root, source.cache, context)?)?;
         }
         Contents::Image(path) => {
             if source.password.is_none() {
@@ -39,7 +39,7 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
                 ));
             }
             let root = Root::create(&rootfs)?;
-            complete(draft, &root, &oci::unpack(Path::new(path), source.reader, &root, context)?)?;
+            finish_volume(draft, &root, &oci::unpack(Path::new(path), source.reader, &root, context)?)?;
         }
         Contents::Point { .. } => drop(Launch::read(draft)?),
     }
@@ -51,7 +51,7 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     password::set(&root, password, context)
 }
 
-fn complete(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {
+fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {
     launch.check()?;
     for folder in ["dev", "proc", "sys"].into_iter().chain(launch.directory.as_deref()) {
         root.folder(Path::new(folder)).doing(format_args!("make the folder {folder} in the image"))?;

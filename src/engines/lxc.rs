@@ -28,7 +28,7 @@ use crate::engine::{Guest, InstanceDir, KILL_LIMIT, Load, State, VolumeSource, V
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::network::{self, ports};
-use crate::problem::{Doing, failed, invalid, lack_of};
+use crate::problem::{IoContext, failed, first_missing_program, invalid};
 use crate::process::{Process, wait_for};
 use crate::stores::{CallContext, VolumeStore, program};
 use crate::{images, records};
@@ -36,7 +36,7 @@ use crate::{images, records};
 /// The folder in a volume that holds the container's root file system.
 pub(crate) const ROOTFS: &str = "rootfs";
 /// How long a new container may take to install its signal handlers or to get a usable address.
-const SETTLED: Duration = Duration::from_secs(3);
+const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 pub(crate) struct Lxc;
 
@@ -47,7 +47,7 @@ struct Container {
 
 impl VpsEngine for Lxc {
     fn lack(&self) -> Option<MissingPrerequisite> {
-        lack_of(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
+        first_missing_program(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
     }
 
     fn admit(&self, _: &RunConfig) -> Result<(), Problem> {
@@ -175,12 +175,12 @@ impl Container {
 
 /// Whether the container's init is ready for a signal. Linux drops a signal to PID 1 unless that
 /// process handles or blocks it.
-fn expects(init: &Process, signal: i32) -> bool {
+fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
     let has = |set| {
         let bits = init.status(set).and_then(|bits| u64::from_str_radix(&bits, 16).ok());
         bits.is_some_and(|bits| bits >> (signal - 1) & 1 == 1)
     };
-    has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= SETTLED)
+    has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= SETTLE_TIME)
 }
 
 impl Guest for Container {
@@ -191,10 +191,10 @@ impl Guest for Container {
 
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {
         let init = self.init().ok_or_else(|| failed("the container has ended"))?;
-        ports::leading_to(links, &init.network().doing("find the container's network")?)
+        ports::of_namespace(links, &init.network().doing("find the container's network")?)
     }
 
-    fn takes(&self, definition: &RunConfig) -> bool {
+    fn has_live_changes(&self, definition: &RunConfig) -> bool {
         self.differs_from(definition)
     }
 
@@ -220,7 +220,7 @@ impl Guest for Container {
     fn shut_down(&self, grace: Duration) -> bool {
         let start = Instant::now();
         let Some(init) = self.init() else { return true };
-        wait_for(grace, || expects(&init, self.stop_signal(&init)));
+        wait_for(grace, || is_ready_for_signal(&init, self.stop_signal(&init)));
         init.signal(self.stop_signal(&init));
         wait_for(grace.saturating_sub(start.elapsed()), || init.has_ended())
     }
@@ -248,7 +248,7 @@ impl Guest for Container {
     fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
         // An IPv6 address is unusable until duplicate address detection has finished, so retry.
         let mut probe = self.in_network(|| SipProbe::new(card));
-        wait_for(SETTLED, || {
+        wait_for(SETTLE_TIME, || {
             probe.is_ok() || {
                 probe = self.in_network(|| SipProbe::new(card));
                 false

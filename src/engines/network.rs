@@ -13,14 +13,14 @@ use std::time::Duration;
 use engine_protocol::NicConfig;
 use log_format::event::{Mac, Problem, VpsSpec};
 
-use crate::problem::Doing;
+use crate::problem::IoContext;
 use crate::stores::{CallContext, program};
 
 /// The prefix of a network card's name inside a server, as in `eth0`.
 const CARD: &str = "eth";
 /// How many times an address is announced, since a single packet can be lost.
 const ANNOUNCEMENTS: usize = 3;
-const BETWEEN_ANNOUNCEMENTS: Duration = Duration::from_millis(50);
+const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs `ip` with these space-separated arguments, which must come from validated values.
 pub(crate) fn ip(words: &str) -> Result<String, Problem> {
@@ -28,7 +28,7 @@ pub(crate) fn ip(words: &str) -> Result<String, Problem> {
 }
 
 /// Gives an interface of the host the address of a card's gateway.
-pub(crate) fn be_gateway(interface: &str, card: &NicConfig) -> Result<(), Problem> {
+pub(crate) fn add_gateway_address(interface: &str, card: &NicConfig) -> Result<(), Problem> {
     let at_once = if card.gateway.is_ipv6() { " nodad" } else { "" };
     ip(&format!("address add {}/{} dev {interface}{at_once}", card.gateway, card.address.prefix_len()))
         .map(drop)
@@ -56,7 +56,7 @@ pub(crate) fn announce(cards: &[(String, Mac)]) -> Result<(), Problem> {
     }
     for round in 0..ANNOUNCEMENTS {
         if round > 0 {
-            thread::sleep(BETWEEN_ANNOUNCEMENTS);
+            thread::sleep(ANNOUNCEMENT_INTERVAL);
         }
         cards
             .iter()

@@ -26,7 +26,7 @@ pub(crate) fn quoted(value: impl Display) -> String {
 }
 
 /// The first of these programs that is not installed, each given with its Debian package.
-pub(crate) fn lack_of(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
+pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
     let (program, package) = programs.iter().find(|(name, _)| !crate::stores::program::is_installed(name))?;
     Some(MissingPrerequisite {
         what: format!("{program} is not installed"),
@@ -35,11 +35,11 @@ pub(crate) fn lack_of(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> 
 }
 
 /// Turns an IO error into a [`Problem`] that names the failed action: "cannot ACTION: ERROR".
-pub(crate) trait Doing<T> {
+pub(crate) trait IoContext<T> {
     fn doing(self, what: impl Display) -> Result<T, Problem>;
 }
 
-impl<T, E: Into<io::Error>> Doing<T> for Result<T, E> {
+impl<T, E: Into<io::Error>> IoContext<T> for Result<T, E> {
     fn doing(self, what: impl Display) -> Result<T, Problem> {
         self.map_err(|error| {
             let error = error.into();

@@ -12,12 +12,12 @@ use rustix::process::{Signal, pidfd_send_signal};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::problem::{Doing, failed};
+use crate::problem::{IoContext, failed};
 use crate::records;
 use crate::stores::{CallContext, program};
 
 /// The pause between two checks of a condition that has to be polled.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The milliseconds in one clock tick of /proc, on every supported architecture.
 pub(crate) const TICK_MILLIS: u64 = 10;
 
@@ -167,7 +167,7 @@ pub(crate) fn wait_for(limit: Duration, mut is_reached: impl FnMut() -> bool) ->
         if start.elapsed() >= limit {
             return false;
         }
-        thread::sleep(POLL);
+        thread::sleep(POLL_INTERVAL);
     }
     true
 }

@@ -29,7 +29,7 @@ use crate::engine::{
 use crate::network::netlink::{self, Link};
 use crate::network::sip::SipProbe;
 use crate::network::{self, ports};
-use crate::problem::{Doing, failed, invalid, lack_of, missing};
+use crate::problem::{IoContext, failed, first_missing_program, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
 use crate::stores::{CallContext, DISK, VolumeStore, program};
 use crate::virtualization;
@@ -39,9 +39,9 @@ pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
 const USER: u32 = FIRST_ID + IDS;
 const PID_FILE: &str = "qemu.pid";
 /// The time between presses of the power button. A guest that is still booting misses a press.
-const BETWEEN_PRESSES: Duration = Duration::from_secs(3);
+const POWER_BUTTON_INTERVAL: Duration = Duration::from_secs(3);
 /// The timeout for QMP commands. It is short, so that a hung machine does not delay the others.
-const QUICK_ANSWER: Duration = Duration::from_secs(2);
+const SHORT_QMP_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Qemu;
 
@@ -52,11 +52,11 @@ struct Machine {
 
 impl VpsEngine for Qemu {
     fn lack(&self) -> Option<MissingPrerequisite> {
-        lack_of(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
+        first_missing_program(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
-        processor(definition).map(drop)
+        cpu_arguments(definition).map(drop)
     }
 
     fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
@@ -144,12 +144,12 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
     }
     command.current_dir(&place.folder).args(["-name", &place.name, "-uuid", &uuid(place)]);
     command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "q35", "-sandbox", "on"]);
-    command.args(processor(definition)?).args(["-m", &format!("{}M", definition.memory_bytes >> 20)]);
-    command.args(["-daemonize", "-pidfile"]).arg(place.folder.join(PID_FILE)).args(give_up_root()?);
+    command.args(cpu_arguments(definition)?).args(["-m", &format!("{}M", definition.memory_bytes >> 20)]);
+    command.args(["-daemonize", "-pidfile"]).arg(place.folder.join(PID_FILE)).args(drop_root_arguments()?);
     command.args(["-qmp", &format!("unix:{},server=on,wait=off", qmp::SOCKET)]);
     // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
     command.args(["-chardev", "ringbuf,id=console,size=65536", "-serial", "chardev:console"]);
-    command.args(["-blockdev", &qcow2(copy::DISK_NODE, disk).to_string()]);
+    command.args(["-blockdev", &qcow2_options(copy::DISK_NODE, disk).to_string()]);
     command.args([
         "-device",
         &format!("virtio-blk-pci,drive={}", copy::DISK_NODE),
@@ -168,13 +168,13 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
     }
     if has_kernel {
         command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
-        command.args(["-append", &kernel_line(definition)]);
+        command.args(["-append", &kernel_command_line(definition)]);
     }
     Ok(command)
 }
 
 /// QEMU's options for a qcow2 disk. A backing file is never opened, whatever the header says.
-fn qcow2(node: &str, path: &str) -> Value {
+fn qcow2_options(node: &str, path: &str) -> Value {
     json!({"driver": "qcow2", "node-name": node, "backing": null, "file": {"driver": "file", "filename": path}})
 }
 
@@ -185,7 +185,7 @@ fn uuid(place: &InstanceDir) -> String {
     digits
 }
 
-fn processor(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
+fn cpu_arguments(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
     let result = virtualization::current();
     if result == Virtualization::Active {
         Ok(["-accel", "kvm", "-cpu", "host"])
@@ -200,7 +200,7 @@ fn processor(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
 }
 
 /// The arguments that make QEMU drop root. QEMU 9.1 replaced `-runas` with `-run-with`.
-fn give_up_root() -> Result<[String; 2], Problem> {
+fn drop_root_arguments() -> Result<[String; 2], Problem> {
     let help = program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())?;
     if help.contains("\n-runas ") {
         return Ok(["-runas".to_owned(), format!("{USER}:{USER}")]);
@@ -210,7 +210,7 @@ fn give_up_root() -> Result<[String; 2], Problem> {
 
 /// The kernel command line for a direct boot. `ip=` has the kernel's format, which initramfs-tools
 /// and dracut read too, and can hold only the primary address.
-fn kernel_line(definition: &RunConfig) -> String {
+fn kernel_command_line(definition: &RunConfig) -> String {
     let (name, card) = (&definition.name, "eth0");
     let address = definition.card.as_ref().map(|NicConfig { address, gateway, .. }| match address {
         IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{card}:off", own.addr(), own.netmask()),
@@ -230,7 +230,7 @@ impl Machine {
         if self.process.has_ended() {
             return Err(failed("the machine has ended"));
         }
-        Qmp::connect(&self.place.folder, QUICK_ANSWER)
+        Qmp::connect(&self.place.folder, SHORT_QMP_TIMEOUT)
     }
 
     fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
@@ -271,7 +271,7 @@ impl Guest for Machine {
         Ok(ports_among(&self.place, links))
     }
 
-    fn takes(&self, _: &RunConfig) -> bool {
+    fn has_live_changes(&self, _: &RunConfig) -> bool {
         false
     }
 
@@ -307,7 +307,7 @@ impl Guest for Machine {
         let _killed_in_the_end = self.resume();
         while start.elapsed() < grace && !self.has_ended() {
             let _ended_or_busy = self.ask("system_powerdown", json!({}));
-            wait_for(BETWEEN_PRESSES.min(grace.saturating_sub(start.elapsed())), || self.has_ended());
+            wait_for(POWER_BUTTON_INTERVAL.min(grace.saturating_sub(start.elapsed())), || self.has_ended());
         }
         self.has_ended()
     }
@@ -325,7 +325,7 @@ impl Guest for Machine {
     fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
         let probe = |card| {
             let tap = ports::tap_name(&self.place.name, 0);
-            network::be_gateway(&tap, card)?;
+            network::add_gateway_address(&tap, card)?;
             network::ip(&format!("link set dev {tap} up"))?;
             SipProbe::new(Some(card))
         };
@@ -345,6 +345,6 @@ impl Guest for Machine {
     }
 
     fn recover(&self) {
-        let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.take_back_files());
+        let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
     }
 }

@@ -12,7 +12,7 @@ use rustix::fs::{FileType, Mode, OFlags};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::problem::Doing;
+use crate::problem::IoContext;
 
 /// Maximum bytes of a file that is read whole.
 const MAX_BYTES: u64 = 4 << 20;
@@ -21,7 +21,8 @@ const TAIL_BYTES: i64 = 300;
 
 /// Reads a JSON file; `None` if the file does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
-    let parsed = open_plain(path).and_then(contents).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    let parsed =
+        open_regular_file(path).and_then(contents).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     match parsed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         other => other.map(Some).doing(format_args!("read {}", path.display())),
@@ -42,7 +43,7 @@ pub(crate) fn write_for_this_boot(path: &Path, value: &impl Serialize) -> Result
 /// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
 /// busy disk.
 pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if open_plain(path).and_then(contents).is_ok_and(|found| found == bytes) {
+    if open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes) {
         return Ok(());
     }
     replace_bytes(path, bytes, |_| Ok(()))
@@ -65,12 +66,16 @@ fn replace_bytes(path: &Path, bytes: &[u8], sync: fn(&File) -> io::Result<()>) -
 }
 
 /// Opens a regular file, and refuses a link, a device or a pipe in its place.
-pub(crate) fn open_plain(path: &Path) -> io::Result<File> {
-    reopen_plain(&rustix::fs::open(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?)
+pub(crate) fn open_regular_file(path: &Path) -> io::Result<File> {
+    reopen_regular_file(&rustix::fs::open(
+        path,
+        OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC,
+        Mode::empty(),
+    )?)
 }
 
 /// Reopens an `O_PATH` descriptor for reading, if it refers to a regular file.
-pub(crate) fn reopen_plain(found: &OwnedFd) -> io::Result<File> {
+pub(crate) fn reopen_regular_file(found: &OwnedFd) -> io::Result<File> {
     if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file"));
     }

@@ -37,7 +37,7 @@ use self::locks::ServerLocks;
 use self::usage::Meters;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
-use crate::problem::Doing;
+use crate::problem::IoContext;
 use crate::qemu::Qemu;
 use crate::records::held;
 use crate::stores::Pools;
@@ -48,10 +48,10 @@ const MAX_CONNECTIONS: usize = 256;
 /// The time without a request after which the service is idle. A running host polls every 2 s.
 const IDLE_LIMIT: Duration = Duration::from_secs(15);
 /// The pause after a connection could not be accepted.
-const BACK_OFF: Duration = Duration::from_millis(100);
-const SWEEP: Duration = Duration::from_secs(3_600);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
 /// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
-const USUAL_GRACE: Duration = Duration::from_secs(60);
+const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(60);
 const ENGINES: [(EngineKind, &dyn VpsEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
 
 /// When the service ends.
@@ -64,7 +64,7 @@ pub enum Lifetime {
 }
 
 pub(crate) struct Service {
-    places: Places,
+    places: InstanceDirs,
     user: User,
     pools: Pools,
     fences: Fences,
@@ -76,7 +76,7 @@ pub(crate) struct Service {
 
 /// The folders and names of the servers that this service manages.
 #[derive(Clone)]
-struct Places {
+struct InstanceDirs {
     directory: PathBuf,
     /// A hash of the service's folder. It keeps server names unique among the machine's services.
     tag: String,
@@ -92,7 +92,7 @@ struct Activity {
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
-    let (places, leases) = (Places::new(&directory), Arc::new(Leases::open(&directory)?));
+    let (places, leases) = (InstanceDirs::new(&directory), Arc::new(Leases::open(&directory)?));
     // Start the lease watchdog first, since pools can take long to open.
     watchdog::start(places.clone(), Arc::clone(&leases))?;
     places.recover();
@@ -107,7 +107,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
     let listener = folder::listen(&directory, user)?;
-    background(&service, Service::sweep)?;
+    spawn_background(&service, Service::sweep)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
         service.accept(&listener);
@@ -123,10 +123,11 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     }
     let directory = folder::prepare(directory, User::ROOT)?;
     let _lock = folder::take_over(&directory)?;
-    let (places, leases) = (Places::new(&directory), Leases::open(&directory).ok());
+    let (places, leases) = (InstanceDirs::new(&directory), Leases::open(&directory).ok());
     places.recover();
     let stop = |place: &InstanceDir| {
-        let grace = leases.as_ref().and_then(|leases| leases.grace(place.vps)).unwrap_or(USUAL_GRACE);
+        let grace =
+            leases.as_ref().and_then(|leases| leases.grace(place.vps)).unwrap_or(DEFAULT_GRACE_PERIOD);
         let stopped = guest(place).map(|guest| guest.stop(grace)).transpose();
         clean_up(place);
         stopped.map(drop)
@@ -146,16 +147,16 @@ impl Service {
         }
         let Ok((stream, _)) = listener.accept() else {
             // Probably out of file descriptors; running requests will close some.
-            return thread::sleep(BACK_OFF);
+            return thread::sleep(ACCEPT_RETRY_DELAY);
         };
         if !connection::is_from(&stream, self.user) {
             return;
         }
         let mut activity = held(&self.activity);
         if activity.connections >= MAX_CONNECTIONS {
-            return connection::turn_away(&stream);
+            return connection::reject_as_overloaded(&stream);
         }
-        let started = background(self, move |service| {
+        let started = spawn_background(self, move |service| {
             connection::serve(service, stream);
             let mut activity = held(&service.activity);
             *activity = Activity { connections: activity.connections - 1, last: Instant::now() };
@@ -173,13 +174,13 @@ impl Service {
 
     fn sweep(self: &Arc<Self>) {
         loop {
-            thread::sleep(SWEEP);
+            thread::sleep(SWEEP_INTERVAL);
             self.pools.sweep();
         }
     }
 }
 
-impl Places {
+impl InstanceDirs {
     fn new(directory: &Path) -> Self {
         let hash = ring::digest::digest(&ring::digest::SHA256, directory.as_os_str().as_encoded_bytes());
         Self {
@@ -230,7 +231,7 @@ fn clean_up(place: &InstanceDir) {
     ENGINES.iter().for_each(|(_, engine)| engine.clean_up(place));
 }
 
-fn background(
+fn spawn_background(
     service: &Arc<Service>,
     work: impl FnOnce(&Arc<Service>) + Send + 'static,
 ) -> Result<(), Problem> {

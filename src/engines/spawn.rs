@@ -12,7 +12,7 @@ use std::time::Duration;
 use engine_protocol::EngineRequest;
 use log_format::event::{Problem, ProblemCode};
 
-use crate::problem::Doing;
+use crate::problem::IoContext;
 use crate::process::wait_for;
 use crate::service::folder;
 use crate::wire::{self, Request, ShortPath};
@@ -53,7 +53,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
         let status = child.try_wait().ok().flatten();
         has_failed = status.is_some_and(|status| status.code().is_some());
         // If a signal ended the child, another service has replaced it, which is just as good.
-        has_failed || answering(&directory).is_ok_and(|id| id == child.id() || status.is_some())
+        has_failed || service_pid(&directory).is_ok_and(|id| id == child.id() || status.is_some())
     });
     if answers && !has_failed {
         return Ok(child);
@@ -66,7 +66,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
 }
 
 /// Sends a request to the service's socket, and returns the PID of the process that answers.
-fn answering(directory: &Path) -> io::Result<u32> {
+fn service_pid(directory: &Path) -> io::Result<u32> {
     let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
     writeln!(stream, "{}", serde_json::to_string(&Request::Order(EngineRequest::Observe))?)?;

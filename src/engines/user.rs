@@ -54,7 +54,13 @@ impl User {
             }
             // Refuse the magic links in /proc/self, which would lead to the service's own files.
             let flags = OFlags::PATH | OFlags::CLOEXEC;
-            records::reopen_plain(&openat2(CWD, path, flags, Mode::empty(), ResolveFlags::NO_MAGICLINKS)?)
+            records::reopen_regular_file(&openat2(
+                CWD,
+                path,
+                flags,
+                Mode::empty(),
+                ResolveFlags::NO_MAGICLINKS,
+            )?)
         };
         thread::scope(|scope| scope.spawn(open).join()).unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
     }

@@ -21,11 +21,11 @@ use crate::stores::program;
 
 const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
 /// How long the result of the check is cached.
-const LIFETIME: Duration = Duration::from_secs(600);
+const CACHE_LIFETIME: Duration = Duration::from_secs(600);
 /// The timeout for the test guest. QEMU needs 0.1 s, but a busy host must not fail the check.
 const RUN_LIMIT: Duration = Duration::from_secs(20);
 /// The test guest's machine code, at the reset vector: `mov al, 0x2a; out 0xf4, al; hlt`.
-const GUEST: [u8; 5] = [0xb0, 0x2a, 0xe6, 0xf4, 0xf4];
+const TEST_GUEST_CODE: [u8; 5] = [0xb0, 0x2a, 0xe6, 0xf4, 0xf4];
 /// QEMU's exit code after the test guest has written 0x2a to the `isa-debug-exit` port.
 const GUEST_EXIT: i32 = 0x2a << 1 | 1;
 
@@ -90,7 +90,7 @@ impl Facts {
 pub(crate) fn current() -> Virtualization {
     static LAST: Mutex<Option<(Instant, Virtualization)>> = Mutex::new(None);
     let mut last = held(&LAST);
-    last.take_if(|(at, _)| at.elapsed() > LIFETIME);
+    last.take_if(|(at, _)| at.elapsed() > CACHE_LIFETIME);
     last.get_or_insert_with(|| (Instant::now(), Facts::probe().judge())).1.clone()
 }
 
@@ -98,7 +98,7 @@ pub(crate) fn current() -> Virtualization {
 /// used because calling KVM directly needs unsafe code.
 pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     let mut firmware = vec![0; 0xfff0];
-    firmware.extend(GUEST);
+    firmware.extend(TEST_GUEST_CODE);
     firmware.resize(0x1_0000, 0);
     let mut file = File::from(memfd_create("firmware", MemfdFlags::CLOEXEC).map_err(Errno::raw_os_error)?);
     file.write_all(&firmware).map_err(number)?;
@@ -114,11 +114,11 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     }
     let said = child.stderr.and_then(|pipe| records::contents(pipe).ok()).unwrap_or_default();
     let fallback = if is_in_time { Errno::IO } else { Errno::TIMEDOUT };
-    Err(number_in(&String::from_utf8_lossy(&said)).unwrap_or(fallback.raw_os_error()))
+    Err(errno_in_output(&String::from_utf8_lossy(&said)).unwrap_or(fallback.raw_os_error()))
 }
 
 /// Finds the errno in QEMU's error output, whose lines end with the `strerror` text.
-fn number_in(said: &str) -> Option<i32> {
+fn errno_in_output(said: &str) -> Option<i32> {
     (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
         let text = io::Error::from_raw_os_error(*number).to_string();
         text.split_once(" (").is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use super::layer;
 use super::root::Root;
 use crate::lxc::launch::{Launch, parse_signal};
-use crate::problem::{Doing, invalid, quoted};
+use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
 use crate::stores::CallContext;
 use crate::user::User;
@@ -21,8 +21,8 @@ use crate::user::User;
 /// How deeply indexes may be nested: an index may list further indexes.
 const MAX_NESTING: usize = 4;
 const MAX_LAYERS: usize = 256;
-const GZIP: &[u8] = &[0x1f, 0x8b];
-const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
+const ZSTD_MAGIC: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 
 /// An OCI index, which has `manifests`, or a manifest, which has the other fields.
 #[derive(Deserialize)]
@@ -91,8 +91,8 @@ pub(super) fn unpack(
 ) -> Result<Launch, Problem> {
     let layout = Layout { path, reader, context };
     let (config, layers) = layout.manifest()?;
-    let image: Image = layout.document(&config)?;
-    if !image.platform.is_ours() {
+    let image: Image = layout.read_json_blob(&config)?;
+    if !image.platform.matches_host() {
         let platform = quoted(format!("{}/{}", image.platform.os, image.platform.architecture));
         return Err(invalid(format!(
             "the image is for {platform}; this host needs linux/{}",
@@ -113,7 +113,7 @@ pub(super) fn unpack(
         blob.verify().and(applied)?;
         before += descriptor.size;
     }
-    launch(image.config.unwrap_or_default(), root)
+    launch_from_config(image.config.unwrap_or_default(), root)
 }
 
 impl Layout<'_> {
@@ -121,7 +121,7 @@ impl Layout<'_> {
         let index = records::contents(self.reader.open_image(&self.path.join("index.json"))?);
         let mut listing: Listing = parse(&index.doing("read index.json")?, "index.json")?;
         for _ in 0..MAX_NESTING {
-            listing.manifests.retain(|listed| listed.platform.as_ref().is_none_or(Platform::is_ours));
+            listing.manifests.retain(|listed| listed.platform.as_ref().is_none_or(Platform::matches_host));
             listing.manifests.dedup_by(|one, other| one.digest == other.digest);
             let [only] = listing.manifests.as_slice() else {
                 let (count, architecture) = (listing.manifests.len(), architecture());
@@ -129,7 +129,7 @@ impl Layout<'_> {
                     "the layout has {count} images for linux/{architecture}; it needs one"
                 )));
             };
-            listing = self.document(only)?;
+            listing = self.read_json_blob(only)?;
             if listing.layers.len() > MAX_LAYERS {
                 return Err(invalid(format!("the image has more than {MAX_LAYERS} layers")));
             }
@@ -140,7 +140,7 @@ impl Layout<'_> {
         Err(invalid(format!("the layout's indexes are nested more than {MAX_NESTING} deep")))
     }
 
-    fn document<T: DeserializeOwned>(&self, descriptor: &Descriptor) -> Result<T, Problem> {
+    fn read_json_blob<T: DeserializeOwned>(&self, descriptor: &Descriptor) -> Result<T, Problem> {
         let watch = |_| self.context.check();
         let mut blob = self.blob(descriptor, &watch)?;
         let bytes = records::contents(&mut blob).doing(format_args!("read {}", descriptor.digest))?;
@@ -189,7 +189,7 @@ impl Read for Blob<'_> {
 }
 
 impl Platform {
-    fn is_ours(&self) -> bool {
+    fn matches_host(&self) -> bool {
         self.os == "linux" && self.architecture == architecture()
     }
 }
@@ -210,18 +210,18 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
 fn decompressed<'a>(blob: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
     let mut blob = BufReader::with_capacity(64 << 10, blob);
     let start = blob.fill_buf()?;
-    Ok(if start.starts_with(GZIP) {
+    Ok(if start.starts_with(GZIP_MAGIC) {
         Box::new(flate2::bufread::MultiGzDecoder::new(blob))
-    } else if start.starts_with(ZSTD) {
+    } else if start.starts_with(ZSTD_MAGIC) {
         Box::new(zstd::Decoder::with_buffer(blob)?)
     } else {
         Box::new(blob)
     })
 }
 
-fn launch(config: Config, root: &Root) -> Result<Launch, Problem> {
+fn launch_from_config(config: Config, root: &Root) -> Result<Launch, Problem> {
     let given = |text: Option<String>| text.filter(|text| !text.is_empty());
-    let (uid, gid) = given(config.user).map_or(Ok((0, 0)), |user| ids(&user, root))?;
+    let (uid, gid) = given(config.user).map_or(Ok((0, 0)), |user| resolve_user_ids(&user, root))?;
     Ok(Launch {
         command: config.entrypoint.into_iter().chain(config.cmd).flatten().collect(),
         environment: config.env.unwrap_or_default(),
@@ -233,9 +233,9 @@ fn launch(config: Config, root: &Root) -> Result<Launch, Problem> {
 }
 
 /// Resolves `user` or `user:group` to a uid and a gid. Names are looked up in the image.
-fn ids(text: &str, root: &Root) -> Result<(u32, u32), Problem> {
+fn resolve_user_ids(text: &str, root: &Root) -> Result<(u32, u32), Problem> {
     let look_up = |file: &str, name: &str, column: usize| -> Option<u32> {
-        let (table, _) = root.text(file).ok()??;
+        let (table, _) = root.read_text(file).ok()??;
         let mut rows = table.lines().map(|line| line.split(':').collect::<Vec<_>>());
         rows.find(|row| row.first() == Some(&name) || row.get(2) == Some(&name))?.get(column)?.parse().ok()
     };

@@ -12,18 +12,18 @@ use log_format::event::Problem;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::root::{Access, Root};
-use crate::problem::{Doing, failed, invalid, lack_of, missing};
+use crate::problem::{IoContext, failed, first_missing_program, invalid, missing};
 use crate::stores::{CallContext, program};
 
 const MAX_BYTES: usize = 256;
 /// The script that hashes a password. An image's hash can demand any amount of work, so Perl is
 /// limited to a minute and 2 GiB.
-const CRYPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
+const CRYPT_SCRIPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
 
 /// Whether `password` is already the root password in the container's files.
 pub(super) fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result<bool, Problem> {
     for file in ["etc/shadow", "etc/passwd"] {
-        let table = root.text(file)?.map(|(table, _)| table).unwrap_or_default();
+        let table = root.read_text(file)?.map(|(table, _)| table).unwrap_or_default();
         let hash = table.lines().find_map(|line| line.strip_prefix("root:")?.split(':').next());
         // Ignore the `!` that locks an account: the image's password is public all the same.
         let hash = hash.unwrap_or_default().trim_start_matches('!');
@@ -42,15 +42,15 @@ pub(super) fn set(root: &Root, password: &Password, context: &CallContext) -> Re
     if !hash.starts_with("$6$") {
         return Err(failed("this host's crypt(3) does not know SHA-512"));
     }
-    let (users, access) = root.text("etc/passwd")?.unwrap_or((String::new(), Access::root(0o644)));
-    root.put("etc/passwd", access, &with_root(&users, "x", "0:0:root:/root:/bin/sh"))?;
-    let (hashes, access) = root.text("etc/shadow")?.unwrap_or((String::new(), Access::root(0o600)));
+    let (users, access) = root.read_text("etc/passwd")?.unwrap_or((String::new(), Access::root(0o644)));
+    root.write_text("etc/passwd", access, &with_root_password(&users, "x", "0:0:root:/root:/bin/sh"))?;
+    let (hashes, access) = root.read_text("etc/shadow")?.unwrap_or((String::new(), Access::root(0o600)));
     let access = Access { mode: access.mode & 0o660, ..access };
-    root.put("etc/shadow", access, &with_root(&hashes, &hash, "::::::"))
+    root.write_text("etc/shadow", access, &with_root_password(&hashes, &hash, "::::::"))
 }
 
 /// Rewrites `passwd` or `shadow` so that root's line comes first and has this password field.
-fn with_root(table: &str, second: &str, usual_rest: &str) -> String {
+fn with_root_password(table: &str, second: &str, usual_rest: &str) -> String {
     let rest = table.lines().find_map(|line| Some(line.strip_prefix("root:")?.split_once(':')?.1));
     let others: String =
         table.lines().filter(|line| !line.starts_with("root:")).flat_map(|line| [line, "\n"]).collect();
@@ -61,12 +61,12 @@ fn crypt(Password(password): &Password, salt: &str, context: &CallContext) -> Re
     if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
         return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
     }
-    if let Some(lack) = lack_of(&[("perl", "perl-base")]) {
+    if let Some(lack) = first_missing_program(&[("perl", "perl-base")]) {
         return Err(missing(lack));
     }
     // The password is passed in a file in memory, since arguments are visible to every user.
     let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).doing("hash the password")?);
     writeln!(input, "{salt}\n{password}").and_then(|()| input.rewind()).doing("hash the password")?;
     let path = format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::AsRawFd::as_raw_fd(&input));
-    program::run(program::command("sh").args(["-c", CRYPT, &path]), context)
+    program::run(program::command("sh").args(["-c", CRYPT_SCRIPT, &path]), context)
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use log_format::event::Problem;
 
 use super::root::{Access, Root};
-use crate::problem::Doing;
+use crate::problem::IoContext;
 use crate::stores::{CallContext, program};
 
 /// The first bytes of a 64-bit little-endian ELF file.

@@ -14,7 +14,7 @@ use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
 
 use crate::engine::{FIRST_ID, IDS};
-use crate::problem::Doing;
+use crate::problem::IoContext;
 use crate::records;
 
 /// The most attempts at one path lookup. `openat2` returns `EAGAIN` if something was renamed or
@@ -32,7 +32,7 @@ pub(super) struct Access {
 }
 
 /// A path through `/proc/self/fd` to an entry of a container's folder, which is kept open.
-pub(super) struct Spot {
+pub(super) struct ResolvedPath {
     _folder: OwnedFd,
     pub(super) path: PathBuf,
 }
@@ -94,23 +94,23 @@ impl Root {
     }
 
     /// Resolves a path to a name in an open folder. The folder is made if needed.
-    pub(super) fn spot(&self, path: &Path) -> io::Result<Spot> {
+    pub(super) fn resolve(&self, path: &Path) -> io::Result<ResolvedPath> {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it names no file"));
         };
         let folder = self.folder(parent)?;
-        Ok(Spot { path: records::path_of(&folder).join(name), _folder: folder })
+        Ok(ResolvedPath { path: records::path_of(&folder).join(name), _folder: folder })
     }
 
-    /// Like [`Self::spot`], but removes what is at the path.
-    pub(super) fn cleared(&self, path: &Path) -> io::Result<Spot> {
-        let spot = self.spot(path)?;
+    /// Like [`Self::resolve`], but removes what is at the path.
+    pub(super) fn resolve_and_remove(&self, path: &Path) -> io::Result<ResolvedPath> {
+        let spot = self.resolve(path)?;
         records::remove(&spot.path)?;
         Ok(spot)
     }
 
     pub(super) fn write(&self, path: &Path, access: Access, mut contents: impl Read) -> io::Result<File> {
-        let spot = self.cleared(path)?;
+        let spot = self.resolve_and_remove(path)?;
         let mut file = File::create_new(&spot.path)?;
         io::copy(&mut contents, &mut file)?;
         access.apply(&spot.path)?;
@@ -118,20 +118,20 @@ impl Root {
     }
 
     pub(super) fn link(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
-        let spot = self.cleared(path)?;
+        let spot = self.resolve_and_remove(path)?;
         symlink(target, &spot.path)?;
         access.apply(&spot.path)
     }
 
     /// Writes a text file whose contents come from the service, not from the image.
-    pub(super) fn put(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
+    pub(super) fn write_text(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
         self.write(Path::new(path), access, text.as_bytes()).map(drop).doing(format_args!("write /{path}"))
     }
 
     /// Reads a small text file, with its owner and mode; `None`: there is no such file.
-    pub(super) fn text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
+    pub(super) fn read_text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
         let read = || {
-            let file = records::reopen_plain(&self.find(Path::new(path), OFlags::empty())?)?;
+            let file = records::reopen_regular_file(&self.find(Path::new(path), OFlags::empty())?)?;
             let found = file.metadata()?;
             let inside = |id: u32| id.checked_sub(FIRST_ID).filter(|id| *id < IDS).unwrap_or(0);
             let access = Access { uid: inside(found.uid()), gid: inside(found.gid()), mode: found.mode() };

@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 use log_format::event::{Cpus, Problem};
 
 use crate::engine::Load;
-use crate::problem::{Doing, failed};
+use crate::problem::{IoContext, failed};
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
 
 /// The longest time that a container stays frozen; a longer freeze would drop phone calls.
 const FREEZE_LIMIT: Duration = Duration::from_secs(10);
 /// The time over which the use of the processor is measured.
-const SAMPLE: Duration = Duration::from_millis(250);
-const TOP: usize = 5;
+const CPU_SAMPLE_TIME: Duration = Duration::from_millis(250);
+const TOP_PROCESSES: usize = 5;
 /// The most cgroups that one sample reads, since a container can create any number of them.
 const MAX_CGROUPS: usize = 1_024;
 const MAX_PROCESSES: usize = 16_384;
@@ -43,7 +43,7 @@ struct Freezer {
 
 /// Finds a cgroup v1 controller's hierarchy and path in the text of `/proc/PID/cgroup`. The
 /// controller `""` selects cgroup v2.
-pub(super) fn line_of<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
+pub(super) fn find_controller<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
     let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
     lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
 }
@@ -62,7 +62,7 @@ impl<'a> Cgroups<'a> {
 
     /// The folder of the container's topmost cgroup. systemd moves itself into a cgroup below it.
     fn folder(&self, controller: &str) -> Option<PathBuf> {
-        let (hierarchy, path) = line_of(&self.membership, controller)?;
+        let (hierarchy, path) = find_controller(&self.membership, controller)?;
         let start = path.find("/lxc.payload.palisade-")?;
         let end = path.get(start + 1..)?.find('/').map_or(path.len(), |length| start + 1 + length);
         let root = self.monitor.path("root/sys/fs/cgroup");
@@ -141,15 +141,15 @@ impl<'a> Cgroups<'a> {
         };
         let memory_bytes =
             fs::read_to_string(folder.join(file)).ok().and_then(|text| text.trim().parse().ok());
-        Load { memory_bytes, processes: self.busiest(members(&folder)) }
+        Load { memory_bytes, processes: self.busiest_processes(member_pids(&folder)) }
     }
 
-    fn busiest(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {
+    fn busiest_processes(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {
         let stat =
             |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
         let before: Vec<_> =
             members.into_iter().filter_map(|id| Some((id, stat(id)?.cpu_ticks, Instant::now()))).collect();
-        thread::sleep(SAMPLE);
+        thread::sleep(CPU_SAMPLE_TIME);
         let measure = |(id, ticks, since): (u32, u64, Instant)| {
             let process = Process::open(id)?;
             let stat = process.stat()?;
@@ -163,13 +163,13 @@ impl<'a> Cgroups<'a> {
         };
         let mut processes: Vec<_> = before.into_iter().filter_map(measure).collect();
         processes.sort_by_key(|process| Reverse((process.cpu_permille, process.memory_bytes)));
-        processes.truncate(TOP);
+        processes.truncate(TOP_PROCESSES);
         processes
     }
 }
 
 /// The processes of a cgroup and of those below it.
-fn members(top: &Path) -> Vec<u32> {
+fn member_pids(top: &Path) -> Vec<u32> {
     let (mut found, mut waiting) = (Vec::new(), vec![top.to_owned()]);
     for _ in 0..MAX_CGROUPS {
         let Some(folder) = waiting.pop() else { break };

@@ -12,7 +12,7 @@ use ipnet::IpNet;
 use log_format::event::{Cpus, VpsOption};
 use serde::{Deserialize, Serialize};
 
-use super::cgroup::{self, line_of};
+use super::cgroup::{self, find_controller};
 use super::launch::Launch;
 use crate::engine::{FIRST_ID, IDS};
 use crate::stores::program;
@@ -33,8 +33,8 @@ impl Machine {
         let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
         let apparmor = fs::read_to_string("/sys/module/apparmor/parameters/enabled").unwrap_or_default();
         Self {
-            has_memory_in_cgroup_v1: line_of(&cgroups, "memory").is_some(),
-            has_cpu_in_cgroup_v1: line_of(&cgroups, "cpu").is_some(),
+            has_memory_in_cgroup_v1: find_controller(&cgroups, "memory").is_some(),
+            has_cpu_in_cgroup_v1: find_controller(&cgroups, "cpu").is_some(),
             has_seccomp_profile: Path::new(SECCOMP).exists(),
             has_apparmor: apparmor.starts_with('Y') && program::is_installed("apparmor_parser"),
         }
@@ -119,7 +119,7 @@ fn card_lines(definition: &RunConfig, card: &NicConfig) -> Vec<String> {
 
 /// The settings that can change while a container runs: its network cards and its CPU limit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Given {
+pub(super) struct LiveSettings {
     pub(super) cards: Vec<Card>,
     pub(super) cpu_limit: Option<String>,
 }
@@ -132,8 +132,8 @@ pub(super) struct Card {
     pub(super) gateways: Vec<IpAddr>,
 }
 
-impl Given {
-    pub(super) fn by(definition: &RunConfig) -> Self {
+impl LiveSettings {
+    pub(super) fn from_definition(definition: &RunConfig) -> Self {
         Self::of(&text_of(&changeable_lines(definition, &Machine::probe())))
     }
 

@@ -80,7 +80,7 @@ impl Launch {
             return Err(invalid(format!("the image's user {}:{} is not below {IDS}", self.uid, self.gid)));
         }
         match self.stop_signal {
-            Some(number) if !(1..=SIGRTMAX).contains(&number) => Err(no_signal(&number.to_string())),
+            Some(number) if !(1..=SIGRTMAX).contains(&number) => Err(invalid_signal(&number.to_string())),
             Some(_) | None => Ok(()),
         }
     }
@@ -105,9 +105,9 @@ pub(crate) fn parse_signal(text: &str) -> Result<i32, Problem> {
     };
     let named = SIGNALS.split(' ').zip(1..).find_map(|(known, number)| (known == name).then_some(number));
     let number = named.or_else(|| from(SIGRTMIN, "RTMIN")).or_else(|| from(SIGRTMAX, "RTMAX"));
-    number.or_else(|| name.parse().ok()).ok_or_else(|| no_signal(text))
+    number.or_else(|| name.parse().ok()).ok_or_else(|| invalid_signal(text))
 }
 
-fn no_signal(text: &str) -> Problem {
+fn invalid_signal(text: &str) -> Problem {
     invalid(format!("the image's stop signal {} is not a signal, such as SIGTERM", quoted(text)))
 }

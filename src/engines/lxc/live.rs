@@ -9,10 +9,10 @@ use log_format::event::{Problem, VpsOption};
 use serde::{Deserialize, Serialize};
 
 use super::Container;
-use super::config::{Card, Given};
+use super::config::{Card, LiveSettings};
 use crate::engine::Guest;
 use crate::network::{ip, netlink, ports};
-use crate::problem::{Doing, failed};
+use crate::problem::{IoContext, failed};
 use crate::process::Process;
 use crate::records;
 
@@ -20,45 +20,45 @@ pub(super) const FILE: &str = "changed";
 
 /// A record of the settings that were applied to a container after its start.
 #[derive(Serialize, Deserialize)]
-struct Changed {
+struct AppliedChange {
     /// The PID of the container's init at the time of the change. A different PID means a reboot
     /// from inside, at which LXC goes back to the original configuration.
     init: u32,
     /// False while a change is unfinished: the cards exist, but may lack some listed addresses.
     is_done: bool,
-    given: Given,
+    given: LiveSettings,
 }
 
 impl Container {
     /// Whether the container has rebooted since its settings were last changed.
     pub(super) fn is_outdated(&self) -> bool {
-        self.changed().is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
+        self.last_change().is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
     }
 
     pub(super) fn differs_from(&self, definition: &RunConfig) -> bool {
         self.is_outdated()
-            || self.changed().is_some_and(|changed| !changed.is_done)
-            || self.given().is_some_and(|given| given != Given::by(definition))
+            || self.last_change().is_some_and(|changed| !changed.is_done)
+            || self.current_settings().is_some_and(|given| given != LiveSettings::from_definition(definition))
     }
 
-    fn changed(&self) -> Option<Changed> {
+    fn last_change(&self) -> Option<AppliedChange> {
         records::read(&self.place.folder.join(FILE)).ok()?
     }
 
-    fn given(&self) -> Option<Given> {
-        let at_start = || Some(Given::of(&fs::read_to_string(self.place.folder.join("config")).ok()?));
-        self.changed().filter(|_| !self.is_outdated()).map(|changed| changed.given).or_else(at_start)
+    fn current_settings(&self) -> Option<LiveSettings> {
+        let at_start = || Some(LiveSettings::of(&fs::read_to_string(self.place.folder.join("config")).ok()?));
+        self.last_change().filter(|_| !self.is_outdated()).map(|changed| changed.given).or_else(at_start)
     }
 
     /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
     pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
         let ended = || failed("the container has ended");
-        let (init, wanted) = (self.init().ok_or_else(ended)?, Given::by(definition));
-        let note = |given: &Given, is_done| {
-            let changed = Changed { init: init.id(), is_done, given: given.clone() };
+        let (init, wanted) = (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition));
+        let note = |given: &LiveSettings, is_done| {
+            let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
             records::write_for_this_boot(&self.place.folder.join(FILE), &changed)
         };
-        let mut then = self.given().unwrap_or_default();
+        let mut then = self.current_settings().unwrap_or_default();
         then.cards = self.replace_cards(&init, then.cards, definition)?;
         then.cards.resize_with(wanted.cards.len(), Card::default);
         for (old, card) in then.cards.iter_mut().zip(&wanted.cards) {
@@ -72,8 +72,8 @@ impl Container {
             let cards = || then.cards.iter().zip(&wanted.cards);
             cards()
                 .zip(definition.cards())
-                .try_for_each(|((old, card), config)| readdress(old, card, config))?;
-            cards().try_for_each(|(old, card)| route(old, card))
+                .try_for_each(|((old, card), config)| update_addresses(old, card, config))?;
+            cards().try_for_each(|(old, card)| add_default_routes(old, card))
         })?;
         if then.cpu_limit != wanted.cpu_limit {
             self.cgroups().ok_or_else(ended)?.limit_cpus(VpsOption::cpus(&definition.options).copied())?;
@@ -121,7 +121,7 @@ impl Container {
 
 /// Gives a card its addresses, from inside the container's network. For a new card, `old` names no
 /// bridge.
-fn readdress(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem> {
+fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem> {
     let name = &card.name;
     if old.bridge != card.bridge {
         ip(&format!("link set dev {name} address {} up", config.mac))?;
@@ -146,7 +146,7 @@ fn readdress(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem>
 }
 
 /// Adds a default route for each gateway that the card did not have before.
-fn route(old: &Card, card: &Card) -> Result<(), Problem> {
+fn add_default_routes(old: &Card, card: &Card) -> Result<(), Problem> {
     let mut new = card.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
     new.try_for_each(|gateway| {
         ip(&format!("route replace default via {gateway} dev {}", card.name)).map(drop)

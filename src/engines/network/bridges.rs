@@ -10,8 +10,8 @@ use ipnet::IpNet;
 use log_format::event::{Mac, Problem};
 
 use super::netlink::{self, Link, Prefix};
-use super::{be_gateway, ip, ports};
-use crate::problem::{Doing, failed, invalid, missing, quoted};
+use super::{add_gateway_address, ip, ports};
+use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::records::held;
 
 /// The alias of a bridge that Palisade made.
@@ -19,11 +19,11 @@ const MARK: &str = "made-by-palisade";
 /// The temporary name of a new bridge until it is fully configured.
 const DRAFT: &str = "palisade-draft";
 /// The prefix of a bridge's name if the administrator has not chosen a name.
-const USUAL_NAME: &str = "pal-";
+const DEFAULT_NAME_PREFIX: &str = "pal-";
 /// The first byte of the MAC address of a bridge that Palisade made.
-const LOCAL: u8 = 0x02;
+const LOCAL_MAC_FIRST_BYTE: u8 = 0x02;
 /// A VPN writes its default route as two routes with a prefix of this length.
-const HALF_OF_ALL: u8 = 1;
+const VPN_DEFAULT_ROUTE_PREFIX_LEN: u8 = 1;
 
 /// The kind of interface that a host has under the name of a network's bridge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,21 +50,24 @@ pub struct BridgeView {
 
 /// Reads the state of a network's bridge and routes on this host. It needs no privileges.
 pub fn look_for_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<BridgeView> {
-    let site = Site::read(bridge, range, gateway)?;
-    Ok(BridgeView { interface: site.interface(), is_range_reached: site.way_to_range()?.is_some() })
+    let site = HostNetwork::read(bridge, range, gateway)?;
+    Ok(BridgeView {
+        interface: site.interface(),
+        is_range_reached: site.describe_route_to_range()?.is_some(),
+    })
 }
 
-/// A dry run of [`provide_all`] for a server's bridges: returns the same refusal, changes nothing.
+/// A dry run of [`ensure_all`] for a server's bridges: returns the same refusal, changes nothing.
 pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
-    bridged(definition.addresses())
-        .try_for_each(|(bridge, card)| Site::of(bridge, card)?.need(card).map(drop))
+    with_bridge_names(definition.addresses())
+        .try_for_each(|(bridge, card)| HostNetwork::of(bridge, card)?.required_action(card).map(drop))
 }
 
-pub(crate) fn provide_all<'a>(addresses: impl Iterator<Item = &'a NicConfig>) -> Result<(), Problem> {
-    bridged(addresses).try_for_each(|(bridge, card)| provide(bridge, card))
+pub(crate) fn ensure_all<'a>(addresses: impl Iterator<Item = &'a NicConfig>) -> Result<(), Problem> {
+    with_bridge_names(addresses).try_for_each(|(bridge, card)| ensure_bridge(bridge, card))
 }
 
-fn bridged<'a>(
+fn with_bridge_names<'a>(
     addresses: impl Iterator<Item = &'a NicConfig>,
 ) -> impl Iterator<Item = (&'a str, &'a NicConfig)> {
     addresses.filter_map(|own| Some((own.bridge.as_deref()?, own)))
@@ -72,19 +75,19 @@ fn bridged<'a>(
 
 /// Makes sure that a card's bridge exists and is up. A bridge that Palisade made also gets the
 /// gateway's address.
-fn provide(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
+fn ensure_bridge(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = held(&ONE_AT_A_TIME);
-    let site = Site::of(bridge, card)?;
-    match site.need(card)? {
-        Need::Nothing => Ok(()),
-        Need::Bridge => site.remove_old_gateways().and_then(|()| site.make(card)),
-        Need::Upkeep(own) => {
+    let site = HostNetwork::of(bridge, card)?;
+    match site.required_action(card)? {
+        BridgeAction::Nothing => Ok(()),
+        BridgeAction::Bridge => site.remove_old_gateways().and_then(|()| site.create_bridge(card)),
+        BridgeAction::Upkeep(own) => {
             if own.alias.is_empty() {
                 ip(&format!("link set dev {bridge} alias {MARK}"))?;
             }
             if !site.has_gateway(own) {
-                site.remove_old_gateways().and_then(|()| be_gateway(bridge, card))?;
+                site.remove_old_gateways().and_then(|()| add_gateway_address(bridge, card))?;
             }
             if own.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
         }
@@ -92,7 +95,7 @@ fn provide(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
 }
 
 /// A network, and the host's interfaces and addresses at one moment.
-struct Site<'a> {
+struct HostNetwork<'a> {
     bridge: &'a str,
     range: IpNet,
     gateway: IpAddr,
@@ -101,14 +104,14 @@ struct Site<'a> {
 }
 
 /// What must be done to a bridge before a server is attached to it.
-enum Need<'a> {
+enum BridgeAction<'a> {
     Nothing,
     Bridge,
     /// Palisade's own bridge exists, but may lack its alias or the gateway's address, or be down.
     Upkeep(&'a Link),
 }
 
-impl<'a> Site<'a> {
+impl<'a> HostNetwork<'a> {
     fn read(bridge: &'a str, range: IpNet, gateway: IpAddr) -> io::Result<Self> {
         let (links, addresses) = (netlink::links()?, netlink::addresses()?);
         Ok(Self { bridge, range: range.trunc(), gateway, links, addresses })
@@ -118,7 +121,7 @@ impl<'a> Site<'a> {
         Self::read(bridge, card.address, card.gateway).doing("look for the bridge")
     }
 
-    fn named(&self, name: &str) -> Option<&Link> {
+    fn link_named(&self, name: &str) -> Option<&Link> {
         self.links.iter().find(|link| link.name == name)
     }
 
@@ -146,17 +149,17 @@ impl<'a> Site<'a> {
     fn is_own(&self, link: &Link) -> bool {
         // Earlier versions set no alias, so their bridges are recognised by their settings.
         let has_own_shape = || {
-            link.mac.is_some_and(|Mac([first, ..])| first == LOCAL)
+            link.mac.is_some_and(|Mac([first, ..])| first == LOCAL_MAC_FIRST_BYTE)
                 && link.forward_delay == Some(0)
                 && self.addresses_of(link).map(|net| net.addr()).eq([self.gateway])
         };
         link.kind == "bridge"
-            && (link.alias == MARK || link.name.starts_with(USUAL_NAME) || has_own_shape())
-            && self.ports(link).all(ports::is_of_a_server)
+            && (link.alias == MARK || link.name.starts_with(DEFAULT_NAME_PREFIX) || has_own_shape())
+            && self.ports(link).all(ports::is_server_port)
     }
 
     fn interface(&self) -> Interface {
-        match self.named(self.bridge) {
+        match self.link_named(self.bridge) {
             None => Interface::Missing,
             Some(link) if self.is_own(link) => Interface::OwnBridge,
             Some(link) if link.kind == "bridge" => Interface::OtherBridge,
@@ -169,7 +172,7 @@ impl<'a> Site<'a> {
     }
 
     /// Describes an address or a route, not made by Palisade, by which the host reaches the range.
-    fn way_to_range(&self) -> io::Result<Option<String>> {
+    fn describe_route_to_range(&self) -> io::Result<Option<String>> {
         let describe = |what: &str, prefix: &Prefix| match self.link_of(prefix) {
             Some(link) if self.is_own(link) => None,
             Some(link) => Some(format!("{what} {} on {}", prefix.net, link.name)),
@@ -179,18 +182,19 @@ impl<'a> Site<'a> {
         if let Some(way) = inside.find_map(|address| describe("the address", address)) {
             return Ok(Some(way));
         }
-        let routes = netlink::routes(|net| HALF_OF_ALL < net.prefix_len() && self.overlaps(net))?;
+        let routes =
+            netlink::routes(|net| VPN_DEFAULT_ROUTE_PREFIX_LEN < net.prefix_len() && self.overlaps(net))?;
         Ok(routes.iter().find_map(|route| describe("the route to", route)))
     }
 
-    fn need(&self, card: &NicConfig) -> Result<Need<'_>, Problem> {
+    fn required_action(&self, card: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
         let (bridge, range) = (quoted(self.bridge), self.range);
         let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
-        let way = || self.way_to_range().doing("read the host's routes");
-        match self.named(self.bridge) {
+        let way = || self.describe_route_to_range().doing("read the host's routes");
+        match self.link_named(self.bridge) {
             None if card.awaits_bridge => waits("which this host lacks; make it in the host's network setup"),
             None => match way()? {
-                None => Ok(Need::Bridge),
+                None => Ok(BridgeAction::Bridge),
                 Some(way) => waits(&format!(
                     "which is not made because this host reaches {range} already, by {way}; \
                      make the bridge in the host's network setup, or give the network another range"
@@ -200,12 +204,12 @@ impl<'a> Site<'a> {
                 Err(invalid(format!("the interface {bridge} is not a bridge; name one, such as br0")))
             }
             Some(link) if card.awaits_bridge || !self.is_own(link) => match link.is_up {
-                true => Ok(Need::Nothing),
+                true => Ok(BridgeAction::Nothing),
                 false => waits(&format!("which is down; run `ip link set {} up`", self.bridge)),
             },
-            Some(own) if self.has_gateway(own) => Ok(Need::Upkeep(own)),
+            Some(own) if self.has_gateway(own) => Ok(BridgeAction::Upkeep(own)),
             Some(own) => match way()? {
-                None => Ok(Need::Upkeep(own)),
+                None => Ok(BridgeAction::Upkeep(own)),
                 Some(way) => waits(&format!(
                     "which gets no gateway because this host reaches {range} already, by {way}; \
                      give the network another range"
@@ -227,18 +231,18 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    fn make(&self, card: &NicConfig) -> Result<(), Problem> {
+    fn create_bridge(&self, card: &NicConfig) -> Result<(), Problem> {
         // Without a fixed MAC address, a bridge changes its address as ports come and go.
         let mut address = [0; 6];
         getrandom::fill(&mut address)
             .map_err(|error| failed(format!("cannot draw a MAC address: {error}")))?;
-        address[0] = LOCAL;
+        address[0] = LOCAL_MAC_FIRST_BYTE;
         // A killed service may have left a half-made bridge, which is down and has no port.
-        if self.named(DRAFT).is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none()) {
+        if self.link_named(DRAFT).is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none()) {
             ip(&format!("link delete dev {DRAFT} type bridge"))?;
         }
         ip(&format!("link add name {DRAFT} address {} type bridge forward_delay 0", Mac(address)))?;
-        be_gateway(DRAFT, card)?;
+        add_gateway_address(DRAFT, card)?;
         ip(&format!("link set dev {DRAFT} name {} alias {MARK} up", self.bridge)).map(drop)
     }
 }

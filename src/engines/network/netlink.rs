@@ -16,7 +16,7 @@ const DATAGRAM_BYTES: usize = 32 << 10;
 /// routing table.
 const MAX_DATAGRAMS: usize = 65_536;
 /// The most attempts at a netlink dump, which restarts if the list changes while it is read.
-const MAX_LISTINGS: usize = 16;
+const MAX_DUMP_ATTEMPTS: usize = 16;
 
 // These constants are from netlink(7) and rtnetlink(7).
 const NLMSG_ERROR: u16 = 2;
@@ -87,31 +87,31 @@ pub(super) struct Prefix {
 
 pub(crate) fn links() -> io::Result<Vec<Link>> {
     let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
-    ask((RTM_GETLINK, NLM_F_DUMP), &request, |body| {
+    query_kernel((RTM_GETLINK, NLM_F_DUMP), &request, |body| {
         let attributes = body.get(LINK_BYTES..)?;
         let (of_link, info) = (|wanted| attribute(attributes, wanted), attribute(attributes, IFLA_LINKINFO));
         let of_kind = |wanted| attribute(info?, wanted);
         let delay = of_kind(IFLA_INFO_DATA).and_then(|data| attribute(data, IFLA_BR_FORWARD_DELAY));
         Some(Link {
-            number: number(body.get(4..))?,
-            name: text(of_link(IFLA_IFNAME)),
-            kind: text(of_kind(IFLA_INFO_KIND)),
-            alias: text(of_link(IFLA_IFALIAS)),
+            number: read_u32(body.get(4..))?,
+            name: read_string(of_link(IFLA_IFNAME)),
+            kind: read_string(of_kind(IFLA_INFO_KIND)),
+            alias: read_string(of_link(IFLA_IFALIAS)),
             mac: of_link(IFLA_ADDRESS).and_then(|bytes| bytes.try_into().ok()).map(Mac),
-            mtu: number(of_link(IFLA_MTU))?,
-            is_up: number(body.get(8..))? & IFF_UP != 0,
-            master: number(of_link(IFLA_MASTER)),
-            forward_delay: number(delay),
-            peer_namespace: number(of_link(IFLA_LINK_NETNSID)),
+            mtu: read_u32(of_link(IFLA_MTU))?,
+            is_up: read_u32(body.get(8..))? & IFF_UP != 0,
+            master: read_u32(of_link(IFLA_MASTER)),
+            forward_delay: read_u32(delay),
+            peer_namespace: read_u32(of_link(IFLA_LINK_NETNSID)),
         })
     })
 }
 
 pub(super) fn addresses() -> io::Result<Vec<Prefix>> {
-    ask((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], |body| {
+    query_kernel((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], |body| {
         let attributes = body.get(ADDRESS_BYTES..)?;
         let own = attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?;
-        Some(Prefix { net: prefix(own, *body.get(1)?)?, link: number(body.get(4..)) })
+        Some(Prefix { net: parse_prefix(own, *body.get(1)?)?, link: read_u32(body.get(4..)) })
     })
 }
 
@@ -121,20 +121,20 @@ pub(crate) fn has_address(wanted: IpNet) -> io::Result<bool> {
 
 /// The unicast routes of all tables whose destination passes `is_wanted`, without default routes.
 pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
-    ask((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
+    query_kernel((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
-        let net = prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)?;
-        let leads_somewhere = *body.get(7)? == RTN_UNICAST && number(body.get(8..))? & RTM_F_CLONED == 0;
+        let net = parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)?;
+        let leads_somewhere = *body.get(7)? == RTN_UNICAST && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
         (leads_somewhere && is_wanted(net))
-            .then(|| Prefix { net, link: number(attribute(attributes, RTA_OIF)) })
+            .then(|| Prefix { net, link: read_u32(attribute(attributes, RTA_OIF)) })
     })
 }
 
 /// The id (nsid) that this network namespace has for another one; `None` if none is assigned.
 pub(super) fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
     let request = request(FAMILY_BYTES, NETNSA_FD, namespace.as_raw_fd().cast_unsigned());
-    let read = |body: &[u8]| number(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
-    Ok(ask((RTM_GETNSID, 0), &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
+    let read = |body: &[u8]| read_u32(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
+    Ok(query_kernel((RTM_GETNSID, 0), &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
 }
 
 /// Builds a request body: a zeroed structure of `bytes` bytes, followed by one `u32` attribute.
@@ -143,13 +143,17 @@ fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
 }
 
 /// Sends a netlink request, and parses each message of the answer with `read`.
-fn ask<T>((kind, flags): (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+fn query_kernel<T>(
+    (kind, flags): (u16, u16),
+    body: &[u8],
+    read: impl Fn(&[u8]) -> Option<T>,
+) -> io::Result<Vec<T>> {
     let mut request = Vec::from(((HEADER_BYTES + body.len()) as u32).to_ne_bytes());
     request.extend([kind, flags | NLM_F_REQUEST].map(u16::to_ne_bytes).concat());
     request.resize(HEADER_BYTES, 0);
     request.extend(body);
-    for _ in 0..MAX_LISTINGS {
-        if let Some(found) = ask_once(&request, flags == NLM_F_DUMP, &read)? {
+    for _ in 0..MAX_DUMP_ATTEMPTS {
+        if let Some(found) = query_kernel_once(&request, flags == NLM_F_DUMP, &read)? {
             return Ok(found);
         }
     }
@@ -157,7 +161,7 @@ fn ask<T>((kind, flags): (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option
 }
 
 /// Makes one attempt at a netlink request; `None` if the list changed while it was read.
-fn ask_once<T>(
+fn query_kernel_once<T>(
     request: &[u8],
     is_list: bool,
     read: impl Fn(&[u8]) -> Option<T>,
@@ -176,7 +180,7 @@ fn ask_once<T>(
                 return Ok(None);
             }
             if [NLMSG_DONE, NLMSG_ERROR].contains(&u16::from_ne_bytes([e, f])) {
-                return match number(Some(body)).map_or(0, u32::cast_signed) {
+                return match read_u32(Some(body)).map_or(0, u32::cast_signed) {
                     code @ -4_095..0 => Err(Errno::from_raw_os_error(-code).into()),
                     _ => Ok(Some(found)),
                 };
@@ -203,15 +207,15 @@ fn attribute(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
     }
 }
 
-fn number(bytes: Option<&[u8]>) -> Option<u32> {
+fn read_u32(bytes: Option<&[u8]>) -> Option<u32> {
     bytes?.first_chunk().copied().map(u32::from_ne_bytes)
 }
 
-fn text(bytes: Option<&[u8]>) -> String {
+fn read_string(bytes: Option<&[u8]>) -> String {
     String::from_utf8_lossy(bytes.unwrap_or_default()).trim_end_matches('\0').to_owned()
 }
 
-fn prefix(bytes: &[u8], length: u8) -> Option<IpNet> {
+fn parse_prefix(bytes: &[u8], length: u8) -> Option<IpNet> {
     let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
     IpNet::new(v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()?, length).ok()
 }

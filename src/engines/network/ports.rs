@@ -8,28 +8,28 @@ use log_format::event::{Mac, Problem};
 
 use super::ip;
 use super::netlink::{self, Link};
-use crate::problem::{Doing, failed, missing, quoted};
+use crate::problem::{IoContext, failed, missing, quoted};
 
 /// The prefix of a tap interface's name, and how many hash digits follow: 15 characters in all.
-const TAP: (&str, usize) = ("vps", 12);
+const TAP_NAME_FORMAT: (&str, usize) = ("vps", 12);
 /// The prefix of LXC's name for a veth interface, and how many random characters follow.
-const VETH: (&str, usize) = ("veth", 6);
+const VETH_NAME_FORMAT: (&str, usize) = ("veth", 6);
 /// The highest first byte of a MAC address that is not multicast. LXC gives it to its ports.
-const HIGHEST: u8 = 0xfe;
+const HIGHEST_UNICAST_MAC_BYTE: u8 = 0xfe;
 
 /// The name of the tap interface for a virtual machine's card; `place` is the card's index.
 pub(crate) fn tap_name(machine: &str, place: usize) -> String {
     // The first card hashes the bare name, to match machines that an earlier version started.
     let card = if place == 0 { machine.to_owned() } else { format!("{machine}/{place}") };
     let hash = ring::digest::digest(&ring::digest::SHA256, card.as_bytes());
-    format!("{}{:.*}", TAP.0, TAP.1, HEXLOWER.encode(hash.as_ref()))
+    format!("{}{:.*}", TAP_NAME_FORMAT.0, TAP_NAME_FORMAT.1, HEXLOWER.encode(hash.as_ref()))
 }
 
 /// Gives the container of this process another card, which is down and in no bridge.
 pub(crate) fn add_card(process: u32, card: &NicConfig, mtu: u32) -> Result<(), Problem> {
-    let mut random = [0; VETH.1 / 2];
+    let mut random = [0; VETH_NAME_FORMAT.1 / 2];
     getrandom::fill(&mut random).map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
-    let port = format!("{}{}", VETH.0, HEXLOWER.encode(&random));
+    let port = format!("{}{}", VETH_NAME_FORMAT.0, HEXLOWER.encode(&random));
     let inside = format!("name {} address {} mtu {mtu} netns {process}", card.card_name(), card.mac);
     ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
 }
@@ -39,9 +39,9 @@ pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
     ip(&format!("link delete dev {}", port.name)).map(drop)
 }
 
-pub(super) fn is_of_a_server(link: &Link) -> bool {
+pub(super) fn is_server_port(link: &Link) -> bool {
     let is_named = |(start, more)| link.name.strip_prefix(start).is_some_and(|rest| rest.len() == more);
-    (link.kind == "tun" && is_named(TAP)) || (link.kind == "veth" && is_named(VETH))
+    (link.kind == "tun" && is_named(TAP_NAME_FORMAT)) || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
 }
 
 pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
@@ -50,10 +50,10 @@ pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
 
 /// The ports of the container with this network namespace, oldest first. Only the host's side is
 /// read: the container's root could name any host interface as a card's peer.
-pub(crate) fn leading_to<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
+pub(crate) fn of_namespace<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
     let number = netlink::namespace_number(namespace).doing("look for the server's port")?;
     let leads_there =
-        |link: &&Link| number.is_some() && link.peer_namespace == number && is_of_a_server(link);
+        |link: &&Link| number.is_some() && link.peer_namespace == number && is_server_port(link);
     let mut ports: Vec<_> = links.iter().filter(leads_there).collect();
     ports.sort_by_key(|port| port.number);
     Ok(ports)
@@ -75,9 +75,9 @@ pub(crate) fn is_plugged(links: &[Link], port: &Link, bridge: Option<&str>) -> b
 pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
     let mut settings = format!("mtu {}", mtu_of(links, bridge)?);
     if let Some(Mac([first, _, _, d, e, f])) = port.mac
-        && (first != HIGHEST || port.master.is_none())
+        && (first != HIGHEST_UNICAST_MAC_BYTE || port.master.is_none())
     {
-        settings += &format!(" address {}", Mac([HIGHEST, 0xff, 0xff, d, e, f]));
+        settings += &format!(" address {}", Mac([HIGHEST_UNICAST_MAC_BYTE, 0xff, 0xff, d, e, f]));
     }
     // One command is enough: the kernel applies `master` after the MTU and the address.
     ip(&format!("link set dev {} {settings} master {bridge} up", port.name)).map(drop)

@@ -8,7 +8,7 @@ use engine_protocol::NicConfig;
 use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use crate::problem::Doing;
+use crate::problem::IoContext;
 
 const SIP_PORT: u16 = 5060;
 
@@ -35,7 +35,7 @@ impl SipProbe {
 
     /// Sends an OPTIONS request, and waits for a reply to it or to an earlier one.
     pub(crate) fn ask(&self, patience: Duration) -> Option<Reply> {
-        let request = options(self.0.local_addr().ok()?, self.0.peer_addr().ok()?);
+        let request = options_request(self.0.local_addr().ok()?, self.0.peer_addr().ok()?);
         let mut answer = [0; 8];
         let received = self.0.send(request.as_bytes()).and_then(|_| {
             poll(
@@ -52,7 +52,7 @@ impl SipProbe {
     }
 }
 
-fn options(from: SocketAddr, to: SocketAddr) -> String {
+fn options_request(from: SocketAddr, to: SocketAddr) -> String {
     let port = from.port();
     format!(
         "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {from};branch=z9hG4bKtry{port};rport\r\n\

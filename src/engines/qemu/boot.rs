@@ -6,16 +6,16 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use crate::problem::{Doing, invalid};
+use crate::problem::{IoContext, invalid};
 use crate::records;
 use crate::stores::{CallContext, DISK, program};
 
 /// How many bytes are read from the start of a disk to get its partition table.
 const START_BYTES: usize = 64 << 10;
 /// The byte ranges of the boot code and of the four partition entries in the MBR.
-const CODE: std::ops::Range<usize> = 0..440;
-const PARTITIONS: std::ops::Range<usize> = 446..510;
-const ACTIVE: u8 = 0x80;
+const MBR_BOOT_CODE: std::ops::Range<usize> = 0..440;
+const MBR_PARTITION_TABLE: std::ops::Range<usize> = 446..510;
+const ACTIVE_PARTITION_FLAG: u8 = 0x80;
 /// The type of an EFI system partition in an MBR, and in a GPT.
 const MBR_EFI: u8 = 0xef;
 const GPT_EFI: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b";
@@ -45,7 +45,7 @@ pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> 
 }
 
 fn mbr_partitions(start: &[u8]) -> &[[u8; 16]] {
-    start.get(PARTITIONS).unwrap_or_default().as_chunks().0
+    start.get(MBR_PARTITION_TABLE).unwrap_or_default().as_chunks().0
 }
 
 fn has_efi_partition(start: &[u8]) -> bool {
@@ -57,9 +57,9 @@ fn has_efi_partition(start: &[u8]) -> bool {
 
 /// Whether the MBR could boot under a BIOS. Unknown boot code is assumed to work.
 fn may_boot_from_bios(start: &[u8]) -> bool {
-    let code = start.get(CODE).unwrap_or_default();
+    let code = start.get(MBR_BOOT_CODE).unwrap_or_default();
     if CHAIN_LOADERS.iter().any(|known| code.windows(known.len()).any(|piece| piece == *known)) {
-        return mbr_partitions(start).iter().any(|partition| partition[0] == ACTIVE);
+        return mbr_partitions(start).iter().any(|partition| partition[0] == ACTIVE_PARTITION_FLAG);
     }
     code.iter().any(|byte| *byte != 0)
 }

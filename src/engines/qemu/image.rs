@@ -10,7 +10,7 @@ use log_format::event::Problem;
 
 use super::boot;
 use crate::engine::VolumeSource;
-use crate::problem::{Doing, invalid, quoted};
+use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
 use crate::stores::{CallContext, DISK, program};
 
@@ -95,7 +95,7 @@ pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
     disk_bytes(&volume.join(DISK))?;
     let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
     for name in [KERNEL, INITRD].into_iter().filter(|_| has_kernel) {
-        records::open_plain(&volume.join(name))
+        records::open_regular_file(&volume.join(name))
             .doing(format_args!("read the volume's {name}"))
             .map_err(invalid)?;
     }
@@ -104,7 +104,7 @@ pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
 
 /// The virtual size of a qcow2 disk. Refuses a disk with a backing file or an external data file.
 pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
-    let file = records::open_plain(path).doing("read the machine's disk").map_err(invalid)?;
+    let file = records::open_regular_file(path).doing("read the machine's disk").map_err(invalid)?;
     let field = |offset| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes, offset).map_or(0, |()| u64::from_be_bytes(bytes))

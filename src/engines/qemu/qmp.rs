@@ -16,7 +16,7 @@ use rustix::net::{
 };
 use serde_json::{Value, json};
 
-use crate::problem::{Doing, failed};
+use crate::problem::{IoContext, failed};
 use crate::wire::{MAX_LINE, ShortPath};
 
 /// The name of the QMP socket in a machine's folder.
@@ -51,14 +51,14 @@ impl Qmp {
 
     /// Passes QEMU the descriptor of a file that it may not open itself, and returns the path by
     /// which QEMU can use it.
-    pub(super) fn hand_over(&mut self, file: &File) -> Result<String, Problem> {
+    pub(super) fn pass_file(&mut self, file: &File) -> Result<String, Problem> {
         let set = self.exchange("add-fd", json!({}), Some(file))?;
         Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
     }
 
     /// Closes all descriptors that were passed to QEMU. Since version 9.1 it keeps them until it
     /// exits, which keeps their disk space in use. A disk in use has its own descriptor.
-    pub(super) fn take_back_files(&mut self) -> Result<(), Problem> {
+    pub(super) fn close_passed_files(&mut self) -> Result<(), Problem> {
         let sets = self.ask("query-fdsets", json!({}))?;
         for set in sets.as_array().into_iter().flatten().filter(|set| set.pointer("/fds/0").is_some()) {
             self.ask("remove-fd", json!({"fdset-id": set.get("fdset-id")}))?;

@@ -20,18 +20,20 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     match request {
         EngineRequest::Start(_, given)
         | EngineRequest::Reconfigure(_, given)
-        | EngineRequest::TestBoot(_, given) => definition(given),
-        EngineRequest::Check(needs) => definition(&needs.definition),
-        EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), card),
-        EngineRequest::Stop(_, seconds) => grace(*seconds),
-        EngineRequest::SetMac(_, given) => mac(*given),
+        | EngineRequest::TestBoot(_, given) => check_definition(given),
+        EngineRequest::Check(needs) => check_definition(&needs.definition),
+        EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
+        EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
+        EngineRequest::SetMac(_, given) => check_mac(*given),
         EngineRequest::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
             Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
         }
         EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
             Err(invalid(format!("a lease of {millis} ms is longer than a day")))
         }
-        EngineRequest::Lease { renewed, .. } => renewed.iter().try_for_each(|(_, seconds)| grace(*seconds)),
+        EngineRequest::Lease { renewed, .. } => {
+            renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
+        }
         // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version
         | EngineRequest::Survey
@@ -48,8 +50,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     }
 }
 
-fn definition(definition: &RunConfig) -> Result<(), Problem> {
-    if !is_word(&definition.name, MAX_HOST_NAME, "-") {
+fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
+    if !is_valid_name(&definition.name, MAX_HOST_NAME, "-") {
         let name = quoted(&definition.name);
         return Err(invalid(format!(
             "{name} is not a host name; use letters, digits and hyphens, such as pbx1"
@@ -61,11 +63,11 @@ fn definition(definition: &RunConfig) -> Result<(), Problem> {
             definition.memory_bytes
         )));
     }
-    definition.addresses().try_for_each(card)?;
-    cards(definition)
+    definition.addresses().try_for_each(check_card)?;
+    check_cards(definition)
 }
 
-fn cards(definition: &RunConfig) -> Result<(), Problem> {
+fn check_cards(definition: &RunConfig) -> Result<(), Problem> {
     let (most_cards, most_addresses) = (VpsSpec::MAX_NICS, VpsSpec::MAX_ADDRESSES);
     if most_cards < definition.cards().count() || most_addresses < definition.addresses().count() {
         return Err(invalid(format!(
@@ -82,8 +84,9 @@ fn cards(definition: &RunConfig) -> Result<(), Problem> {
     Err(invalid("the cards must be in order, each with one MAC address and one bridge"))
 }
 
-fn card(card: &NicConfig) -> Result<(), Problem> {
-    if let Some(bridge) = card.bridge.as_ref().filter(|name| !is_word(name, MAX_INTERFACE_NAME, "-_.")) {
+fn check_card(card: &NicConfig) -> Result<(), Problem> {
+    if let Some(bridge) = card.bridge.as_ref().filter(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_."))
+    {
         let bridge = quoted(bridge);
         return Err(invalid(format!(
             "{bridge} is not a bridge's name; use up to 15 letters and digits, such as br0"
@@ -100,14 +103,14 @@ fn card(card: &NicConfig) -> Result<(), Problem> {
             card.address.trunc()
         )));
     }
-    mac(card.mac)
+    check_mac(card.mac)
 }
 
-fn mac(mac: Mac) -> Result<(), Problem> {
+fn check_mac(mac: Mac) -> Result<(), Problem> {
     mac.flaw().map_or(Ok(()), |flaw| Err(invalid(format!("the MAC address '{mac}' {flaw}"))))
 }
 
-fn grace(seconds: u32) -> Result<(), Problem> {
+fn check_grace_period(seconds: u32) -> Result<(), Problem> {
     if seconds > MAX_GRACE_SECONDS {
         return Err(invalid(format!("a grace period of {seconds} s is not from 0 to {MAX_GRACE_SECONDS} s")));
     }
@@ -116,7 +119,7 @@ fn grace(seconds: u32) -> Result<(), Problem> {
 
 /// Whether `text` starts with a letter or digit, has only letters, digits and characters of
 /// `marks`, and is at most `longest` bytes long.
-fn is_word(text: &str, longest: usize, marks: &str) -> bool {
+fn is_valid_name(text: &str, longest: usize, marks: &str) -> bool {
     text.len() <= longest
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.chars().all(|character| character.is_ascii_alphanumeric() || marks.contains(character))

@@ -21,24 +21,24 @@ use crate::user::User;
 use crate::wire::{MAX_LINE, Reply, Request};
 
 /// How long a client may take to send its request, or to read a line.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often progress is sent, and the connection is checked for a hang-up.
-const REPORT: Duration = Duration::from_millis(100);
+const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether the client runs as root or as `user`, according to the socket's peer credentials.
 pub(super) fn is_from(stream: &UnixStream, user: User) -> bool {
     rustix::net::sockopt::socket_peercred(stream).is_ok_and(|peer| [0, user.uid].contains(&peer.uid.as_raw()))
 }
 
-pub(super) fn turn_away(stream: &UnixStream) {
+pub(super) fn reject_as_overloaded(stream: &UnixStream) {
     let problem = Problem::new(ProblemCode::EnginesUnreachable, "the engine service has too many orders");
     let _gone = send(stream, &Reply::Result(Err(problem)));
 }
 
 pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
-    let result = match request(&mut reader) {
-        Ok(Request::Order(order)) => carry_out(service, order, reader.get_ref()),
+    let result = match read_request(&mut reader) {
+        Ok(Request::Order(order)) => execute_request(service, order, reader.get_ref()),
         Ok(Request::Stream(side, transfer)) => {
             let check_epoch = |fence| service.fences.admit_stream(fence);
             // The client sends nothing before it has an answer, so no buffered bytes are lost.
@@ -49,16 +49,16 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let _gone = send(reader.get_ref(), &Reply::Result(result));
 }
 
-fn request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
-    reader.get_ref().set_read_timeout(Some(PATIENCE))?;
-    reader.get_ref().set_write_timeout(Some(PATIENCE))?;
+fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
+    reader.get_ref().set_read_timeout(Some(CLIENT_TIMEOUT))?;
+    reader.get_ref().set_write_timeout(Some(CLIENT_TIMEOUT))?;
     let mut line = Vec::new();
     reader.take(MAX_LINE).read_until(b'\n', &mut line)?;
     Ok(serde_json::from_slice(&line)?)
 }
 
 /// Runs the request on a thread of its own, and cancels it if the client hangs up.
-fn carry_out(
+fn execute_request(
     service: &Arc<Service>,
     order: EngineRequest,
     stream: &UnixStream,
@@ -69,10 +69,10 @@ fn carry_out(
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
         let started = thread::Builder::new()
-            .spawn_scoped(scope, move || finish.send(service.carry_out(order, context)));
+            .spawn_scoped(scope, move || finish.send(service.execute_request(order, context)));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {
-            let waited = finished.recv_timeout(REPORT);
+            let waited = finished.recv_timeout(REPORT_INTERVAL);
             let progress = held(&latest).take();
             let is_sent = progress.is_none_or(|progress| send(stream, &Reply::Progress(progress)).is_ok());
             match waited {

@@ -61,7 +61,7 @@ impl Fences {
         records::read::<Record>(&self.path(vps)).ok().flatten().is_some_and(|record| record.is_wiped)
     }
 
-    pub(super) fn note_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
+    pub(super) fn record_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             record.volume = pool.map(|pool| (pool.to_owned(), fence.epoch));
             Ok(())

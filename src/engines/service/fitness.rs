@@ -10,7 +10,7 @@ use log_format::ids::{PointId, VpsId};
 
 use super::{Service, engine, guest};
 use crate::network::bridges;
-use crate::problem::{Doing, invalid, missing, quoted};
+use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::stores::{CallContext, SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
@@ -19,7 +19,7 @@ impl Service {
     }
 
     /// Estimates the bytes of a full, non-incremental stream of a snapshot.
-    pub(super) fn weigh(
+    pub(super) fn full_stream_bytes(
         &self,
         vps: VpsId,
         pool: &str,
@@ -60,12 +60,13 @@ impl Service {
     /// might show as merely empty.
     pub(super) fn free_bytes(&self, pool: &str) -> Result<u64, Problem> {
         let room = self.pools.get(pool)?.capacity();
-        room.map(|room| room.free_bytes).map_err(|problem| unreadable(pool, &problem))
+        room.map(|room| room.free_bytes).map_err(|problem| unreadable_pool(pool, &problem))
     }
 
     fn snapshots(&self, vps: VpsId, pool: &str) -> Result<Vec<Snapshot>, Problem> {
         self.free_bytes(pool)?;
-        let found = self.pools.get(pool)?.snapshots(vps).map_err(|problem| unreadable(pool, &problem))?;
+        let found =
+            self.pools.get(pool)?.snapshots(vps).map_err(|problem| unreadable_pool(pool, &problem))?;
         self.free_bytes(pool).map(|_| found)
     }
 
@@ -83,7 +84,7 @@ impl Service {
             )));
         }
         let copied = match self.pools.get(pool)?.kind() {
-            StoreKind::Qcow2 => self.weigh(vps, pool, point, context)?,
+            StoreKind::Qcow2 => self.full_stream_bytes(vps, pool, point, context)?,
             // The volume shares its data with the snapshot.
             StoreKind::Btrfs | StoreKind::Zfs => 0,
         };
@@ -98,7 +99,7 @@ impl Service {
     }
 }
 
-fn unreadable(pool: &str, problem: &Problem) -> Problem {
+fn unreadable_pool(pool: &str, problem: &Problem) -> Problem {
     missing(format!(
         "the pool {} cannot be read; see that it is mounted or imported: {problem}",
         quoted(pool)

@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use rustix::fs::{FlockOperation, Mode, fcntl_lock};
 use rustix::process::{Flock, FlockType, Signal, fcntl_getlk, geteuid, kill_process, umask};
 
-use crate::problem::{Doing, failed, invalid, missing, quoted};
+use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::wait_for;
 use crate::user::User;
 use crate::{records, wire};
@@ -22,7 +22,7 @@ pub(super) const FENCES: &str = "fences";
 /// The subfolder that caches templates that take long to build.
 pub(super) const CACHE: &str = "cache";
 /// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SIGTERM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new service waits for the old one to end, which may be waiting for a busy disk.
 const TAKEOVER_LIMIT: Duration = Duration::from_secs(120);
 
@@ -34,10 +34,10 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
     }
     let make = format!("make {}", directory.display());
     let absolute = std::path::absolute(directory).doing(&make)?;
-    absolute.ancestors().skip(1).try_for_each(|above| check_above(above, user))?;
+    absolute.ancestors().skip(1).try_for_each(|above| check_ancestor(above, user))?;
     DirBuilder::new().recursive(true).mode(0o711).create(&absolute).doing(&make)?;
     let real = fs::canonicalize(&absolute).doing(&make)?;
-    real.ancestors().skip(1).try_for_each(|above| check_above(above, user))?;
+    real.ancestors().skip(1).try_for_each(|above| check_ancestor(above, user))?;
     for path in [&absolute, &real] {
         let found = fs::symlink_metadata(path).doing(&make)?;
         if found.uid() != 0 || (found.is_dir() && found.mode() & 0o002 != 0) {
@@ -52,7 +52,7 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
     Ok(real)
 }
 
-fn check_above(above: &Path, user: User) -> Result<(), Problem> {
+fn check_ancestor(above: &Path, user: User) -> Result<(), Problem> {
     let Ok(found) = fs::symlink_metadata(above) else { return Ok(()) };
     let is_sticky = found.mode() & 0o1000 != 0;
     let is_writable = found.mode() & 0o002 != 0 || (found.mode() & 0o020 != 0 && found.gid() == user.gid);
@@ -76,8 +76,10 @@ pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
         // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
         // it.
         if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
-            let _ended =
-                kill_process(holder, if start.elapsed() < PATIENCE { Signal::TERM } else { Signal::KILL });
+            let _ended = kill_process(
+                holder,
+                if start.elapsed() < SIGTERM_TIMEOUT { Signal::TERM } else { Signal::KILL },
+            );
         }
         fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
     });

@@ -12,18 +12,18 @@ use super::{Service, guest};
 use crate::engine::{Guest, InstanceDir, Pause};
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
-use crate::problem::{Doing, failed, quoted};
+use crate::problem::{IoContext, failed, quoted};
 use crate::records;
 use crate::stores::SPARE_BYTES;
 
 /// The file that lists a running server's bridges, one line for each card. It is empty during a
 /// start and for a server without bridges. A server that an earlier version started has no such
 /// file.
-const BRIDGE: &str = "bridge";
+const BRIDGES_FILE: &str = "bridge";
 
-pub(super) fn note_bridges(place: &InstanceDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
+pub(super) fn record_bridges(place: &InstanceDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
     let bridges = definition.map(bridges_of).unwrap_or_default();
-    records::provide(&place.folder.join(BRIDGE), bridges.join("\n").as_bytes())
+    records::provide(&place.folder.join(BRIDGES_FILE), bridges.join("\n").as_bytes())
 }
 
 fn bridges_of(definition: &RunConfig) -> Vec<String> {
@@ -33,21 +33,21 @@ fn bridges_of(definition: &RunConfig) -> Vec<String> {
 /// Removes an empty bridge file, since a killed service may have started the server without
 /// recording its bridge. The server is then treated like one that an earlier version started.
 pub(super) fn recover(place: &InstanceDir) {
-    if noted_bridges(place).is_some_and(|names| names.is_empty()) {
-        let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGE));
+    if recorded_bridges(place).is_some_and(|names| names.is_empty()) {
+        let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGES_FILE));
     }
 }
 
-fn noted_bridges(place: &InstanceDir) -> Option<Vec<String>> {
-    Some(fs::read_to_string(place.folder.join(BRIDGE)).ok()?.lines().map(str::to_owned).collect())
+fn recorded_bridges(place: &InstanceDir) -> Option<Vec<String>> {
+    Some(fs::read_to_string(place.folder.join(BRIDGES_FILE)).ok()?.lines().map(str::to_owned).collect())
 }
 
 /// The current state of a running server, including whether it is impaired.
-pub(super) fn look(place: &InstanceDir, guest: &dyn Guest) -> Running {
-    look_among(place, guest, netlink::links().ok().as_deref())
+pub(super) fn running_state(place: &InstanceDir, guest: &dyn Guest) -> Running {
+    running_state_with_links(place, guest, netlink::links().ok().as_deref())
 }
 
-fn look_among(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
+fn running_state_with_links(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
     // The list of links may predate a start that has just finished, so a fresh one confirms it.
     let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
@@ -60,7 +60,7 @@ fn look_among(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) ->
 }
 
 fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool {
-    match (noted_bridges(place), guest.ports(links)) {
+    match (recorded_bridges(place), guest.ports(links)) {
         (Some(bridges), Ok(found)) if found.len() < bridges.len() => true,
         (Some(bridges), Ok(found)) => {
             found.iter().zip(&bridges).any(|(port, bridge)| !ports::is_plugged(links, port, Some(bridge)))
@@ -78,19 +78,23 @@ impl Service {
         let found = |place: InstanceDir| Some((guest(&place).filter(|_| !is_test_boot(&place))?, place));
         let guests: Vec<_> = self.places.all().into_iter().filter_map(found).collect();
         let links = if guests.is_empty() { None } else { netlink::links().ok() };
-        let look = |(guest, place): &(Box<dyn Guest>, InstanceDir)| {
-            look_among(place, guest.as_ref(), links.as_deref())
+        let running_state = |(guest, place): &(Box<dyn Guest>, InstanceDir)| {
+            running_state_with_links(place, guest.as_ref(), links.as_deref())
         };
         thread::scope(|scope| {
-            let begin = |server| thread::Builder::new().spawn_scoped(scope, move || look(server)).ok();
+            let begin =
+                |server| thread::Builder::new().spawn_scoped(scope, move || running_state(server)).ok();
             let threads: Vec<_> = guests.iter().map(begin).collect();
             let results = threads.into_iter().map(|thread| thread?.join().ok());
-            results.zip(&guests).map(|(result, server)| result.unwrap_or_else(|| look(server))).collect()
+            results
+                .zip(&guests)
+                .map(|(result, server)| result.unwrap_or_else(|| running_state(server)))
+                .collect()
         })
     }
 
     /// Repairs a running server where needed: applies its settings, reattaches it and resumes it.
-    pub(super) fn mend(
+    pub(super) fn repair(
         &self,
         place: &InstanceDir,
         guest: &dyn Guest,
@@ -116,11 +120,11 @@ impl Service {
 }
 
 fn reconfigure(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
-    if guest.takes(definition) {
-        bridges::provide_all(definition.addresses())?;
+    if guest.has_live_changes(definition) {
+        bridges::ensure_all(definition.addresses())?;
         guest.reconfigure(definition)?;
         tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
-        note_bridges(place, Some(definition))?;
+        record_bridges(place, Some(definition))?;
     }
     Ok(())
 }
@@ -133,17 +137,17 @@ fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Re
     if !is_unplugged(place, guest, &before) {
         return Ok(());
     }
-    let (noted, found) = (noted_bridges(place), guest.ports(&before)?);
+    let (noted, found) = (recorded_bridges(place), guest.ports(&before)?);
     let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
     if found.len() != wanted.len() {
         return Err(failed("the server has lost its network card; stop it and start it again"));
     }
     for (port, bridge) in found.into_iter().zip(&wanted) {
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
-            bridges::provide_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
+            bridges::ensure_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
             ports::plug(&links()?, port, bridge)?;
             tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
         }
     }
-    noted.map_or_else(|| note_bridges(place, Some(definition)), |_| Ok(()))
+    noted.map_or_else(|| record_bridges(place, Some(definition)), |_| Ok(()))
 }

@@ -15,14 +15,14 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
-use crate::problem::{Doing, invalid};
+use crate::problem::{IoContext, invalid};
 use crate::process::since_boot;
 use crate::records::{self, held};
 
 /// The most leases that the service keeps: many times the servers of a full host.
 const MAX_LEASES: usize = 8_192;
-const GRACES: &str = "leased.json";
-const ENDS: &str = "lease-ends.json";
+const GRACE_PERIODS_FILE: &str = "leased.json";
+const EXPIRY_TIMES_FILE: &str = "lease-ends.json";
 
 pub(super) struct Leases {
     directory: PathBuf,
@@ -41,7 +41,7 @@ struct Lease {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Ends {
+struct ExpiryTimes {
     boot: String,
     ends: Vec<(VpsId, Duration)>,
 }
@@ -49,9 +49,12 @@ struct Ends {
 impl Leases {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")?;
-        let saved: Vec<(VpsId, Duration)> = records::read(&directory.join(GRACES))?.unwrap_or_default();
-        let ends =
-            records::read::<Ends>(&directory.join(ENDS)).ok().flatten().filter(|ends| ends.boot == boot);
+        let saved: Vec<(VpsId, Duration)> =
+            records::read(&directory.join(GRACE_PERIODS_FILE))?.unwrap_or_default();
+        let ends = records::read::<ExpiryTimes>(&directory.join(EXPIRY_TIMES_FILE))
+            .ok()
+            .flatten()
+            .filter(|ends| ends.boot == boot);
         let ends: BTreeMap<_, _> = ends.into_iter().flat_map(|ends| ends.ends).collect();
         let lease = |&(vps, grace)| (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace });
         let current = Mutex::new(saved.iter().map(lease).collect());
@@ -88,10 +91,13 @@ impl Leases {
         let mut saved = held(&self.saved);
         let current = held(&self.current).clone();
         let ends = current.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
-        records::write_for_this_boot(&self.directory.join(ENDS), &Ends { boot: self.boot.clone(), ends })?;
+        records::write_for_this_boot(
+            &self.directory.join(EXPIRY_TIMES_FILE),
+            &ExpiryTimes { boot: self.boot.clone(), ends },
+        )?;
         let graces: Vec<_> = current.iter().map(|(vps, lease)| (*vps, lease.grace)).collect();
         if graces != *saved {
-            records::write(&self.directory.join(GRACES), &graces)?;
+            records::write(&self.directory.join(GRACE_PERIODS_FILE), &graces)?;
             *saved = graces;
         }
         Ok(())

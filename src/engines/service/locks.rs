@@ -11,7 +11,7 @@ use crate::records::held;
 use crate::stores::CallContext;
 
 /// How often a waiting request checks whether it was cancelled.
-const LOOK: Duration = Duration::from_millis(100);
+const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The two locks of a server. A request that needs both takes `Volume` first, to avoid a deadlock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +47,11 @@ impl ServerLocks {
             if taken.insert((vps, kind)) {
                 return Ok(ServerLock { locks: self, key: (vps, kind) });
             }
-            taken = self.freed.wait_timeout(taken, LOOK).unwrap_or_else(PoisonError::into_inner).0;
+            taken = self
+                .freed
+                .wait_timeout(taken, CANCEL_CHECK_INTERVAL)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
         }
     }
 }

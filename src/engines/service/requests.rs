@@ -9,17 +9,17 @@ use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode}
 use log_format::ids::PointId;
 
 use super::locks::{LockKind, ServerLock};
-use super::test_boot::{end_trial, is_test_boot};
+use super::test_boot::{end_test_boot, is_test_boot};
 use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
-use crate::problem::{Doing, failed, invalid, missing, quoted};
+use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::stores::{CallContext, Pools};
 use crate::{records, virtualization};
 
 impl Service {
-    pub(super) fn carry_out(
+    pub(super) fn execute_request(
         self: &Arc<Self>,
         request: EngineRequest,
         context: &CallContext,
@@ -34,7 +34,7 @@ impl Service {
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
             EngineRequest::Measure { vps, pool, point } => {
-                self.weigh(vps, &pool, point, context).map(EngineResponse::Bytes)
+                self.full_stream_bytes(vps, &pool, point, context).map(EngineResponse::Bytes)
             }
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
             EngineRequest::Probe(vps, card) => {
@@ -59,7 +59,7 @@ impl Service {
             EngineRequest::Reconfigure(fence, definition) => {
                 self.reconfigure(fence, &definition, context).map(EngineResponse::Started)
             }
-            EngineRequest::TestBoot(fence, definition) => self.try_out(fence, definition, context),
+            EngineRequest::TestBoot(fence, definition) => self.run_test_boot(fence, definition, context),
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
             EngineRequest::SetMac(fence, mac) => {
                 self.set_mac(fence, mac, context).map(EngineResponse::Started)
@@ -122,7 +122,7 @@ impl Service {
                 folder.display()
             )));
         }
-        self.fences.note_volume(fence, Some(pool))?;
+        self.fences.record_volume(fence, Some(pool))?;
         let from = match source.contents {
             Contents::Point { of, point } => Some((*of, *point)),
             Contents::Template(_) | Contents::Image(_) => None,
@@ -151,13 +151,13 @@ impl Service {
         self.leases.allow_start(fence.vps)?;
         let place = self.places.of(fence.vps);
         if is_test_boot(&place) {
-            end_trial(&place)?;
+            end_test_boot(&place)?;
         }
         let guest = match guest(&place) {
-            Some(guest) => self.mend(&place, guest.as_ref(), definition).map(|()| guest)?,
+            Some(guest) => self.repair(&place, guest.as_ref(), definition).map(|()| guest)?,
             None => self.boot(fence, definition)?,
         };
-        Ok(announced(&place, guest.as_ref(), definition))
+        Ok(announce_and_get_state(&place, guest.as_ref(), definition))
     }
 
     /// Applies changed settings to a running server. It never starts a server, since the host has
@@ -172,8 +172,8 @@ impl Service {
         let place = self.places.of(fence.vps);
         let guest = guest(&place).filter(|_| !is_test_boot(&place));
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
-        self.mend(&place, guest.as_ref(), definition)?;
-        Ok(announced(&place, guest.as_ref(), definition))
+        self.repair(&place, guest.as_ref(), definition)?;
+        Ok(announce_and_get_state(&place, guest.as_ref(), definition))
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
@@ -186,13 +186,13 @@ impl Service {
         // Record the volume again if root deleted the fence file: a wipe removes only a recorded
         // one.
         if self.fences.admit(fence)?.volume.is_none() {
-            self.fences.note_volume(fence, Some(&definition.pool))?;
+            self.fences.record_volume(fence, Some(&definition.pool))?;
         }
-        bridges::provide_all(definition.addresses())?;
+        bridges::ensure_all(definition.addresses())?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
-        health::note_bridges(&place, None)?;
+        health::record_bridges(&place, None)?;
         let guest = engine(definition.engine).start(&place, definition, &volume)?;
-        if let Err(problem) = health::note_bridges(&place, Some(definition)) {
+        if let Err(problem) = health::record_bridges(&place, Some(definition)) {
             tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
         }
         Ok(guest)
@@ -212,7 +212,7 @@ impl Service {
         let place = self.places.of(fence.vps);
         let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         guest.set_mac(mac)?;
-        Ok(health::look(&place, guest.as_ref()))
+        Ok(health::running_state(&place, guest.as_ref()))
     }
 
     fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
@@ -239,7 +239,7 @@ impl Service {
             tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");
         }
         self.meters.forget(vps);
-        self.fences.note_volume(fence, None).and(self.leases.forget_if_expired(vps))
+        self.fences.record_volume(fence, None).and(self.leases.forget_if_expired(vps))
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this
@@ -260,11 +260,11 @@ impl Service {
     }
 }
 
-fn announced(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Running {
+fn announce_and_get_state(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Running {
     if definition.card.is_some()
         && let Err(problem) = guest.announce()
     {
         tracing::warn!(vps = %place.vps, "cannot announce a server: {problem}");
     }
-    health::look(place, guest)
+    health::running_state(place, guest)
 }

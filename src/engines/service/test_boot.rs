@@ -12,37 +12,37 @@ use super::locks::LockKind;
 use super::{Service, engine, guest};
 use crate::engine::{Guest, InstanceDir};
 use crate::network::sip::Reply;
-use crate::problem::{Doing, failed, invalid};
+use crate::problem::{IoContext, failed, invalid};
 use crate::records;
 use crate::stores::CallContext;
 
 /// The file in a server's folder that marks the current run as a test boot.
-const TRIAL: &str = "trial";
+const TEST_BOOT_MARKER: &str = "trial";
 /// How long a server must stay up in a test boot, even if it answers SIP sooner.
-const SHORTEST_TRIAL: Duration = Duration::from_secs(1);
-const BETWEEN_PROBES: Duration = Duration::from_millis(200);
+const MIN_TEST_BOOT_TIME: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// How many OPTIONS requests a running server is sent, and the timeout of each.
 const LIVE_PROBES: (usize, Duration) = (4, Duration::from_millis(450));
 /// A server that is expected to answer SIP is waited for in steps. One step is the engine's boot
 /// limit divided by this number.
 const STEPS_IN_BOOT_LIMIT: u32 = 2;
 /// The fewest and the most steps that a test boot waits for SIP: 25 s and 120 s for a container.
-const STEPS: (u32, u32) = (5, 24);
+const MIN_AND_MAX_WAIT_STEPS: (u32, u32) = (5, 24);
 /// A guest counts as still booting if its CPU time in a step exceeds the step's length divided by
 /// this number, that is 2 % of one processor.
-const BUSY_PART: u32 = 50;
+const IDLE_CPU_DIVISOR: u32 = 50;
 
 pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
-    place.folder.join(TRIAL).exists()
+    place.folder.join(TEST_BOOT_MARKER).exists()
 }
 
-pub(super) fn end_trial(place: &InstanceDir) -> Result<(), Problem> {
+pub(super) fn end_test_boot(place: &InstanceDir) -> Result<(), Problem> {
     guest(place).map_or(Ok(()), |guest| guest.kill())?;
-    records::remove(&place.folder.join(TRIAL)).doing("end a trial")
+    records::remove(&place.folder.join(TEST_BOOT_MARKER)).doing("end a trial")
 }
 
 impl Service {
-    pub(super) fn try_out(
+    pub(super) fn run_test_boot(
         &self,
         fence: Fence,
         mut definition: RunConfig,
@@ -55,14 +55,15 @@ impl Service {
             return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
         }
         definition.isolate();
-        let marked = fs::create_dir_all(&place.folder).and_then(|()| fs::write(place.folder.join(TRIAL), ""));
+        let marked = fs::create_dir_all(&place.folder)
+            .and_then(|()| fs::write(place.folder.join(TEST_BOOT_MARKER), ""));
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
         drop(power);
-        let answers_sip = booted.and_then(|guest| watch(&place, guest.as_ref(), &definition, context));
+        let answers_sip = booted.and_then(|guest| wait_for_sip(&place, guest.as_ref(), &definition, context));
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&place) {
-            end_trial(&place)?;
+            end_test_boot(&place)?;
         }
         Ok(EngineResponse::Tried { answers_sip: answers_sip? })
     }
@@ -77,7 +78,7 @@ impl Service {
 }
 
 /// Whether a server in a test boot answers SIP. Fails if the server exits.
-fn watch(
+fn wait_for_sip(
     place: &InstanceDir,
     guest: &dyn Guest,
     definition: &RunConfig,
@@ -86,7 +87,7 @@ fn watch(
     let (start, probe) = (Instant::now(), guest.sip_probe(definition.card.as_ref()));
     let (boot_limit, mut is_answered) = (engine(definition.engine).boot_limit(), false);
     let is_expected = definition.expects_sip && matches!(probe, Ok(Some(_)));
-    let mut patience = is_expected.then(|| Patience::new(boot_limit));
+    let mut patience = is_expected.then(|| BootDeadline::new(boot_limit));
     loop {
         context.check()?;
         if guest.has_ended() {
@@ -94,7 +95,7 @@ fn watch(
             return Err(failed(format!("the server did not stay up. {last_words}")));
         }
         let is_over = match &mut patience {
-            _ if is_answered => start.elapsed() >= SHORTEST_TRIAL,
+            _ if is_answered => start.elapsed() >= MIN_TEST_BOOT_TIME,
             Some(patience) => patience.is_over(start.elapsed(), || guest.processor_time()),
             None => start.elapsed() >= boot_limit,
         };
@@ -103,20 +104,20 @@ fn watch(
         }
         is_answered |=
             matches!(&probe, Ok(Some(probe)) if probe.ask(Duration::ZERO) == Some(Reply::Answered));
-        thread::sleep(BETWEEN_PROBES);
+        thread::sleep(PROBE_INTERVAL);
     }
 }
 
 /// Decides how long to wait for a server that is expected to answer SIP. On a busy host it boots
 /// slowly, and the test of a good backup must not fail because of that.
-struct Patience {
+struct BootDeadline {
     step: Duration,
     steps: u32,
     /// The guest's processor time at the end of the last step.
     used: Duration,
 }
 
-impl Patience {
+impl BootDeadline {
     fn new(boot_limit: Duration) -> Self {
         Self { step: boot_limit / STEPS_IN_BOOT_LIMIT, steps: 0, used: Duration::ZERO }
     }
@@ -127,9 +128,9 @@ impl Patience {
             return false;
         }
         let used = used();
-        let is_idle = used.is_some_and(|used| used.saturating_sub(self.used) <= self.step / BUSY_PART);
+        let is_idle = used.is_some_and(|used| used.saturating_sub(self.used) <= self.step / IDLE_CPU_DIVISOR);
         (self.steps, self.used) = (self.steps + 1, used.unwrap_or(self.used));
-        self.steps >= if is_idle { STEPS.0 } else { STEPS.1 }
+        self.steps >= if is_idle { MIN_AND_MAX_WAIT_STEPS.0 } else { MIN_AND_MAX_WAIT_STEPS.1 }
     }
 }
 
@@ -140,7 +141,7 @@ mod tests {
     #[test]
     fn an_expected_answer_is_waited_for_while_the_guest_is_busy_but_not_for_ever() {
         let seconds_waited = |boot_limit, busy_until: u64| {
-            let mut patience = Patience::new(Duration::from_secs(boot_limit));
+            let mut patience = BootDeadline::new(Duration::from_secs(boot_limit));
             let used = |second: u64| Some(Duration::from_millis(second.min(busy_until) * 100 + second));
             (0..10_000).find(|second| patience.is_over(Duration::from_secs(*second), || used(*second)))
         };

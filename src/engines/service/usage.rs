@@ -9,7 +9,7 @@ use engine_protocol::Usage;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
 
-use super::{Service, background, guest};
+use super::{Service, guest, spawn_background};
 use crate::engine::Load;
 use crate::problem::missing;
 use crate::process::{millis, wait_for};
@@ -95,7 +95,7 @@ impl Service {
         let mut gauge = held(gauge_of(meter));
         if !gauge.is_measuring {
             let meter = Arc::clone(meter);
-            background(self, move |service| {
+            spawn_background(self, move |service| {
                 let value = measure(service);
                 *held(gauge_of(&meter)) =
                     Gauge { value, measured: Some(Instant::now()), is_measuring: false };

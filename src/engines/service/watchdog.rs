@@ -12,16 +12,16 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use super::leases::Leases;
-use super::{Places, guest};
-use crate::problem::Doing;
+use super::{InstanceDirs, guest};
+use crate::problem::IoContext;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) fn start(places: Places, leases: Arc<Leases>) -> Result<(), Problem> {
+pub(super) fn start(places: InstanceDirs, leases: Arc<Leases>) -> Result<(), Problem> {
     Builder::new().spawn(move || watch(&places, &leases)).map(drop).doing("start the watchdog")
 }
 
-fn watch(places: &Places, leases: &Leases) {
+fn watch(places: &InstanceDirs, leases: &Leases) {
     let mut stopping: BTreeMap<VpsId, JoinHandle<()>> = BTreeMap::new();
     loop {
         stopping.retain(|_, stop| !stop.is_finished());

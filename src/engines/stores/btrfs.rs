@@ -13,7 +13,7 @@ use std::process::Command;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
-use self::survey::Survey;
+use self::survey::SubvolumeScan;
 use super::files::{self, failed};
 use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
@@ -26,12 +26,13 @@ use super::{
 const MAGIC: u32 = 0x9123_683e;
 /// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
 /// nothing else by a path, a link or a device.
-const CONFINED: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
+const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
 /// How many bytes of the output of `btrfs subvolume show` are kept; the fields come first.
-const SHOWN_BYTES: u64 = 16 << 10;
+const MAX_SHOW_OUTPUT_BYTES: u64 = 16 << 10;
 /// Actions of `find`: make a subvolume writable, and delete it.
-const UNLOCK: [&str; 10] = ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
-const DELETE: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
+const MAKE_WRITABLE_ACTION: [&str; 10] =
+    ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
+const DELETE_ACTION: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
 
 pub(super) struct Btrfs {
     tree: Tree,
@@ -46,7 +47,7 @@ struct Subvolume {
 }
 
 /// Whether a folder is on btrfs.
-pub(super) fn holds(folder: &Path) -> bool {
+pub(super) fn is_on_btrfs(folder: &Path) -> bool {
     rustix::fs::statfs(folder).is_ok_and(|found| found.f_type as u32 == MAGIC)
 }
 
@@ -75,8 +76,8 @@ impl Btrfs {
     ) -> Result<Option<Guid>, Problem> {
         let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
-        freeze(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
-        Ok(Some(show(&copy)?.own))
+        snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
+        Ok(Some(show_subvolume(&copy)?.own))
     }
 }
 
@@ -141,22 +142,23 @@ impl VolumeStore for Btrfs {
             return Ok(());
         }
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
-        self.tree.quarantine((vps, point), |folder| {
+        self.tree.with_staging_path((vps, point), |folder| {
             // A running guest can make this walk fail. It is then repeated while the guest is
             // paused.
-            let (mut survey, mut parts) = (Survey::of(&volume, context).unwrap_or_default(), Vec::new());
+            let (mut survey, mut parts) =
+                (SubvolumeScan::of(&volume, context).unwrap_or_default(), Vec::new());
             pause(&mut || {
                 let paths = std::mem::take(&mut survey).confirm(&volume, context)?;
                 if paths.is_empty() {
-                    return freeze(&volume, &path, context);
+                    return snapshot_read_only(&volume, &path, context);
                 }
                 nested::capture(&volume, paths, folder, context).map(|captured| parts = captured)
             })?;
             if parts.is_empty() {
                 return Ok(());
             }
-            nested::graft(&volume, folder, &parts, context)?;
-            freeze(&folder.join(nested::WHOLE), &path, context)
+            nested::copy_into_snapshot(&volume, folder, &parts, context)?;
+            snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path, context)
         })
     }
 
@@ -175,7 +177,7 @@ impl VolumeStore for Btrfs {
         let mut found = Vec::new();
         for point in self.tree.points(vps)? {
             let path = self.tree.point((vps, point));
-            match show(&path) {
+            match show_subvolume(&path) {
                 Ok(shown) if shown.is_read_only => {
                     found.push((shown.number, Snapshot { point, guid: shown.received.unwrap_or(shown.own) }));
                 }
@@ -190,19 +192,24 @@ impl VolumeStore for Btrfs {
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
         let mut send = self.send_command(header, &["--no-data"])?;
-        let result =
-            program::read_from(&mut send, context, |pipe| stream::weigh(&mut BufReader::new(pipe), context));
-        self.tree.collect();
+        let result = program::read_from(&mut send, context, |pipe| {
+            stream::full_size(&mut BufReader::new(pipe), context)
+        });
+        self.tree.remove_dropped_snapshots();
         result
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
         let mut send = self.send_command(header, &[])?;
         let point = File::open(self.tree.point((header.vps, header.snapshot.point)));
-        let result = cache::beside(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
-            program::pour(&mut send, &mut stream::Watched::new(out, |chunk| advisor.note(chunk)), context)
+        let result = cache::with_advisor(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
+            program::copy_output(
+                &mut send,
+                &mut stream::ChunkReporter::new(out, |chunk| advisor.note(chunk)),
+                context,
+            )
         });
-        self.tree.collect();
+        self.tree.remove_dropped_snapshots();
         result
     }
 
@@ -213,23 +220,25 @@ impl VolumeStore for Btrfs {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let key = (header.vps, header.snapshot.point);
-        self.tree.quarantine(key, |folder| {
+        self.tree.with_staging_path(key, |folder| {
             run(subvolume("create").arg(folder), context)?;
             let base_copy = self.copy_base(header, folder, context)?;
             let mut receive = command("unshare");
-            receive.args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED, "sh"]).arg(folder);
+            receive
+                .args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED_RECEIVE_SCRIPT, "sh"])
+                .arg(folder);
             program::write_to("btrfs receive", &mut receive, context, |pipe| {
-                cache::beside(&File::open(folder)?, stream::NAME, |advisor| {
-                    stream::pass(input, pipe, header, base_copy, |chunk| advisor.note(chunk))
+                cache::with_advisor(&File::open(folder)?, stream::NAME, |advisor| {
+                    stream::validate_and_forward(input, pipe, header, base_copy, |chunk| advisor.note(chunk))
                 })
             })?;
             let arrived = folder.join(stream::NAME);
-            if show(&arrived)?.received != Some(header.snapshot.guid) {
+            if show_subvolume(&arrived)?.received != Some(header.snapshot.guid) {
                 return Err(bad_stream("it holds another snapshot than was announced"));
             }
             input.approve()?;
             // A read-only subvolume cannot be moved. Its snapshot has the same identity.
-            freeze(&arrived, &self.tree.point(key), context)
+            snapshot_read_only(&arrived, &self.tree.point(key), context)
         })
     }
 
@@ -253,7 +262,7 @@ fn subvolume(verb: &str) -> Command {
 }
 
 /// Takes a read-only snapshot. It is on the disk when this returns.
-fn freeze(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
+fn snapshot_read_only(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
     run(subvolume("snapshot").arg("-r").arg(from).arg(to), context).map(drop)
 }
 
@@ -265,12 +274,12 @@ fn delete(path: &Path) -> Result<(), Problem> {
     }
     files::refuse_mounts(path)?;
     // The store's own subvolumes are direct children, so try without a walk through all files.
-    if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE), &context).is_ok() {
+    if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE_ACTION), &context).is_ok() {
         return Ok(());
     }
     // Nothing can be deleted in a read-only subvolume, so all are made writable first.
-    run(find_subvolumes(path, &[]).args(UNLOCK), &context)?;
-    run(find_subvolumes(path, &[]).args(DELETE), &context).map(drop)
+    run(find_subvolumes(path, &[]).args(MAKE_WRITABLE_ACTION), &context)?;
+    run(find_subvolumes(path, &[]).args(DELETE_ACTION), &context).map(drop)
 }
 
 /// `find` for the subvolumes at and below a path, the innermost first. It follows no link.
@@ -280,12 +289,12 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
     find
 }
 
-fn show(path: &Path) -> Result<Subvolume, Problem> {
+fn show_subvolume(path: &Path) -> Result<Subvolume, Problem> {
     // After printing the fields, `btrfs` scans all subvolumes of the pool, and fails if a guest has
     // one at a very long path. So its failure counts only if fields are missing.
     let mut output = Vec::new();
     let ended = program::read_from(subvolume("show").arg(path), &CallContext::default(), |pipe| {
-        pipe.take(SHOWN_BYTES).read_to_end(&mut output)?;
+        pipe.take(MAX_SHOW_OUTPUT_BYTES).read_to_end(&mut output)?;
         io::copy(pipe, &mut io::sink())
     });
     let text = String::from_utf8_lossy(&output);

@@ -13,7 +13,7 @@ use rustix::event::{PollFd, PollFlags, Timespec};
 use super::{CallContext, Capacity};
 
 /// How soon a waiting call notices that it was cancelled.
-const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
+const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
 /// Turns an IO error into a problem. An error that only wraps a problem is unwrapped.
 pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
@@ -27,12 +27,13 @@ pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
 }
 
 /// Polls a descriptor for up to 50 ms, and returns whether it is ready.
-pub(super) fn glance(descriptor: impl AsFd, wanted: PollFlags) -> bool {
-    rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&GLANCE)).is_ok_and(|ready| 0 < ready)
+pub(super) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
+    rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&CANCEL_CHECK_INTERVAL))
+        .is_ok_and(|ready| 0 < ready)
 }
 
 /// Retries a call on a non-blocking descriptor until it no longer would block, or is cancelled.
-pub(super) fn patient<T>(
+pub(super) fn retry_while_blocked<T>(
     descriptor: impl AsFd,
     wanted: PollFlags,
     context: &CallContext,
@@ -41,7 +42,7 @@ pub(super) fn patient<T>(
     loop {
         context.check().map_err(io::Error::other)?;
         match call() {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => drop(glance(&descriptor, wanted)),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => drop(poll_briefly(&descriptor, wanted)),
             result => return result,
         }
     }

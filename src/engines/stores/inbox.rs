@@ -66,7 +66,7 @@ impl Inbox {
         point: PointId,
         context: &CallContext,
     ) -> Result<Guard<'_, Key>, Problem> {
-        let guard = self.locks.seize((vps, point), context)?;
+        let guard = self.locks.cancel_holder_and_acquire((vps, point), context)?;
         self.refuse_dropped(vps, point).map(|()| guard)
     }
 
@@ -84,7 +84,7 @@ impl Inbox {
 
     fn refuse_dropped(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
-        if dropped.as_chunks().0.contains(&mark((vps, point))) {
+        if dropped.as_chunks().0.contains(&key_hash((vps, point))) {
             let detail = format!("recovery point {point} was removed from this pool, and is not taken again");
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
@@ -92,7 +92,7 @@ impl Inbox {
     }
 
     /// Notes that the store has refused an incremental stream of a snapshot.
-    pub(crate) fn note_refusal(&self, vps: VpsId, point: PointId) {
+    pub(crate) fn record_refusal(&self, vps: VpsId, point: PointId) {
         let mut refused = held(&self.refused);
         refused.push_front((vps, point));
         refused.truncate(MAX_REFUSED);
@@ -110,8 +110,8 @@ impl Inbox {
 
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
     pub(super) fn close(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
-        self.remember(mark((vps, point)))?;
-        let _guard = self.locks.seize((vps, point), &CallContext::default())?;
+        self.record_dropped(key_hash((vps, point)))?;
+        let _guard = self.locks.cancel_holder_and_acquire((vps, point), &CallContext::default())?;
         files::remove(&self.spool(vps, point))
     }
 
@@ -122,7 +122,7 @@ impl Inbox {
     /// Removes the spools that no attempt has touched for [`SPOOL_LIFE`].
     pub(super) fn sweep(&self) -> Result<(), Problem> {
         for name in files::names(&self.spools)? {
-            let Some(_guard) = key_of(&name).and_then(|key| self.locks.if_free(key)) else { continue };
+            let Some(_guard) = key_of(&name).and_then(|key| self.locks.try_acquire(key)) else { continue };
             let path = self.spools.join(name);
             let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
             if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| SPOOL_LIFE < age) {
@@ -132,7 +132,7 @@ impl Inbox {
         Ok(())
     }
 
-    fn remember(&self, mark: [u8; 16]) -> Result<(), Problem> {
+    fn record_dropped(&self, mark: [u8; 16]) -> Result<(), Problem> {
         let path = self.dropped.lock().unwrap_or_else(PoisonError::into_inner);
         let mut marks = files::read_or_empty(&path)?.as_chunks().0.to_vec();
         if marks.contains(&mark) {
@@ -148,7 +148,7 @@ impl Inbox {
     }
 }
 
-fn mark(key: Key) -> [u8; 16] {
+fn key_hash(key: Key) -> [u8; 16] {
     let mut mark = [0; 16];
     blake3::Hasher::new().update(name_of(key).as_bytes()).finalize_xof().fill(&mut mark);
     mark

@@ -9,7 +9,7 @@ use log_format::event::Problem;
 use super::CallContext;
 
 /// How soon a waiting call notices that it was cancelled.
-const GLANCE: Duration = Duration::from_millis(50);
+const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Lets one call at a time hold each key. The map has one entry for each lock that is held.
 pub(super) struct Locks<K> {
@@ -34,12 +34,16 @@ impl<K: Ord + Copy> Locks<K> {
     }
 
     /// Takes the lock, after cancelling its holder and waiting for it.
-    pub(super) fn seize(&self, key: K, context: &CallContext) -> Result<Guard<'_, K>, Problem> {
+    pub(super) fn cancel_holder_and_acquire(
+        &self,
+        key: K,
+        context: &CallContext,
+    ) -> Result<Guard<'_, K>, Problem> {
         self.take(key, context, CallContext::cancel)
     }
 
     /// Takes the lock if it is free.
-    pub(super) fn if_free(&self, key: K) -> Option<Guard<'_, K>> {
+    pub(super) fn try_acquire(&self, key: K) -> Option<Guard<'_, K>> {
         let mut taken = self.lock();
         (!taken.contains_key(&key)).then(|| {
             taken.insert(key, CallContext::default());
@@ -57,7 +61,11 @@ impl<K: Ord + Copy> Locks<K> {
         while let Some(holder) = taken.get(&key) {
             context.check()?;
             ask(holder);
-            taken = self.released.wait_timeout(taken, GLANCE).unwrap_or_else(PoisonError::into_inner).0;
+            taken = self
+                .released
+                .wait_timeout(taken, CANCEL_CHECK_INTERVAL)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
         }
         taken.insert(key, context.clone());
         Ok(Guard { locks: self, key })

@@ -19,7 +19,7 @@ use crate::records::held;
 
 const MAX_POOLS: usize = 16;
 const MAX_NAME: usize = 31;
-const LIST: &str = "pools.json";
+const POOL_LIST_FILE: &str = "pools.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Record {
@@ -44,7 +44,7 @@ impl Pools {
     pub fn open(folder: &Path) -> Result<Self, Problem> {
         files::make_folder(&folder.join("pools"))?;
         let folder = folder.canonicalize().map_err(failed("find the service's folder"))?;
-        let records = match files::read_or_empty(&folder.join(LIST))?.as_slice() {
+        let records = match files::read_or_empty(&folder.join(POOL_LIST_FILE))?.as_slice() {
             [] => Vec::new(),
             text => serde_json::from_slice(text)
                 .map_err(std::io::Error::from)
@@ -113,7 +113,7 @@ impl Pools {
     /// The store of the pool with this name, which is opened if necessary.
     pub fn get(&self, name: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
-        let record = self.made().into_iter().find(|record| record.name == name);
+        let record = self.finished_records().into_iter().find(|record| record.name == name);
         let record = record
             .ok_or_else(|| missing(format!("this host has no pool {name:?}; run `palisade storage init`")))?;
         self.store(&record).map_err(|lack| missing(lack.to_string()))
@@ -121,7 +121,7 @@ impl Pools {
 
     /// The pools that can be used now, with their names.
     pub fn usable(&self) -> Vec<(String, Arc<dyn VolumeStore>)> {
-        self.made()
+        self.finished_records()
             .into_iter()
             .filter_map(|record| Some((record.name.clone(), self.store(&record).ok()?)))
             .collect()
@@ -146,7 +146,7 @@ impl Pools {
             kind: record.kind,
             name: record.name,
         };
-        self.made().into_iter().map(describe).collect()
+        self.finished_records().into_iter().map(describe).collect()
     }
 
     /// The size of each usable pool.
@@ -167,7 +167,7 @@ impl Pools {
         }
     }
 
-    fn made(&self) -> Vec<Record> {
+    fn finished_records(&self) -> Vec<Record> {
         held(&self.records).iter().filter(|record| record.is_made).cloned().collect()
     }
 
@@ -220,7 +220,7 @@ impl Pools {
     fn save(&self, records: Vec<Record>) -> Result<(), Problem> {
         let text =
             serde_json::to_vec(&records).map_err(std::io::Error::from).map_err(failed("write pools.json"))?;
-        files::replace(&self.folder.join(LIST), &text)?;
+        files::replace(&self.folder.join(POOL_LIST_FILE), &text)?;
         *held(&self.records) = records;
         Ok(())
     }

@@ -14,7 +14,7 @@ use rustix::fs::{MemfdFlags, OFlags};
 use rustix::process::{Pid, PidfdFlags};
 
 use super::CallContext;
-use super::files::{failed, glance, patient};
+use super::files::{failed, poll_briefly, retry_while_blocked};
 
 /// Maximum bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
@@ -23,9 +23,9 @@ const PIPE_BYTES: usize = 1 << 20;
 /// A stream is passed on in pieces of this size, which stay in the processor's cache.
 const PIECE_BYTES: usize = 256 << 10;
 /// How long a partly filled buffer of a stream may wait before it is passed on.
-const PIECE_TIME: Duration = Duration::from_millis(100);
+const MAX_BUFFER_DELAY: Duration = Duration::from_millis(100);
 /// The arguments that make `setpriv` kill the program when its parent dies.
-const PREFIX: [&str; 3] = ["--pdeathsig", "KILL", "--"];
+const SETPRIV_ARGUMENTS: [&str; 3] = ["--pdeathsig", "KILL", "--"];
 
 fn search_path() -> OsString {
     let mut path = std::env::var_os("PATH").map_or_else(OsString::new, |mut path| {
@@ -49,7 +49,12 @@ pub(crate) fn find(name: &str) -> Option<PathBuf> {
 /// A command whose program is killed when the thread that starts it ends.
 pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new("setpriv");
-    command.args(PREFIX).arg(name).env("PATH", search_path()).env("LC_ALL", "C").stdin(Stdio::null());
+    command
+        .args(SETPRIV_ARGUMENTS)
+        .arg(name)
+        .env("PATH", search_path())
+        .env("LC_ALL", "C")
+        .stdin(Stdio::null());
     command
 }
 
@@ -73,12 +78,16 @@ pub(super) fn run_raw(command: &mut Command, context: &CallContext) -> Result<Ve
 }
 
 fn output(command: &mut Command, context: &CallContext, watch: impl FnMut()) -> Result<File, Problem> {
-    let (output, theirs) = scratch().map_err(failed("make room for a program's output"))?;
-    Running::start(command.stdout(theirs))?.finish(context, watch).map(|()| output)
+    let (output, theirs) = memory_file().map_err(failed("make room for a program's output"))?;
+    RunningProgram::start(command.stdout(theirs))?.finish(context, watch).map(|()| output)
 }
 
 /// Runs a program and copies its standard output to `out`.
-pub(super) fn pour(command: &mut Command, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn copy_output(
+    command: &mut Command,
+    out: &mut dyn Write,
+    context: &CallContext,
+) -> Result<(), Problem> {
     read_from(command, context, |pipe| {
         let mut piece = vec![0; PIECE_BYTES];
         loop {
@@ -86,7 +95,7 @@ pub(super) fn pour(command: &mut Command, out: &mut dyn Write, context: &CallCon
             while let Some(rest @ [_, ..]) = piece.get_mut(length..) {
                 let count = pipe.read(rest)?;
                 length += count;
-                if count == 0 || PIECE_TIME < started.elapsed() {
+                if count == 0 || MAX_BUFFER_DELAY < started.elapsed() {
                     break;
                 }
             }
@@ -104,7 +113,7 @@ pub(super) fn read_from<T>(
     context: &CallContext,
     read: impl FnOnce(&mut Pipe<'_>) -> io::Result<T>,
 ) -> Result<T, Problem> {
-    let mut running = Running::start(command.stdout(Stdio::piped()))?;
+    let mut running = RunningProgram::start(command.stdout(Stdio::piped()))?;
     let mut pipe = Pipe::new(running.child.stdout.take().map(OwnedFd::from), context)?;
     let found = read(&mut pipe).map_err(failed(format_args!("read from `{}`", running.name)))?;
     running.finish(context, || {})?;
@@ -118,7 +127,7 @@ pub(super) fn write_to(
     context: &CallContext,
     write: impl FnOnce(&mut Pipe<'_>) -> io::Result<()>,
 ) -> Result<(), Problem> {
-    let mut running = Running::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
+    let mut running = RunningProgram::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
     running.name = name.to_owned();
     let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), context)?);
     // If the program stopped reading, its own error explains more than the broken pipe.
@@ -148,13 +157,13 @@ impl<'a> Pipe<'a> {
 
 impl Read for Pipe<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        patient(&self.end, PollFlags::IN, self.context, || (&self.end).read(buffer))
+        retry_while_blocked(&self.end, PollFlags::IN, self.context, || (&self.end).read(buffer))
     }
 }
 
 impl Write for Pipe<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        patient(&self.end, PollFlags::OUT, self.context, || (&self.end).write(bytes))
+        retry_while_blocked(&self.end, PollFlags::OUT, self.context, || (&self.end).write(bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -163,18 +172,19 @@ impl Write for Pipe<'_> {
 }
 
 /// A program that is killed when this is dropped.
-struct Running {
+struct RunningProgram {
     child: Child,
     name: String,
     errors: File,
 }
 
-impl Running {
+impl RunningProgram {
     fn start(command: &mut Command) -> Result<Self, Problem> {
         let words: Vec<_> =
-            command.get_args().skip(PREFIX.len()).take(2).map(OsStr::to_string_lossy).collect();
+            command.get_args().skip(SETPRIV_ARGUMENTS.len()).take(2).map(OsStr::to_string_lossy).collect();
         let name = words.join(" ");
-        let started = scratch().and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
+        let started =
+            memory_file().and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
         let (child, errors) = started.map_err(failed(format_args!("start `{name}`")))?;
         Ok(Self { child, name, errors })
     }
@@ -183,7 +193,7 @@ impl Running {
         let waiting = || failed(format!("wait for `{}`", self.name));
         let end = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
         let end = end.map_err(io::Error::from).map_err(waiting())?;
-        while !glance(end.as_fd(), PollFlags::IN) {
+        while !poll_briefly(end.as_fd(), PollFlags::IN) {
             context.check()?;
             watch();
         }
@@ -199,7 +209,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningProgram {
     fn drop(&mut self) {
         // `kill` and `wait` do nothing if the program has already ended.
         let _ = self.child.kill();
@@ -208,7 +218,7 @@ impl Drop for Running {
 }
 
 /// Two descriptors of a new file in memory.
-fn scratch() -> io::Result<(File, File)> {
+fn memory_file() -> io::Result<(File, File)> {
     let file = File::from(rustix::fs::memfd_create("output", MemfdFlags::CLOEXEC)?);
     Ok((file.try_clone()?, file))
 }

@@ -24,11 +24,11 @@ use super::{
 };
 
 /// The name of the folder in a snapshot that has the volume's files.
-const FILES: &str = "files";
+const FILES_DIR: &str = "files";
 /// The name of the raw disk in that folder.
-const RAW: &str = "disk.raw";
+const RAW_DISK: &str = "disk.raw";
 /// The name of the file with a snapshot's guid and its number among the server's snapshots.
-const LABEL: &str = "label";
+const LABEL_FILE: &str = "label";
 /// A stream is passed on in pieces of this size.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -42,17 +42,17 @@ impl Qcow2 {
     }
 
     fn files(&self, vps: VpsId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
-        Ok(self.tree.existing_point((vps, snapshot.point))?.join(FILES))
+        Ok(self.tree.existing_point((vps, snapshot.point))?.join(FILES_DIR))
     }
 
     fn base(&self, header: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
         header.base.map(|base| self.files(header.vps, base)).transpose()
     }
 
-    fn numbered(&self, vps: VpsId) -> Result<Vec<(u128, Snapshot)>, Problem> {
+    fn numbered_snapshots(&self, vps: VpsId) -> Result<Vec<(u128, Snapshot)>, Problem> {
         let mut found = Vec::new();
         for point in self.tree.points(vps)? {
-            let label = files::read_or_empty(&self.tree.point((vps, point)).join(LABEL))?;
+            let label = files::read_or_empty(&self.tree.point((vps, point)).join(LABEL_FILE))?;
             if let [guid, number] = *label.as_chunks().0 {
                 found.push((u128::from_be_bytes(number), Snapshot { point, guid }));
             }
@@ -83,9 +83,9 @@ impl Qcow2 {
     }
 
     fn commit(&self, folder: &Path, key: Key, guid: Guid) -> Result<(), Problem> {
-        sync(&folder.join(FILES))?;
-        let number = self.numbered(key.0)?.last().map_or(0, |(number, _)| number + 1);
-        files::replace(&folder.join(LABEL), [guid, number.to_be_bytes()].as_flattened())?;
+        sync(&folder.join(FILES_DIR))?;
+        let number = self.numbered_snapshots(key.0)?.last().map_or(0, |(number, _)| number + 1);
+        files::replace(&folder.join(LABEL_FILE), [guid, number.to_be_bytes()].as_flattened())?;
         files::rename(folder, &self.tree.point(key))
     }
 }
@@ -112,10 +112,10 @@ impl VolumeStore for Qcow2 {
         let draft = self.tree.clear_draft(vps)?;
         let point = from.map(|key| self.tree.existing_point(key)).transpose()?;
         files::make_folder(&draft)?;
-        if let Some(source) = point.map(|point| point.join(FILES)) {
+        if let Some(source) = point.map(|point| point.join(FILES_DIR)) {
             copy_small_files(&source, &draft, context)?;
-            if source.join(RAW).exists() {
-                convert(("raw", &source.join(RAW)), ("qcow2", &draft.join(DISK)), context)?;
+            if source.join(RAW_DISK).exists() {
+                convert(("raw", &source.join(RAW_DISK)), ("qcow2", &draft.join(DISK)), context)?;
             }
             // Check that the snapshot still exists: if it was dropped meanwhile, files may be
             // missing.
@@ -144,8 +144,8 @@ impl VolumeStore for Qcow2 {
             return Ok(());
         }
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
-        self.tree.quarantine((vps, point), |folder| {
-            let (target, copy) = (folder.join(FILES), folder.join(DISK));
+        self.tree.with_staging_path((vps, point), |folder| {
+            let (target, copy) = (folder.join(FILES_DIR), folder.join(DISK));
             files::make_folder(&target)?;
             copy_small_files(&volume, &target, context)?;
             if volume.join(DISK).exists() {
@@ -154,7 +154,7 @@ impl VolumeStore for Qcow2 {
                     Some(copy_disk) => copy_disk(&copy).map(|()| copy.clone())?,
                     None => volume.join(DISK),
                 };
-                convert(("qcow2", &disk), ("raw", &target.join(RAW)), context)?;
+                convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;
                 files::remove(&copy)?;
             }
             self.commit(folder, (vps, point), files::random()?)
@@ -173,14 +173,14 @@ impl VolumeStore for Qcow2 {
     }
 
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
-        Ok(self.numbered(vps)?.into_iter().map(|(_, snapshot)| snapshot).collect())
+        Ok(self.numbered_snapshots(vps)?.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
         if header.base.is_none() {
             return allocated(&self.files(header.vps, header.snapshot)?);
         }
-        let mut scale = Scale(0);
+        let mut scale = ByteCounter(0);
         self.send(header, &mut scale, context).map(|()| scale.0)
     }
 
@@ -202,8 +202,8 @@ impl VolumeStore for Qcow2 {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let (key, base) = ((header.vps, header.snapshot.point), self.base(header)?);
-        self.tree.quarantine(key, |folder| {
-            let target = folder.join(FILES);
+        self.tree.with_staging_path(key, |folder| {
+            let target = folder.join(FILES_DIR);
             files::make_folder(&target)?;
             stream::read(input, &target, base.as_deref(), context).map_err(failed("write the snapshot"))?;
             if target.join(DISK).exists() {
@@ -240,7 +240,7 @@ fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallContext) -> Res
 
 /// Copies the plain files beside the disk.
 fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
-    for name in files::names(from)?.iter().filter(|name| ![DISK, RAW].contains(&name.as_str())) {
+    for name in files::names(from)?.iter().filter(|name| ![DISK, RAW_DISK].contains(&name.as_str())) {
         let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
             true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, context),
             false => Ok(()),
@@ -261,9 +261,9 @@ fn allocated(folder: &Path) -> Result<u64, Problem> {
 }
 
 /// A writer that only counts bytes.
-struct Scale(u64);
+struct ByteCounter(u64);
 
-impl Write for Scale {
+impl Write for ByteCounter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0 += bytes.len() as u64;
         Ok(bytes.len())

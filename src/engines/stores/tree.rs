@@ -11,7 +11,7 @@ use super::inbox::{Inbox, Key, key_of, name_of};
 /// The start of the error text with which a store refuses a stream.
 pub(crate) const REFUSED: &str = "the stream is refused";
 /// The file extension of a snapshot that is dropped and not yet removed.
-const GONE: &str = "gone";
+const DROPPED_EXTENSION: &str = "gone";
 
 /// Removes a volume or a snapshot, if it is there.
 pub(super) type Remove = fn(&Path) -> Result<(), Problem>;
@@ -26,7 +26,7 @@ pub(super) fn no_volume(vps: VpsId) -> Problem {
     Problem::new(ProblemCode::Missing, format!("the pool has no volume of virtual server {vps}"))
 }
 
-pub(super) fn has_volume(vps: VpsId) -> Problem {
+pub(super) fn volume_exists_error(vps: VpsId) -> Problem {
     Problem::new(ProblemCode::Invalid, format!("the pool has a volume of virtual server {vps} already"))
 }
 
@@ -57,7 +57,7 @@ impl Tree {
     /// Removes an earlier draft, and returns the path for a new one. Fails if a volume exists.
     pub(super) fn clear_draft(&self, vps: VpsId) -> Result<PathBuf, Problem> {
         if self.volume(vps).is_some() {
-            return Err(has_volume(vps));
+            return Err(volume_exists_error(vps));
         }
         (self.remove)(&self.draft(vps))?;
         Ok(self.draft(vps))
@@ -98,7 +98,7 @@ impl Tree {
 
     /// Calls `fill` with an unused path, and then removes what it has left there. The caller holds
     /// the snapshot's lock.
-    pub(super) fn quarantine(
+    pub(super) fn with_staging_path(
         &self,
         key: Key,
         fill: impl FnOnce(&Path) -> Result<(), Problem>,
@@ -111,9 +111,9 @@ impl Tree {
     }
 
     pub(super) fn remove_point(&self, key: Key) -> Result<(), Problem> {
-        let _guard = self.inbox.locks().seize(key, &super::CallContext::default())?;
+        let _guard = self.inbox.locks().cancel_holder_and_acquire(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
-        let (point, gone) = (self.point(key), self.point(key).with_extension(GONE));
+        let (point, gone) = (self.point(key), self.point(key).with_extension(DROPPED_EXTENSION));
         if point.exists() {
             (self.remove)(&gone)?;
             files::rename(&point, &gone)?;
@@ -123,10 +123,10 @@ impl Tree {
     }
 
     /// Removes the dropped snapshots that were still in use when they were dropped.
-    pub(super) fn collect(&self) {
+    pub(super) fn remove_dropped_snapshots(&self) {
         let folder = self.home.join("points");
         let is_dropped = |name: &&String| {
-            name.split_once('.').is_some_and(|(key, end)| end == GONE && key_of(key).is_some())
+            name.split_once('.').is_some_and(|(key, end)| end == DROPPED_EXTENSION && key_of(key).is_some())
         };
         for name in files::names(&folder).unwrap_or_default().iter().filter(is_dropped) {
             self.remove_or_leave(&folder.join(name));
@@ -134,10 +134,10 @@ impl Tree {
     }
 
     pub(super) fn sweep(&self) -> Result<(), Problem> {
-        self.collect();
+        self.remove_dropped_snapshots();
         let folder = self.home.join("incoming");
         for name in files::names(&folder)? {
-            if let Some(_guard) = key_of(&name).and_then(|key| self.inbox.locks().if_free(key)) {
+            if let Some(_guard) = key_of(&name).and_then(|key| self.inbox.locks().try_acquire(key)) {
                 (self.remove)(&folder.join(name))?;
             }
         }

@@ -22,11 +22,11 @@ use log_format::ids::{PointId, VpsId};
 
 pub(super) use self::call::call;
 use self::call::zfs;
-use self::family::{Family, Mark, PROPERTIES, ROLE, Role, gone};
+use self::family::{PROPERTIES, ROLE, Role, ServerDatasets, ZfsSnapshot, dropped_label};
 pub(super) use self::pool::{lack, make, remedy, tune_zpool};
 use super::locks::Locks;
 use super::program::{self, command};
-use super::tree::{bad_stream, has_volume, no_snapshot, no_volume};
+use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{
     CallContext, Capacity, CopyDisk, Inbox, Incoming, Pause, Snapshot, StreamHeader, VolumeSize, VolumeStore,
     files,
@@ -34,7 +34,7 @@ use super::{
 use crate::records::held;
 
 /// The most cleanup steps in one call; the rest waits for the next call.
-const MAX_CHORES: usize = 1_000;
+const MAX_CLEANUP_STEPS: usize = 1_000;
 /// How much of a stream's start is buffered for a retry. It is more than a pipe holds, so ZFS has
 /// accepted the stream before the rest is read.
 const START_BYTES: u64 = 2 << 20;
@@ -42,7 +42,7 @@ const START_BYTES: u64 = 2 << 20;
 const MAX_TRIES: usize = 150;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// The errors with which ZFS refuses a stream whose target dataset has changed since the base.
-const CHANGED: [&str; 2] = ["has been modified", "match incremental source"];
+const TARGET_CHANGED_ERRORS: [&str; 2] = ["has been modified", "match incremental source"];
 /// The magic number that follows the type of a stream's first record.
 const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
 
@@ -88,7 +88,7 @@ fn mount(dataset: &str, folder: &Path) -> Result<(), Problem> {
     Err(Problem::new(ProblemCode::EngineFailed, detail))
 }
 
-fn figures<const N: usize>(dataset: &str, properties: [&str; N]) -> Result<[u64; N], Problem> {
+fn numeric_properties<const N: usize>(dataset: &str, properties: [&str; N]) -> Result<[u64; N], Problem> {
     let text = zfs(&["get", "-Hp", "-o", "value", &properties.join(","), dataset])?;
     let found: Vec<u64> = text.lines().filter_map(|line| line.parse().ok()).collect();
     found
@@ -130,20 +130,24 @@ impl Zfs {
         self.mounts.join(vps.to_string())
     }
 
-    fn family(&self, vps: VpsId) -> Result<Family, Problem> {
+    fn read_datasets(&self, vps: VpsId) -> Result<ServerDatasets, Problem> {
         let parent = self.parent(vps);
         let table = if_exists(zfs(&["get", "-Hpr", "-o", "name,property,value", PROPERTIES, &parent]))?;
-        Ok(table.map(|table| Family::parse(&parent, &table)).unwrap_or_default())
+        Ok(table.map(|table| ServerDatasets::parse(&parent, &table)).unwrap_or_default())
     }
 
     /// Calls `change` with the datasets of a virtual server, which no other call changes meanwhile.
-    fn with<T>(&self, vps: VpsId, change: impl FnOnce(&Family) -> Result<T, Problem>) -> Result<T, Problem> {
+    fn with_datasets<T>(
+        &self,
+        vps: VpsId,
+        change: impl FnOnce(&ServerDatasets) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
         let _guard = self.changing.wait(vps, &CallContext::default())?;
-        change(&self.family(vps)?)
+        change(&self.read_datasets(vps)?)
     }
 
     /// A name for a new dataset of the server. Creates the parent dataset, unmounted, if needed.
-    fn new_line(&self, vps: VpsId, family: &Family) -> Result<String, Problem> {
+    fn new_dataset_name(&self, vps: VpsId, family: &ServerDatasets) -> Result<String, Problem> {
         if family.parent.is_none() {
             zfs(&["create", "-o", "mountpoint=none", &self.parent(vps)])?;
         }
@@ -152,13 +156,14 @@ impl Zfs {
 
     /// Demotes the draft and the volume to datasets that only hold snapshots, and frees the data
     /// that is in no snapshot.
-    fn retire(&self, vps: VpsId, family: &Family) -> Result<(), Problem> {
+    fn demote_writable_datasets(&self, vps: VpsId, family: &ServerDatasets) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             chores::unmount(&line.name, &self.folder(vps))?;
             // Another program's later bookmark prevents the rollback. The data is then freed when
             // the dataset is destroyed.
-            if let Some(Err(problem)) = family.last_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
+            if let Some(Err(problem)) =
+                family.last_snapshot_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
             {
                 self.warn(vps, problem.detail);
             }
@@ -170,8 +175,8 @@ impl Zfs {
     /// Mounts the volume after a rename of a snapshot has left it unmounted. Returns `problem` if
     /// the rename itself failed.
     fn mount_again(&self, vps: VpsId, point: PointId, problem: Problem) -> Result<(), Problem> {
-        let family = self.family(vps)?;
-        if family.mark(point).is_some() {
+        let family = self.read_datasets(vps)?;
+        if family.find_point(point).is_some() {
             return Err(problem);
         }
         let Some(line) = family.lines.iter().find(|line| line.is_writable()) else { return Ok(()) };
@@ -186,9 +191,10 @@ impl Zfs {
 
     /// The arguments of `zfs send` that name the snapshots.
     fn names_of(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
-        self.with(header.vps, |family| {
-            let name =
-                |point| family.mark(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point));
+        self.with_datasets(header.vps, |family| {
+            let name = |point| {
+                family.find_point(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point))
+            };
             Ok(match header.base {
                 Some(base) => vec!["-i".to_owned(), name(base.point)?, name(header.snapshot.point)?],
                 None => vec![name(header.snapshot.point)?],
@@ -198,15 +204,15 @@ impl Zfs {
 
     /// The dataset that a stream is received into: the one whose last snapshot is the stream's
     /// base, unless ZFS has refused that dataset, or else a new one.
-    fn line_for(
+    fn receiving_dataset(
         &self,
         header: &StreamHeader,
-        family: &Family,
+        family: &ServerDatasets,
         refused: Option<&str>,
     ) -> Result<String, Problem> {
-        let Some(base) = header.base else { return self.new_line(header.vps, family) };
-        let mark = family.mark(base.point).ok_or_else(|| no_snapshot(base.point))?;
-        if family.may_continue(mark) && refused != Some(&mark.line) {
+        let Some(base) = header.base else { return self.new_dataset_name(header.vps, family) };
+        let mark = family.find_point(base.point).ok_or_else(|| no_snapshot(base.point))?;
+        if family.can_receive_after(mark) && refused != Some(&mark.line) {
             return Ok(mark.line.clone());
         }
         if self.is_sending(header.vps) {
@@ -214,14 +220,14 @@ impl Zfs {
                 "the target is sending a recovery point of the same server; try again when it is done";
             return Err(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        let line = self.new_line(header.vps, family)?;
+        let line = self.new_dataset_name(header.vps, family)?;
         zfs(&["clone", &mark.name, &line])?;
         zfs(&["promote", &line])?;
         Ok(line)
     }
 
     /// Feeds a stream to `zfs receive`, and returns the name of the dataset that received it.
-    fn feed(
+    fn feed_zfs_receive(
         &self,
         header: &StreamHeader,
         input: &mut dyn Incoming,
@@ -229,9 +235,11 @@ impl Zfs {
     ) -> Result<String, Problem> {
         let (mut start, mut tries, mut refused) = (Vec::new(), 0, None);
         loop {
-            self.collect_locked(header.vps);
+            self.clean_up_locked(header.vps);
             let (mut can_repeat, mut offered) = (true, None);
-            let line = self.with(header.vps, |family| self.line_for(header, family, refused.as_deref()));
+            let line = self.with_datasets(header.vps, |family| {
+                self.receiving_dataset(header, family, refused.as_deref())
+            });
             let result = line.and_then(|line| {
                 if start.is_empty() {
                     input
@@ -242,7 +250,7 @@ impl Zfs {
                 }
                 offered = Some(line.clone());
                 let mut receive = command("zfs");
-                receive.args(["receive", "-u"]).arg(part_name(&line, header));
+                receive.args(["receive", "-u"]).arg(partial_snapshot_name(&line, header));
                 let fed = program::write_to("zfs receive", &mut receive, context, |pipe| {
                     pipe.write_all(&start)?;
                     while let piece @ [_, ..] = input.fill_buf()? {
@@ -256,7 +264,7 @@ impl Zfs {
             });
             tries += 1;
             let says = |words: &&str| result.as_ref().is_err_and(|problem| problem.detail.contains(words));
-            if can_repeat && refused.is_none() && CHANGED.iter().any(says) {
+            if can_repeat && refused.is_none() && TARGET_CHANGED_ERRORS.iter().any(says) {
                 refused = offered;
             } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
                 // After a service was killed, ZFS stays busy with its stream for a moment.
@@ -274,10 +282,10 @@ impl Zfs {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let line = self.feed(header, input, context)?;
-        let part = part_name(&line, header);
+        let line = self.feed_zfs_receive(header, input, context)?;
+        let part = partial_snapshot_name(&line, header);
         input.approve()?;
-        self.with(header.vps, |_| {
+        self.with_datasets(header.vps, |_| {
             zfs(&["rename", &part, &format!("{line}@{}", header.snapshot.point)]).map(drop)
         })
     }
@@ -293,13 +301,13 @@ impl Zfs {
         let header =
             StreamHeader { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
         let total = self.estimate(&header, context)?;
-        let line = self.with(vps, |family| self.new_line(vps, family))?;
+        let line = self.with_datasets(vps, |family| self.new_dataset_name(vps, family))?;
         program::write_to(
             "zfs receive",
             command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
             context,
             |pipe| {
-                let mut out = Counted { pipe, done: 0, total, context, is_broken: false };
+                let mut out = ProgressWriter { pipe, done: 0, total, context, is_broken: false };
                 let sent = self.send(&header, &mut out, context);
                 if out.is_broken {
                     Err(io::ErrorKind::BrokenPipe.into())
@@ -311,7 +319,7 @@ impl Zfs {
         Ok(line)
     }
 
-    fn draft_line(
+    fn create_draft_dataset(
         &self,
         vps: VpsId,
         from: Option<(VpsId, PointId)>,
@@ -329,10 +337,11 @@ impl Zfs {
             }
             return mount(&line, &self.folder(vps));
         }
-        self.with(vps, |family| {
-            let origin =
-                from.map(|(_, point)| family.mark(point).ok_or_else(|| no_snapshot(point))).transpose()?;
-            let line = self.new_line(vps, family)?;
+        self.with_datasets(vps, |family| {
+            let origin = from
+                .map(|(_, point)| family.find_point(point).ok_or_else(|| no_snapshot(point)))
+                .transpose()?;
+            let line = self.new_dataset_name(vps, family)?;
             let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
             make.extend(options.as_flattened());
             make.extend(origin.map(|mark| mark.name.as_str()).into_iter().chain([line.as_str()]));
@@ -348,13 +357,13 @@ impl VolumeStore for Zfs {
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
-        let [used, free_bytes] = figures(&self.root, ["used", "available"])?;
+        let [used, free_bytes] = numeric_properties(&self.root, ["used", "available"])?;
         Ok(Capacity { total_bytes: used + free_bytes, free_bytes })
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
-        self.with(vps, |family| {
-            let Some(line) = family.line(Role::Volume) else { return Ok(None) };
+        self.with_datasets(vps, |family| {
+            let Some(line) = family.dataset_with_role(Role::Volume) else { return Ok(None) };
             mount(&line.name, &self.folder(vps)).map(|()| Some(self.folder(vps)))
         })
     }
@@ -365,19 +374,21 @@ impl VolumeStore for Zfs {
         from: Option<(VpsId, PointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
-        self.with(vps, |family| match family.line(Role::Volume) {
-            Some(_) => Err(has_volume(vps)),
-            None => self.retire(vps, family),
+        self.with_datasets(vps, |family| match family.dataset_with_role(Role::Volume) {
+            Some(_) => Err(volume_exists_error(vps)),
+            None => self.demote_writable_datasets(vps, family),
         })?;
-        let result = self.draft_line(vps, from, context);
-        self.collect(vps);
+        let result = self.create_draft_dataset(vps, from, context);
+        self.clean_up(vps);
         result.map(|()| self.folder(vps))
     }
 
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        self.with(vps, |family| {
-            let line =
-                family.line(Role::Volume).or(family.line(Role::Draft)).ok_or_else(|| no_volume(vps))?;
+        self.with_datasets(vps, |family| {
+            let line = family
+                .dataset_with_role(Role::Volume)
+                .or(family.dataset_with_role(Role::Draft))
+                .ok_or_else(|| no_volume(vps))?;
             // ZFS writes in order: when the property is on the disk, so are the files.
             zfs(&["set", &format!("{ROLE}=volume"), &line.name])?;
             mount(&line.name, &self.folder(vps)).map(|()| self.folder(vps))
@@ -385,8 +396,8 @@ impl VolumeStore for Zfs {
     }
 
     fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        self.with(vps, |family| self.retire(vps, family))?;
-        self.collect(vps);
+        self.with_datasets(vps, |family| self.demote_writable_datasets(vps, family))?;
+        self.clean_up(vps);
         Ok(())
     }
 
@@ -408,22 +419,22 @@ impl VolumeStore for Zfs {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let _guard = self.inbox().reserve(vps, point, context)?;
-        self.with(vps, |family| {
-            if family.mark(point).is_some() {
+        self.with_datasets(vps, |family| {
+            if family.find_point(point).is_some() {
                 return Ok(());
             }
-            let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
+            let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(vps))?;
             pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], context).map(drop))
         })
     }
 
     fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
-        let family = self.family(vps)?;
-        let line = family.line(Role::Volume).ok_or_else(|| no_volume(vps))?;
-        let [referenced, free] = figures(&line.name, ["referenced", "available"])?;
+        let family = self.read_datasets(vps)?;
+        let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(vps))?;
+        let [referenced, free] = numeric_properties(&line.name, ["referenced", "available"])?;
         // Only OpenZFS knows what was written since the last snapshot.
-        let is_alone = line.origin.is_none() && family.last_of(&line.name).is_none();
-        let written = || figures(&line.name, ["written"]).ok().map(|[written]| written);
+        let is_alone = line.origin.is_none() && family.last_snapshot_of(&line.name).is_none();
+        let written = || numeric_properties(&line.name, ["written"]).ok().map(|[written]| written);
         let exclusive_bytes = if is_alone { Some(referenced) } else { written() };
         Ok(VolumeSize {
             provisioned_bytes: referenced + free,
@@ -433,28 +444,28 @@ impl VolumeStore for Zfs {
     }
 
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
-        self.with(vps, |family| Ok(family.marks.iter().filter_map(Mark::snapshot).collect()))
+        self.with_datasets(vps, |family| Ok(family.marks.iter().filter_map(ZfsSnapshot::snapshot).collect()))
     }
 
     /// A base must be an earlier snapshot of the same dataset. So a clone is promoted first, which
     /// moves its origin's snapshots into it.
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
-        let promote = |family: &Family| {
-            let line = family.mark(point).and_then(|mark| family.line_of(mark));
+        let promote = |family: &ServerDatasets| {
+            let line = family.find_point(point).and_then(|mark| family.dataset_of(mark));
             let clone = line.filter(|line| line.origin.is_some() && !self.is_sending(vps));
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
-        if let Some(_guard) = self.receiving.if_free(vps) {
-            for _ in 0..MAX_CHORES {
-                if !self.with(vps, promote)? {
+        if let Some(_guard) = self.receiving.try_acquire(vps) {
+            for _ in 0..MAX_CLEANUP_STEPS {
+                if !self.with_datasets(vps, promote)? {
                     break;
                 }
             }
         }
-        self.with(vps, |family| {
-            let own = family.mark(point).ok_or_else(|| no_snapshot(point))?;
+        self.with_datasets(vps, |family| {
+            let own = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
             let earlier = family.marks.iter().rev().skip_while(|mark| mark.name != own.name).skip(1);
-            Ok(earlier.filter(|mark| mark.line == own.line).filter_map(Mark::snapshot).collect())
+            Ok(earlier.filter(|mark| mark.line == own.line).filter_map(ZfsSnapshot::snapshot).collect())
         })
     }
 
@@ -467,8 +478,8 @@ impl VolumeStore for Zfs {
             return Ok(size);
         }
         // zfs-fuse has no dry run, so use the growth since the base, which is a lower bound.
-        self.with(header.vps, |family| {
-            let size = |of: Snapshot| family.mark(of.point).map_or(0, |mark| mark.referenced_bytes);
+        self.with_datasets(header.vps, |family| {
+            let size = |of: Snapshot| family.find_point(of.point).map_or(0, |mark| mark.referenced_bytes);
             Ok(size(header.snapshot).saturating_sub(header.base.map_or(0, size)))
         })
     }
@@ -477,13 +488,13 @@ impl VolumeStore for Zfs {
         self.sending().push(header.vps);
         let result = self
             .names_of(header)
-            .and_then(|names| program::pour(command("zfs").arg("send").args(names), out, context));
+            .and_then(|names| program::copy_output(command("zfs").arg("send").args(names), out, context));
         let mut sending = self.sending();
         if let Some(place) = sending.iter().position(|vps| *vps == header.vps) {
             sending.swap_remove(place);
         }
         drop(sending);
-        self.collect(header.vps);
+        self.clean_up(header.vps);
         result
     }
 
@@ -495,19 +506,19 @@ impl VolumeStore for Zfs {
     ) -> Result<(), Problem> {
         let _guard = self.receiving.wait(header.vps, context)?;
         let result = self.receive_locked(header, input, context);
-        self.collect_locked(header.vps);
+        self.clean_up_locked(header.vps);
         result
     }
 
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
-        self.with(vps, |family| {
-            let Some(mark) = family.mark(point) else { return Ok(()) };
+        self.with_datasets(vps, |family| {
+            let Some(mark) = family.find_point(point) else { return Ok(()) };
             // A held snapshot is not renamed, since the program that holds it releases it by its
             // name.
             if mark.is_held {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
-            match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, gone(mark.guid))]) {
+            match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, dropped_label(mark.guid))]) {
                 // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
                 Err(problem) if problem.detail.contains("cannot mount") => {
                     self.mount_again(vps, point, problem)
@@ -515,7 +526,7 @@ impl VolumeStore for Zfs {
                 renamed => renamed.map(drop),
             }
         })?;
-        self.collect(vps);
+        self.clean_up(vps);
         Ok(())
     }
 
@@ -523,7 +534,7 @@ impl VolumeStore for Zfs {
         held(&self.warned).clear();
         let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
         let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
-        children.filter_map(VpsId::parse).for_each(|vps| self.collect(vps));
+        children.filter_map(VpsId::parse).for_each(|vps| self.clean_up(vps));
         self.inbox.sweep()
     }
 
@@ -533,7 +544,7 @@ impl VolumeStore for Zfs {
 }
 
 /// The temporary name of a received snapshot until it is committed.
-fn part_name(line: &str, header: &StreamHeader) -> String {
+fn partial_snapshot_name(line: &str, header: &StreamHeader) -> String {
     format!("{line}@part-{}", header.snapshot.point)
 }
 
@@ -557,7 +568,7 @@ fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
 }
 
 /// A writer that reports the bytes written as progress.
-struct Counted<'a> {
+struct ProgressWriter<'a> {
     pipe: &'a mut dyn Write,
     done: u64,
     total: u64,
@@ -565,7 +576,7 @@ struct Counted<'a> {
     is_broken: bool,
 }
 
-impl Write for Counted<'_> {
+impl Write for ProgressWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self
             .pipe

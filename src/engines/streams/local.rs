@@ -20,19 +20,22 @@ pub(super) fn unreachable(error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
         Problem::new(
             ProblemCode::EnginesUnreachable,
-            format!("the engine service does not answer: {}", plain(&error)),
+            format!("the engine service does not answer: {}", describe_error(&error)),
         )
     })
 }
 
 /// Turns an error on the connection to another host into a [`Problem`].
-pub(super) fn lost(host: impl std::fmt::Display, error: io::Error) -> Problem {
+pub(super) fn connection_lost(host: impl std::fmt::Display, error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
-        Problem::new(ProblemCode::TargetUnreachable, format!("{host} is unreachable: {}", plain(&error)))
+        Problem::new(
+            ProblemCode::TargetUnreachable,
+            format!("{host} is unreachable: {}", describe_error(&error)),
+        )
     })
 }
 
-fn plain(error: &io::Error) -> String {
+fn describe_error(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
         "the connection was closed".to_owned()
     } else {

@@ -59,7 +59,7 @@ impl Meter {
     }
 
     /// Awaits a future, and counts its time as this kind of wait.
-    pub(super) async fn during<T>(&self, wait: Wait, future: impl Future<Output = T>) -> T {
+    pub(super) async fn time_wait<T>(&self, wait: Wait, future: impl Future<Output = T>) -> T {
         self.lock().waiting = Some((wait, Instant::now()));
         let output = future.await;
         let mut state = self.lock();
@@ -75,7 +75,7 @@ impl Meter {
     }
 
     /// The rate over the last 15 seconds; `None` before the first acknowledgement.
-    pub(super) fn recent(&self) -> Option<Rate> {
+    pub(super) fn recent_rate(&self) -> Option<Rate> {
         let mut state = self.lock();
         state.start?;
         let now = self.read(&state);
@@ -88,7 +88,7 @@ impl Meter {
     }
 
     /// The average rate from the first acknowledgement to the latest one.
-    pub(super) fn whole(&self) -> Rate {
+    pub(super) fn overall_rate(&self) -> Rate {
         self.lock().at_last_ack.since(Reading::default())
     }
 

@@ -14,31 +14,38 @@ use super::meter::Meter;
 use super::tcp::Probe;
 use super::{local, rate, timed_out};
 
-const NOISE_BYTES: u64 = 16 << 20;
+const TEST_DATA_BYTES: u64 = 16 << 20;
 const PIECE_BYTES: usize = 64 << 10;
 /// The longest time that a measurement runs; the rate is computed from what has arrived by then.
 const MEASURE_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for the target's first answer.
-const ANSWER_TIME: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Measures the link to the host at the other end of the stream, which calls [`super::receive`].
 pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Result<Rate, Problem> {
     let meter = Meter::new(Probe::of(&stream));
     let (mut input, mut output) = tokio::io::split(stream);
-    let lost = |error| local::lost("the target", error);
+    let connection_lost = |error| local::connection_lost("the target", error);
     let opening = async {
         Message::Measure.write(&mut output).await?;
-        acks(&mut input, &meter, 0).await
+        read_acks(&mut input, &meter, 0).await
     };
-    timeout(ANSWER_TIME, opening).await.map_err(|_| timed_out(ANSWER_TIME))?.map_err(lost)?;
-    let measuring = async { tokio::try_join!(acks(&mut input, &meter, NOISE_BYTES), pour(&mut output)) };
+    timeout(ANSWER_TIMEOUT, opening)
+        .await
+        .map_err(|_| timed_out(ANSWER_TIMEOUT))?
+        .map_err(connection_lost)?;
+    let measuring = async {
+        tokio::try_join!(read_acks(&mut input, &meter, TEST_DATA_BYTES), send_test_data(&mut output))
+    };
     if let Ok(Err(error)) = timeout(MEASURE_TIME, measuring).await {
-        return Err(lost(error));
+        return Err(connection_lost(error));
     }
-    Some(rate::of_noise(meter.whole())).filter(|rate| 0 < rate.bytes).ok_or_else(|| timed_out(MEASURE_TIME))
+    Some(rate::classify_link_test(meter.overall_rate()))
+        .filter(|rate| 0 < rate.bytes)
+        .ok_or_else(|| timed_out(MEASURE_TIME))
 }
 
-async fn acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -> io::Result<()> {
+async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -> io::Result<()> {
     let mut bytes = Vec::new();
     loop {
         match frame::read(input, &mut bytes).await? {
@@ -52,11 +59,11 @@ async fn acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -
     }
 }
 
-async fn pour(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+async fn send_test_data(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
     let mut noise = blake3::Hasher::new().finalize_xof();
     let mut bytes = Head { kind: Kind::Data, length: PIECE_BYTES, hash: [0; 32] }.encode();
     bytes.resize(HEAD_BYTES + PIECE_BYTES, 0);
-    for _ in 0..NOISE_BYTES / PIECE_BYTES as u64 {
+    for _ in 0..TEST_DATA_BYTES / PIECE_BYTES as u64 {
         noise.fill(bytes.split_at_mut(HEAD_BYTES).1);
         frame::write(output, &bytes).await?;
     }
@@ -64,12 +71,12 @@ async fn pour(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
 }
 
 /// Reads and acknowledges the random test data, until all has arrived or the source disconnects.
-pub(super) async fn absorb(
+pub(super) async fn acknowledge_test_data(
     input: &mut (impl AsyncRead + Unpin),
     output: &mut (impl AsyncWrite + Unpin),
 ) -> io::Result<()> {
     let (mut bytes, mut offset) = (Vec::new(), 0);
-    while Message::Ack(offset).write(output).await.is_ok() && offset < NOISE_BYTES {
+    while Message::Ack(offset).write(output).await.is_ok() && offset < TEST_DATA_BYTES {
         match frame::read(input, &mut bytes).await {
             Ok(None) => offset += (bytes.len() - HEAD_BYTES) as u64,
             Ok(Some(_)) => return Err(frame::out_of_turn()),

@@ -3,20 +3,20 @@
 use log_format::event::{Limiter, Rate};
 
 /// Below this size, TCP's slow start and the round trips hide the speed of the link.
-const ENOUGH_BYTES: u64 = 8 << 20;
+const CONCLUSIVE_BYTES: u64 = 8 << 20;
 /// After this time a transfer's bottleneck is determined, however little data it has sent.
-const ENOUGH_MILLIS: u64 = 5_000;
+const CONCLUSIVE_MILLIS: u64 = 5_000;
 /// A small transfer shorter than this gets no bottleneck, not even its rate limit.
-const AT_ONCE_MILLIS: u64 = 1_000;
+const MIN_TRANSFER_MILLIS: u64 = 1_000;
 
 /// How long a link must have been busy for a link test with little data to count as valid.
-const ENOUGH_BUSY_MILLIS: u64 = 2_000;
+const CONCLUSIVE_BUSY_MILLIS: u64 = 2_000;
 
 /// Corrects the bottleneck of a link test. The test has a time limit, so too little data means a
 /// slow link.
-pub(super) fn of_noise(rate: Rate) -> Rate {
+pub(super) fn classify_link_test(rate: Rate) -> Rate {
     let busy = if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis };
-    let is_slow = rate.limiter == Limiter::TooLittleData && ENOUGH_BUSY_MILLIS <= busy;
+    let is_slow = rate.limiter == Limiter::TooLittleData && CONCLUSIVE_BUSY_MILLIS <= busy;
     if is_slow { Rate { limiter: Limiter::Link, ..rate } } else { rate }
 }
 
@@ -44,11 +44,11 @@ impl Reading {
             self.busy_millis.map(|busy| busy.saturating_sub(earlier.busy_millis.unwrap_or(0)).min(millis));
         let starved = self.starved_millis.saturating_sub(earlier.starved_millis);
         let paced = self.paced_millis.saturating_sub(earlier.paced_millis);
-        let is_small = self.bytes < ENOUGH_BYTES;
+        let is_small = self.bytes < CONCLUSIVE_BYTES;
         let limiter = match busy {
-            _ if is_small && self.millis < AT_ONCE_MILLIS => Limiter::TooLittleData,
+            _ if is_small && self.millis < MIN_TRANSFER_MILLIS => Limiter::TooLittleData,
             _ if millis < 2 * paced => Limiter::Limit,
-            _ if is_small && self.millis < ENOUGH_MILLIS => Limiter::TooLittleData,
+            _ if is_small && self.millis < CONCLUSIVE_MILLIS => Limiter::TooLittleData,
             // The source is checked before the link: over a long distance even a trickle keeps the
             // connection busy.
             _ if millis < 2 * starved => Limiter::Source,
@@ -124,7 +124,7 @@ mod tests {
     fn noise_that_keeps_a_link_busy_is_enough_to_judge_it() {
         for (busy, limiter) in [(3_900, Limiter::Link), (0, Limiter::Link), (40, Limiter::TooLittleData)] {
             let rate = reading(MIB, [4_000, busy, 0, 0]).since(Reading::default());
-            assert_eq!(of_noise(rate).limiter, limiter);
+            assert_eq!(classify_link_test(rate).limiter, limiter);
         }
     }
 

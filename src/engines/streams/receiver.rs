@@ -31,18 +31,20 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     let (mut input, mut output) = tokio::io::split(stream);
     let watchdog = Watchdog::default();
     let transfer = async {
-        let request = match frame::read(&mut input, &mut Vec::new()).await.map_err(lost)? {
+        let request = match frame::read(&mut input, &mut Vec::new()).await.map_err(connection_lost)? {
             Some(Message::Ship(request)) => request,
-            Some(Message::Measure) => return noise::absorb(&mut input, &mut output).await.map_err(lost),
-            Some(_) | None => return Err(lost(frame::out_of_turn())),
+            Some(Message::Measure) => {
+                return noise::acknowledge_test_data(&mut input, &mut output).await.map_err(connection_lost);
+            }
+            Some(_) | None => return Err(connection_lost(frame::out_of_turn())),
         };
         admit(&request).await?;
         let mut service = local::open(client, Side::Target, &request).await?;
         let (from_service, to_service) = service.split();
         tokio::select! {
             biased;
-            result = answer(from_service, &mut output, &watchdog) => result,
-            error = carry(&mut input, to_service, &watchdog) => Err(lost(error)),
+            result = forward_to_source(from_service, &mut output, &watchdog) => result,
+            error = forward_to_service(&mut input, to_service, &watchdog) => Err(connection_lost(error)),
         }
     };
     let result = watchdog.guard(client.copy_timeout, transfer).await;
@@ -55,12 +57,12 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     result
 }
 
-fn lost(error: io::Error) -> Problem {
-    local::lost("the source", error)
+fn connection_lost(error: io::Error) -> Problem {
+    local::connection_lost("the source", error)
 }
 
 /// Forwards the engine service's messages to the source, and returns the final one as the result.
-async fn answer(
+async fn forward_to_source(
     mut service: ReadHalf<'_>,
     source: &mut (impl AsyncWrite + Unpin),
     watchdog: &Watchdog,
@@ -70,14 +72,14 @@ async fn answer(
         match frame::read(&mut service, &mut bytes).await.map_err(local::unreachable)? {
             Some(Message::Committed) => return Ok(()),
             Some(Message::Failed(problem)) => return Err(problem),
-            Some(_) | None => frame::write(source, &bytes).await.map_err(lost)?,
+            Some(_) | None => frame::write(source, &bytes).await.map_err(connection_lost)?,
         }
         watchdog.progress();
     }
 }
 
 /// Passes the source's bytes to the service, until the source closes the connection.
-async fn carry(
+async fn forward_to_service(
     source: &mut (impl AsyncRead + Unpin),
     mut service: WriteHalf<'_>,
     watchdog: &Watchdog,

@@ -14,7 +14,7 @@ const MAX_REASON: usize = 300;
 /// were corrupted in transit.
 ///
 /// Hosts of earlier versions report some of these with the same code, so the text decides.
-pub(super) fn is_of_store(problem: &Problem) -> bool {
+pub(super) fn is_store_failure(problem: &Problem) -> bool {
     let begins = |words| problem.detail.starts_with(words);
     (problem.code == ProblemCode::EngineFailed && !begins(GIVEN_UP) && !begins(CANCELLED))
         || (problem.code == ProblemCode::CorruptStream && begins(REFUSED))
@@ -27,7 +27,7 @@ pub(super) fn reason(problem: &Problem) -> String {
 }
 
 /// Combines the errors of a failed incremental copy and of the failed full copy that followed it.
-pub(super) fn both(full: &Problem, incremental: &Problem) -> Problem {
+pub(super) fn combine_errors(full: &Problem, incremental: &Problem) -> Problem {
     Problem::new(
         full.code,
         format!("{full}; this full copy followed a failed incremental one: {incremental}"),
@@ -56,7 +56,7 @@ mod tests {
             (CopyTimeout, "replication copy timeout", false),
             (Fenced, "epoch 1 < 2", false),
         ] {
-            assert_eq!(is_of_store(&Problem::new(code, detail)), expected, "{detail}");
+            assert_eq!(is_store_failure(&Problem::new(code, detail)), expected, "{detail}");
         }
     }
 }

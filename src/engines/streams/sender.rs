@@ -21,12 +21,12 @@ use super::{Side, retreat};
 use crate::Client;
 
 /// How often progress is reported.
-const REPORT_TIME: Duration = Duration::from_millis(250);
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 /// The bytes of one write under a rate limit. Small writes keep phone calls on the same link from
 /// queuing behind a long burst.
 const BURST_BYTES: usize = 16 << 10;
 /// How much lost time a rate-limited stream may catch up on.
-const CREDIT: Duration = Duration::from_millis(50);
+const MAX_CATCH_UP_TIME: Duration = Duration::from_millis(50);
 
 struct Sender<'a> {
     request: &'a TransferRequest,
@@ -53,14 +53,14 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
     request: &TransferRequest,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    let first = match attempt(client, connect().await?, request, false, &mut report).await {
-        Err(Failure { problem, was_incremental: true }) if retreat::is_of_store(&problem) => problem,
+    let first = match send_once(client, connect().await?, request, false, &mut report).await {
+        Err(Failure { problem, was_incremental: true }) if retreat::is_store_failure(&problem) => problem,
         result => return result.map_err(|failure| failure.problem),
     };
     tracing::warn!(vps = %request.fence.vps, problem = %first, "an incremental copy failed; a full one follows");
-    match attempt(client, connect().await?, request, true, report).await {
+    match send_once(client, connect().await?, request, true, report).await {
         Ok(transfer) => Ok(Transfer { fallback: Some(retreat::reason(&first)), ..transfer }),
-        Err(failure) => Err(retreat::both(&failure.problem, &first)),
+        Err(failure) => Err(retreat::combine_errors(&failure.problem, &first)),
     }
 }
 
@@ -71,10 +71,10 @@ pub async fn send(
     request: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    attempt(client, stream, request, false, report).await.map_err(|failure| failure.problem)
+    send_once(client, stream, request, false, report).await.map_err(|failure| failure.problem)
 }
 
-async fn attempt(
+async fn send_once(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,
     request: &TransferRequest,
@@ -94,11 +94,11 @@ async fn attempt(
         let mut service = local::open(client, Side::Source, request).await?;
         let (from_service, to_service) = service.split();
         let (from_target, mut to_target) = tokio::io::split(stream);
-        Message::Ship(request.clone()).write(&mut to_target).await.map_err(lost)?;
+        Message::Ship(request.clone()).write(&mut to_target).await.map_err(connection_lost)?;
         tokio::select! {
             biased;
-            result = sender.listen(from_target, to_service) => result,
-            problem = sender.carry(from_service, to_target) => Err(problem),
+            result = sender.read_target_messages(from_target, to_service) => result,
+            problem = sender.forward_to_target(from_service, to_target) => Err(problem),
             problem = sender.keep_reporting(&mut report) => Err(problem),
         }
     };
@@ -116,13 +116,13 @@ async fn attempt(
     Ok(transfer)
 }
 
-fn lost(error: io::Error) -> Problem {
-    local::lost("the target", error)
+fn connection_lost(error: io::Error) -> Problem {
+    local::connection_lost("the target", error)
 }
 
 impl Sender<'_> {
     /// Rewords an error in which a target of an earlier version names itself by its host number.
-    fn without_number(&self, problem: Problem) -> Problem {
+    fn without_host_number(&self, problem: Problem) -> Problem {
         match problem.detail.strip_prefix(&format!("target {}:", self.request.to_host)) {
             Some(room) => Problem::new(problem.code, format!("the target has{room}")),
             None => problem,
@@ -130,14 +130,14 @@ impl Sender<'_> {
     }
 
     /// Reads the target's messages, up to its last one.
-    async fn listen(
+    async fn read_target_messages(
         &self,
         mut target: impl AsyncRead + Unpin,
         mut service: WriteHalf<'_>,
     ) -> Result<Transfer, Problem> {
         let mut bytes = Vec::new();
         loop {
-            match (frame::read(&mut target, &mut bytes).await.map_err(lost)?, self.plan.get()) {
+            match (frame::read(&mut target, &mut bytes).await.map_err(connection_lost)?, self.plan.get()) {
                 (Some(Message::Ack(offset)), _) => {
                     self.meter.ack(offset);
                     self.acked.notify_one();
@@ -156,26 +156,30 @@ impl Sender<'_> {
                         base: plan.base.map(|(point, _)| point),
                         fallback: plan.fallback.clone(),
                         resumed_from: self.meter.offsets().0,
-                        rate: self.meter.whole(),
+                        rate: self.meter.overall_rate(),
                     });
                 }
-                (Some(Message::Failed(problem)), _) => return Err(self.without_number(problem)),
-                _ => return Err(lost(frame::out_of_turn())),
+                (Some(Message::Failed(problem)), _) => return Err(self.without_host_number(problem)),
+                _ => return Err(connection_lost(frame::out_of_turn())),
             }
             self.watchdog.progress();
         }
     }
 
     /// Forwards the engine service's frames to the target. Returns only if this host has a problem.
-    async fn carry(&self, mut service: ReadHalf<'_>, mut target: impl AsyncWrite + Unpin) -> Problem {
+    async fn forward_to_target(
+        &self,
+        mut service: ReadHalf<'_>,
+        mut target: impl AsyncWrite + Unpin,
+    ) -> Problem {
         let (mut bytes, mut due) = (Vec::new(), Instant::now());
         loop {
-            let message = match self.meter.during(Wait::Starved, frame::read(&mut service, &mut bytes)).await
-            {
-                Ok(Some(Message::Failed(problem))) => return problem,
-                Ok(message) => message,
-                Err(error) => return local::unreachable(error),
-            };
+            let message =
+                match self.meter.time_wait(Wait::Starved, frame::read(&mut service, &mut bytes)).await {
+                    Ok(Some(Message::Failed(problem))) => return problem,
+                    Ok(message) => message,
+                    Err(error) => return local::unreachable(error),
+                };
             let mut is_last = matches!(message, Some(Message::End(..)));
             if let Some(Message::Plan(plan)) = &message {
                 is_last =
@@ -211,10 +215,10 @@ impl Sender<'_> {
             return frame::write(target, rest).await;
         };
         for burst in bytes.chunks(BURST_BYTES) {
-            let earliest = Instant::now().checked_sub(CREDIT).unwrap_or(*due);
+            let earliest = Instant::now().checked_sub(MAX_CATCH_UP_TIME).unwrap_or(*due);
             *due = earliest.max(*due) + Duration::from_micros(8 * burst.len() as u64) / mbps.max(1);
             if Instant::now() < *due {
-                self.meter.during(Wait::Paced, tokio::time::sleep_until(*due)).await;
+                self.meter.time_wait(Wait::Paced, tokio::time::sleep_until(*due)).await;
             }
             frame::write(target, burst).await?;
         }
@@ -223,7 +227,7 @@ impl Sender<'_> {
 
     /// Reports progress at intervals. It never returns.
     async fn keep_reporting(&self, report: &mut impl FnMut(Progress)) -> Problem {
-        let mut ticks = tokio::time::interval(REPORT_TIME);
+        let mut ticks = tokio::time::interval(REPORT_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
@@ -234,7 +238,7 @@ impl Sender<'_> {
                 done_bytes,
                 total_bytes,
                 is_incremental: plan.base.is_some(),
-                rate: self.meter.recent(),
+                rate: self.meter.recent_rate(),
             });
         }
     }

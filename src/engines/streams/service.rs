@@ -18,20 +18,20 @@ use crate::stores::{CallContext, Pools, VolumeStore, failed};
 use crate::wire::Reply;
 
 /// How often a side that works without sending data sends `Busy`.
-const BUSY_TIME: Duration = Duration::from_millis(250);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);
 /// How soon a cancelled transfer stops reading.
-const GLANCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
 /// The state that the engine service needs for its side of one transfer, as source or target.
-pub(super) struct Part<'a> {
-    pub(super) line: &'a Line,
+pub(super) struct TransferContext<'a> {
+    pub(super) line: &'a HostConnection,
     pub(super) request: &'a TransferRequest,
     pub(super) store: &'a dyn VolumeStore,
     pub(super) context: &'a CallContext,
     check_epoch: &'a dyn Fn(Fence) -> Result<(), Problem>,
 }
 
-impl Part<'_> {
+impl TransferContext<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
@@ -39,7 +39,7 @@ impl Part<'_> {
     }
 }
 
-pub(super) struct Line {
+pub(super) struct HostConnection {
     socket: UnixStream,
     last_sent: Mutex<Instant>,
 }
@@ -55,33 +55,33 @@ pub(crate) fn serve(
     let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
     let store = pools.get(pool).and_then(|store| check_epoch(request.fence).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
-    let (Ok(()), Ok(store)) = (answer(&socket, verdict), store) else { return };
-    let line = Arc::new(Line { socket, last_sent: Mutex::new(Instant::now()) });
+    let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
+    let line = Arc::new(HostConnection { socket, last_sent: Mutex::new(Instant::now()) });
     let reporter = Arc::clone(&line);
-    let context = CallContext::new(move |_| reporter.say_busy());
+    let context = CallContext::new(move |_| reporter.send_keep_alive());
     std::thread::scope(|scope| {
         scope.spawn(|| line.watch(&context));
         // Closes the socket even after a panic, or the scope would wait for the watching thread for
         // ever.
-        let _closing = Closing(&line.socket);
-        let part = Part { line: &line, request, store: &*store, context: &context, check_epoch };
+        let _closing = ShutdownOnDrop(&line.socket);
+        let part = TransferContext { line: &line, request, store: &*store, context: &context, check_epoch };
         let result = if side == Side::Source { source::run(&part) } else { target::run(&part) };
         if let Err(problem) = result.map_err(failed("copy the snapshot")) {
             tracing::info!(vps = %request.fence.vps, ?side, %problem, "a transfer failed");
-            let _ = line.say(&Message::Failed(problem));
+            let _ = line.send_message(&Message::Failed(problem));
         }
     });
 }
 
-struct Closing<'a>(&'a UnixStream);
+struct ShutdownOnDrop<'a>(&'a UnixStream);
 
-impl Drop for Closing<'_> {
+impl Drop for ShutdownOnDrop<'_> {
     fn drop(&mut self) {
         let _ = self.0.shutdown(Shutdown::Both);
     }
 }
 
-fn answer(mut socket: &UnixStream, verdict: Result<EngineResponse, Problem>) -> io::Result<()> {
+fn send_reply(mut socket: &UnixStream, verdict: Result<EngineResponse, Problem>) -> io::Result<()> {
     socket.set_nonblocking(false)?;
     socket.set_read_timeout(None)?;
     socket.set_write_timeout(None)?;
@@ -91,8 +91,8 @@ fn answer(mut socket: &UnixStream, verdict: Result<EngineResponse, Problem>) -> 
     socket.write_all(&line)
 }
 
-impl Line {
-    pub(super) fn say(&self, message: &Message) -> io::Result<()> {
+impl HostConnection {
+    pub(super) fn send_message(&self, message: &Message) -> io::Result<()> {
         *self.last_sent.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
         (&self.socket).write_all(&message.encode()?)
     }
@@ -118,23 +118,26 @@ impl Line {
         }
     }
 
-    pub(super) fn listen(&self) -> io::Result<Message> {
+    pub(super) fn read_message(&self) -> io::Result<Message> {
         self.read(&mut Vec::new())?.1.ok_or_else(frame::out_of_turn)
     }
 
     /// Sends `Busy` if nothing was sent lately. Stores report progress from the thread that writes
     /// the frames, so this never splits one.
-    fn say_busy(&self) {
-        if BUSY_TIME <= self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() {
+    fn send_keep_alive(&self) {
+        if KEEP_ALIVE_INTERVAL <= self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() {
             // An error is ignored, since `watch` notices a closed connection.
-            let _ = self.say(&Message::Busy);
+            let _ = self.send_message(&Message::Busy);
         }
     }
 
     /// Cancels the call when the connection closes, and ends reading when the call is cancelled.
     fn watch(&self, context: &CallContext) {
         while context.check().is_ok() {
-            if rustix::event::poll(&mut [PollFd::new(&self.socket, PollFlags::RDHUP)], Some(&GLANCE)) == Ok(1)
+            if rustix::event::poll(
+                &mut [PollFd::new(&self.socket, PollFlags::RDHUP)],
+                Some(&CANCEL_CHECK_INTERVAL),
+            ) == Ok(1)
             {
                 context.cancel();
             }

@@ -5,30 +5,32 @@ use std::io::{self, Write};
 use log_format::event::{Problem, ProblemCode};
 
 use super::frame::{self, Hash, MAX_BODY, Message, Plan};
-use super::service::Part;
+use super::service::TransferContext;
 use super::{base, retreat};
 use crate::stores::{StreamHeader, no_snapshot};
 
-pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
+pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     let (header, plan) = plan(part)?;
-    part.line.say(&Message::Plan(plan))?;
+    part.line.send_message(&Message::Plan(plan))?;
     if header.base == Some(header.snapshot) {
         return Ok(());
     }
-    let Message::Resume(offset, hash) = part.line.listen()? else { return Err(frame::out_of_turn()) };
-    if offset == 0 || !pour(part, &header, Some((offset, hash)))? {
-        part.line.say(&Message::Start(0))?;
-        pour(part, &header, None)?;
+    let Message::Resume(offset, hash) = part.line.read_message()? else { return Err(frame::out_of_turn()) };
+    if offset == 0 || !send_stream(part, &header, Some((offset, hash)))? {
+        part.line.send_message(&Message::Start(0))?;
+        send_stream(part, &header, None)?;
     }
     Ok(())
 }
 
-fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
+fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     let (vps, point) = (part.request.fence.vps, part.request.point);
     let snapshot =
         part.store.snapshots(vps).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
-    let Message::Inventory(kind, inventory) = part.line.listen()? else { return Err(frame::out_of_turn()) };
+    let Message::Inventory(kind, inventory) = part.line.read_message()? else {
+        return Err(frame::out_of_turn());
+    };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
     if kind != part.store.kind() {
         let (own, pool) = (part.store.kind().name(), &part.request.to_pool);
@@ -57,7 +59,7 @@ fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
         false => part.store.estimate(&header, part.context),
     };
     let estimate = estimate.or_else(|problem| {
-        if base.is_none() || !retreat::is_of_store(&problem) {
+        if base.is_none() || !retreat::is_store_failure(&problem) {
             return Err(problem);
         }
         (header.base, fallback) = (None, Some(retreat::reason(&problem)));
@@ -70,25 +72,29 @@ fn plan(part: &Part<'_>) -> io::Result<(StreamHeader, Plan)> {
 
 /// Generates the stream, and sends what follows `prefix`, the part that the target already has.
 /// Returns false, with nothing sent, if the stream does not begin with that prefix.
-fn pour(part: &Part<'_>, header: &StreamHeader, prefix: Option<(u64, Hash)>) -> io::Result<bool> {
-    let mut out = Outflow { part, hasher: blake3::Hasher::new(), prefix, differs: false };
+fn send_stream(
+    part: &TransferContext<'_>,
+    header: &StreamHeader,
+    prefix: Option<(u64, Hash)>,
+) -> io::Result<bool> {
+    let mut out = OutgoingStream { part, hasher: blake3::Hasher::new(), prefix, differs: false };
     let result = part.store.send(header, &mut out, part.context);
     if out.differs || (result.is_ok() && out.prefix.is_some()) {
         return Ok(false);
     }
     result.and_then(|()| part.check()).map_err(io::Error::other)?;
-    part.line.say(&Message::End(out.hasher.count(), out.hasher.finalize().into())).map(|()| true)
+    part.line.send_message(&Message::End(out.hasher.count(), out.hasher.finalize().into())).map(|()| true)
 }
 
-struct Outflow<'a> {
-    part: &'a Part<'a>,
+struct OutgoingStream<'a> {
+    part: &'a TransferContext<'a>,
     hasher: blake3::Hasher,
     /// The length and hash of the bytes that the target already has; `None` once they are skipped.
     prefix: Option<(u64, Hash)>,
     differs: bool,
 }
 
-impl Write for Outflow<'_> {
+impl Write for OutgoingStream<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let differs = || io::Error::other("the stream differs from that of the earlier attempt");
         if self.differs {
@@ -104,7 +110,7 @@ impl Write for Outflow<'_> {
             }
             Some((length, hash)) if self.hasher.finalize() == hash => {
                 self.prefix = None;
-                self.part.line.say(&Message::Start(length))?;
+                self.part.line.send_message(&Message::Start(length))?;
             }
             Some(_) => {
                 self.differs = true;

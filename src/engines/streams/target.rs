@@ -11,7 +11,7 @@ use log_format::event::{Problem, ProblemCode};
 
 use super::frame::{self, Message, Plan};
 use super::retreat::{self, GIVEN_UP};
-use super::service::Part;
+use super::service::TransferContext;
 use crate::stores::{Incoming, Snapshot, StreamHeader, bad_stream, failed};
 
 /// The bytes, and the time, after which the next acknowledgement is sent.
@@ -25,16 +25,18 @@ const SAMPLE_BYTES: u64 = 32 << 20;
 /// spool.
 const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 
-pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
+pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     let (vps, point) = (part.request.fence.vps, part.request.point);
     let _guard = part.store.inbox().admit(vps, point, part.context).map_err(io::Error::other)?;
     let mut own = part.store.snapshots(vps).map_err(io::Error::other)?;
     if part.store.inbox().wants_full(vps, point) {
         own.retain(|own| own.point == point);
     }
-    part.line
-        .say(&Message::Inventory(part.store.kind(), own.iter().map(|own| (own.point, own.guid)).collect()))?;
-    let Message::Plan(plan) = part.line.listen()? else { return Err(frame::out_of_turn()) };
+    part.line.send_message(&Message::Inventory(
+        part.store.kind(),
+        own.iter().map(|own| (own.point, own.guid)).collect(),
+    ))?;
+    let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::out_of_turn()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
     let header = StreamHeader { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
     let spool = part.store.inbox().spool(vps, point);
@@ -43,7 +45,7 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
         if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|own| own.point == point) {
             return Err(frame::out_of_turn());
         }
-        result = take(part, &header, &plan, &spool);
+        result = receive_stream(part, &header, &plan, &spool);
     }
     match result {
         // Only an interrupted transfer keeps its spool for the next attempt.
@@ -56,12 +58,17 @@ pub(super) fn run(part: &Part<'_>) -> io::Result<()> {
             // has its answer.
             let _open = File::open(&spool);
             let _ = fs::remove_file(spool);
-            result.and_then(|()| part.line.say(&Message::Committed))
+            result.and_then(|()| part.line.send_message(&Message::Committed))
         }
     }
 }
 
-fn take(part: &Part<'_>, header: &StreamHeader, plan: &Plan, path: &Path) -> io::Result<()> {
+fn receive_stream(
+    part: &TransferContext<'_>,
+    header: &StreamHeader,
+    plan: &Plan,
+    path: &Path,
+) -> io::Result<()> {
     let spare = spare_bytes(part, header, plan.estimate).map_err(io::Error::other)?;
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
@@ -70,8 +77,8 @@ fn take(part: &Part<'_>, header: &StreamHeader, plan: &Plan, path: &Path) -> io:
         part.context.check().map_err(io::Error::other)?;
         part.context.report(hasher.count(), None);
     }
-    part.line.say(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
-    let start = part.line.listen().inspect_err(|error| note_cut(part, error))?;
+    part.line.send_message(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
+    let start = part.line.read_message().inspect_err(|error| cancel_if_disconnected(part, error))?;
     if start == Message::Start(0) {
         hasher.reset();
         spool.set_len(0)?;
@@ -79,7 +86,7 @@ fn take(part: &Part<'_>, header: &StreamHeader, plan: &Plan, path: &Path) -> io:
         return Err(frame::out_of_turn());
     }
     spool.rewind()?;
-    let mut inflow = Inflow {
+    let mut inflow = IncomingStream {
         part,
         spool,
         to_replay: hasher.count(),
@@ -92,29 +99,31 @@ fn take(part: &Part<'_>, header: &StreamHeader, plan: &Plan, path: &Path) -> io:
         acked: None,
         has_ended: false,
     };
-    part.store.receive(header, &mut inflow, part.context).map_err(|problem| refusal(part, header, problem))
+    part.store
+        .receive(header, &mut inflow, part.context)
+        .map_err(|problem| store_failure_error(part, header, problem))
 }
 
 /// The error for a stream that the store failed at. A source of an earlier version does not fall
 /// back to a full stream by itself, but it retries after a corrupt stream, and is then offered no
 /// base.
-fn refusal(part: &Part<'_>, header: &StreamHeader, problem: Problem) -> io::Error {
-    if header.base.is_none() || part.context.check().is_err() || !retreat::is_of_store(&problem) {
+fn store_failure_error(part: &TransferContext<'_>, header: &StreamHeader, problem: Problem) -> io::Error {
+    if header.base.is_none() || part.context.check().is_err() || !retreat::is_store_failure(&problem) {
         return io::Error::other(problem);
     }
-    part.store.inbox().note_refusal(header.vps, header.snapshot.point);
+    part.store.inbox().record_refusal(header.vps, header.snapshot.point);
     io::Error::other(if problem.code == ProblemCode::CorruptStream { problem } else { bad_stream(problem) })
 }
 
-/// Cancels the call if the error is a closed connection, even before `Line::watch` has seen that.
-fn note_cut(part: &Part<'_>, error: &io::Error) {
+/// Cancels the call if the error is a closed connection, even before `HostConnection::watch` does.
+fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
     if error.get_ref().is_none_or(|inner| !inner.is::<Problem>()) {
         part.context.cancel();
     }
 }
 
 /// The bytes that stay free after the snapshot is received. Fails if it does not fit.
-fn spare_bytes(part: &Part<'_>, header: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
+fn spare_bytes(part: &TransferContext<'_>, header: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
     let estimate = estimate.saturating_add(part.store.overhead(header)?);
     let (free, need) = (part.store.capacity()?.free_bytes, estimate.saturating_add(estimate / 5));
     free.checked_sub(need).ok_or_else(|| {
@@ -130,8 +139,8 @@ fn is_fast((bytes, waited): (u64, Duration)) -> bool {
 }
 
 /// The stream as the store reads it: first the spool, then the connection.
-struct Inflow<'a> {
-    part: &'a Part<'a>,
+struct IncomingStream<'a> {
+    part: &'a TransferContext<'a>,
     /// The file that saves received bytes for a retry. It needs no sync, since the next attempt
     /// compares its hash with the source's.
     spool: File,
@@ -148,7 +157,7 @@ struct Inflow<'a> {
     has_ended: bool,
 }
 
-impl Inflow<'_> {
+impl IncomingStream<'_> {
     fn replay(&mut self) -> io::Result<()> {
         self.piece.resize(self.to_replay.min(PIECE_BYTES as u64) as usize, 0);
         self.spool.read_exact(&mut self.piece)?;
@@ -159,7 +168,7 @@ impl Inflow<'_> {
 
     fn ack(&mut self) -> io::Result<()> {
         self.acked = Some((self.hasher.count(), Instant::now()));
-        self.part.line.say(&Message::Ack(self.hasher.count()))
+        self.part.line.send_message(&Message::Ack(self.hasher.count()))
     }
 
     fn fetch(&mut self) -> io::Result<()> {
@@ -189,12 +198,12 @@ impl Inflow<'_> {
     }
 }
 
-impl BufRead for Inflow<'_> {
+impl BufRead for IncomingStream<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         while self.piece.len() <= self.taken && !self.has_ended {
             self.taken = 0;
             let result = match self.to_replay {
-                0 => self.fetch().inspect_err(|error| note_cut(self.part, error)),
+                0 => self.fetch().inspect_err(|error| cancel_if_disconnected(self.part, error)),
                 _ => self.replay(),
             };
             // The error is wrapped in a `Problem`, so that no store mistakes it for the end of the
@@ -212,7 +221,7 @@ impl BufRead for Inflow<'_> {
     }
 }
 
-impl Read for Inflow<'_> {
+impl Read for IncomingStream<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.fill_buf()?.read(buffer)?;
         self.consume(count);
@@ -220,7 +229,7 @@ impl Read for Inflow<'_> {
     }
 }
 
-impl Incoming for Inflow<'_> {
+impl Incoming for IncomingStream<'_> {
     fn approve(&mut self) -> Result<(), Problem> {
         if !self.fill_buf().map_err(failed("read the stream"))?.is_empty() {
             return Err(bad_stream("it goes on after its snapshot"));

@@ -12,9 +12,9 @@ const IPPROTO_TCP: u8 = 6;
 const INET_DIAG_INFO: u16 = 2;
 const REQUEST_BYTES: u32 = 72;
 /// The offset of the reply's attributes, after its header and its `inet_diag_msg`.
-const ATTRIBUTES_AT: usize = 16 + 72;
+const ATTRIBUTES_OFFSET: usize = 16 + 72;
 /// The offset of `tcpi_busy_time` in `tcp_info`. The window- and buffer-limited times follow it.
-const BUSY_AT: usize = 168;
+const BUSY_TIME_OFFSET: usize = 168;
 
 pub(super) enum Probe {
     /// The socket is not TCP, so there is no link to measure.
@@ -44,7 +44,7 @@ impl Probe {
         // The kernel queues its answer before `send` returns, so `recv` need not wait.
         net::send(netlink, request, SendFlags::empty()).ok()?;
         let (length, _) = net::recv(netlink, &mut answer[..], RecvFlags::empty()).ok()?;
-        let times = tcp_info(answer.get(..length)?)?.get(BUSY_AT..)?.as_chunks().0;
+        let times = tcp_info(answer.get(..length)?)?.get(BUSY_TIME_OFFSET..)?.as_chunks().0;
         let [busy, window, buffer] = times.first_chunk()?.map(u64::from_ne_bytes);
         Some(busy.saturating_sub(window + buffer) / 1_000)
     }
@@ -77,7 +77,7 @@ fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
 
 fn tcp_info(answer: &[u8]) -> Option<&[u8]> {
     let mut rest = answer
-        .get(ATTRIBUTES_AT..)
+        .get(ATTRIBUTES_OFFSET..)
         .filter(|_| answer.get(4..6) == Some(&SOCK_DIAG_BY_FAMILY.to_ne_bytes()))?;
     loop {
         let [a, b, c, d] = *rest.first_chunk()?;

@@ -21,7 +21,7 @@ const BATCH_BYTES: usize = 16 << 20;
 const BATCH_FILES: usize = 1_024;
 /// The fewest bytes of a file for which `fadvise` is called; below that it costs more than it
 /// saves.
-const FILE_BYTES: usize = 128 << 10;
+const MIN_FILE_BYTES: usize = 128 << 10;
 /// The most batches that wait for a slow disk. Further ones are left to the kernel.
 const MAX_BATCHES: usize = 4;
 
@@ -36,12 +36,12 @@ pub(super) struct Advisor {
 
 /// Runs `transfer` beside a thread that advises the kernel of the chunks that `transfer` notes.
 /// Their paths are relative to `prefix` in this folder.
-pub(super) fn beside<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
+pub(super) fn with_advisor<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
     let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
     thread::scope(|scope| {
         // If the thread cannot start, the transfer still works, only without the cache advice.
         let _ = thread::Builder::new().spawn_scoped(scope, move || {
-            let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| FILE_BYTES <= *bytes);
+            let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| MIN_FILE_BYTES <= *bytes);
             for (path, (_, end)) in large {
                 // An error is ignored, since the stream may have renamed the file by now.
                 let _ = advise(folder, &[prefix.as_bytes(), b"/", &path].concat(), end);
@@ -67,7 +67,8 @@ impl Advisor {
 /// hostile.
 fn advise(folder: &File, path: &[u8], end: u64) -> io::Result<()> {
     let (flags, inside) = (OFlags::PATH | OFlags::CLOEXEC, ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS);
-    let file = records::reopen_plain(&rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?)?;
+    let file =
+        records::reopen_regular_file(&rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?)?;
     Ok(rustix::fs::fadvise(file, 0, NonZeroU64::new(end), Advice::DontNeed)?)
 }
 

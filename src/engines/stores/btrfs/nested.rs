@@ -23,16 +23,16 @@ use crate::stores::program::{command, run};
 /// Maximum subvolumes in one volume.
 const MAX_NESTED: usize = 1_024;
 /// How many snapshots are taken at once. They share a transaction, which keeps the pause short.
-const AT_ONCE: usize = 16;
+const PARALLEL_SNAPSHOTS: usize = 16;
 /// The path of a program's standard input.
 const INPUT: &str = "/proc/self/fd/0";
 /// The name of the volume's writable snapshot, in the folder in which a snapshot is assembled.
-pub(super) const WHOLE: &str = "whole";
+pub(super) const VOLUME_SNAPSHOT_NAME: &str = "whole";
 /// The name of the folder that holds the snapshots of the nested subvolumes, named by number.
-const PARTS: &str = "parts";
+const NESTED_SNAPSHOTS_DIR: &str = "parts";
 
 /// A subvolume that a guest has created inside its volume.
-pub(super) struct Part {
+pub(super) struct NestedSubvolume {
     number: usize,
     /// The path, relative to the volume.
     path: PathBuf,
@@ -45,54 +45,55 @@ pub(super) fn capture(
     paths: Vec<PathBuf>,
     folder: &Path,
     context: &CallContext,
-) -> Result<Vec<Part>, Problem> {
-    let parts: Vec<_> = paths.into_iter().enumerate().map(|(number, path)| Part { number, path }).collect();
+) -> Result<Vec<NestedSubvolume>, Problem> {
+    let parts: Vec<_> =
+        paths.into_iter().enumerate().map(|(number, path)| NestedSubvolume { number, path }).collect();
     if let Some(part) = parts.get(MAX_NESTED) {
-        return Err(
-            part.blame(&problem::invalid(format!("the server has more than {MAX_NESTED} subvolumes")))
-        );
+        return Err(part.error_with_path(&problem::invalid(format!(
+            "the server has more than {MAX_NESTED} subvolumes"
+        ))));
     }
     run(subvolume("create").arg(folder), context)?;
-    files::make_folder(&folder.join(PARTS))?;
-    run(subvolume("snapshot").arg(volume).arg(folder.join(WHOLE)), context)?;
+    files::make_folder(&folder.join(NESTED_SNAPSHOTS_DIR))?;
+    run(subvolume("snapshot").arg(volume).arg(folder.join(VOLUME_SNAPSHOT_NAME)), context)?;
     let top = &File::open(volume).map_err(failed("open the volume"))?;
-    for batch in parts.chunks(AT_ONCE) {
+    for batch in parts.chunks(PARALLEL_SNAPSHOTS) {
         thread::scope(|scope| {
             let threads: Vec<_> =
                 batch.iter().map(|part| scope.spawn(|| part.capture(top, folder, context))).collect();
             batch.iter().zip(threads).try_for_each(|(part, thread)| {
                 let taken = thread.join().unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
-                taken.map_err(|problem| part.blame(&problem))
+                taken.map_err(|problem| part.error_with_path(&problem))
             })
         })?;
     }
     Ok(parts)
 }
 
-/// Copies the subvolumes' snapshots as plain folders into the snapshot [`WHOLE`] in `folder`. The
-/// guest runs meanwhile.
-pub(super) fn graft(
+/// Copies the subvolumes' snapshots as plain folders into the snapshot [`VOLUME_SNAPSHOT_NAME`] in
+/// `folder`. The guest runs meanwhile.
+pub(super) fn copy_into_snapshot(
     volume: &Path,
     folder: &Path,
-    parts: &[Part],
+    parts: &[NestedSubvolume],
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let whole = File::open(folder.join(WHOLE)).map_err(failed("open the snapshot"))?;
+    let whole = File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
     let mut count = command("du");
-    count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(PARTS));
+    count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(NESTED_SNAPSHOTS_DIR));
     let count = run(&mut count, context)?.split_whitespace().next().and_then(|word| word.parse().ok());
     let count = count.ok_or_else(|| problem::failed("`du` gives no number of files"))?;
-    pass_inodes(volume, &whole, count, context).map_err(failed("prepare the copies of subvolumes"))?;
-    parts
-        .iter()
-        .try_for_each(|part| part.graft(&whole, folder, context).map_err(|problem| part.blame(&problem)))
+    skip_inode_numbers(volume, &whole, count, context).map_err(failed("prepare the copies of subvolumes"))?;
+    parts.iter().try_for_each(|part| {
+        part.copy_into_snapshot(&whole, folder, context).map_err(|problem| part.error_with_path(&problem))
+    })
 }
 
 /// Makes the volume skip its next `count` inode numbers, and ends its transaction. `btrfs send`
 /// treats two files as the same if they share an inode number and a transaction. The snapshot
 /// allocates the same numbers as the volume, so a copied file could otherwise be mistaken for one
 /// that the guest creates at that moment.
-fn pass_inodes(volume: &Path, whole: &File, count: u64, context: &CallContext) -> io::Result<()> {
+fn skip_inode_numbers(volume: &Path, whole: &File, count: u64, context: &CallContext) -> io::Result<()> {
     let next = |folder: &File| {
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?).metadata().map(|file| file.ino())
@@ -104,18 +105,18 @@ fn pass_inodes(volume: &Path, whole: &File, count: u64, context: &CallContext) -
     Ok(rustix::fs::syncfs(volume)?)
 }
 
-impl Part {
+impl NestedSubvolume {
     fn snapshot(&self, folder: &Path) -> PathBuf {
-        folder.join(PARTS).join(self.number.to_string())
+        folder.join(NESTED_SNAPSHOTS_DIR).join(self.number.to_string())
     }
 
     fn capture(&self, volume: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
-        let open = beneath(volume, &self.path).map_err(failed("open it"))?;
+        let open = open_beneath(volume, &self.path).map_err(failed("open it"))?;
         run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), context)
             .map(drop)
     }
 
-    fn graft(&self, whole: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
+    fn copy_into_snapshot(&self, whole: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
         let source = self.snapshot(folder);
         let place = self.replace_stub(whole, &source).map_err(failed("make its folder"))?;
         let mut copy = command("cp");
@@ -127,20 +128,20 @@ impl Part {
     /// Replaces the subvolume's stub with an empty folder.
     fn replace_stub(&self, whole: &File, source: &Path) -> io::Result<File> {
         let (parent, name) = self.path.parent().zip(self.path.file_name()).ok_or(io::ErrorKind::NotFound)?;
-        let parent = beneath(whole, &Path::new(".").join(parent))?;
+        let parent = open_beneath(whole, &Path::new(".").join(parent))?;
         let before = parent.metadata()?;
         rustix::fs::unlinkat(&parent, name, AtFlags::REMOVEDIR)?;
         rustix::fs::mkdirat(&parent, name, Mode::RWXU)?;
         parent
             .set_times(FileTimes::new().set_accessed(before.accessed()?).set_modified(before.modified()?))?;
-        let place = beneath(&parent, Path::new(name))?;
+        let place = open_beneath(&parent, Path::new(name))?;
         // Copy the NOCOW flag: new files inherit it, and a reflink needs it equal on both files.
         let no_cow = rustix::fs::ioctl_getflags(File::open(source)?)? & IFlags::NOCOW;
         rustix::fs::ioctl_setflags(&place, no_cow)?;
         Ok(place)
     }
 
-    fn blame(&self, problem: &Problem) -> Problem {
+    fn error_with_path(&self, problem: &Problem) -> Problem {
         let path = quoted(Path::new("/").join(&self.path).display());
         let remedy = match problem.code == ProblemCode::NoSpace {
             true => "make room in the pool",
@@ -153,7 +154,7 @@ impl Part {
     }
 }
 
-fn beneath(folder: &File, path: &Path) -> io::Result<File> {
+fn open_beneath(folder: &File, path: &Path) -> io::Result<File> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
     Ok(rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?.into())

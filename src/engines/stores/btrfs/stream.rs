@@ -14,12 +14,12 @@ pub(super) const NAME: &str = "snapshot";
 /// The name of the copy of a stream's base snapshot, which lies beside the received subvolume.
 pub(super) const BASE_NAME: &str = "base";
 
-const START: &[u8; 17] = b"btrfs-stream\0\x01\0\0\0";
+const STREAM_START: &[u8; 17] = b"btrfs-stream\0\x01\0\0\0";
 const MAX_COMMAND: u32 = 64 << 10;
 const MAX_PATH: usize = 4_096;
 const HEAD_BYTES: u64 = 10;
 /// The size of the buffer that collects small commands; larger data bypasses it.
-const GATHERED_BYTES: usize = 16 << 10;
+const WRITE_BUFFER_BYTES: usize = 16 << 10;
 
 const SUBVOLUME: u16 = 1;
 const SNAPSHOT: u16 = 2;
@@ -52,7 +52,7 @@ pub(super) struct Chunk<'a> {
 }
 
 /// A writer that passes an outgoing stream on unchanged, and reports most of its chunks to `seen`.
-pub(super) struct Watched<'a, F> {
+pub(super) struct ChunkReporter<'a, F> {
     out: &'a mut dyn Write,
     seen: F,
     /// The bytes until the next command's header.
@@ -62,16 +62,16 @@ pub(super) struct Watched<'a, F> {
 }
 
 /// Computes the full size of a stream from the output of `btrfs send --no-data`.
-pub(super) fn weigh(input: &mut dyn BufRead, context: &CallContext) -> io::Result<u64> {
+pub(super) fn full_size(input: &mut dyn BufRead, context: &CallContext) -> io::Result<u64> {
     // Empty input means that `btrfs send` failed, and its own error is more useful.
     if input.fill_buf()?.is_empty() {
         return Ok(0);
     }
-    start(input)?;
-    let mut bytes = START.len() as u64;
+    read_stream_start(input)?;
+    let mut bytes = STREAM_START.len() as u64;
     while !input.fill_buf()?.is_empty() {
-        let head = head(input)?;
-        let attributes = attributes(input, &head)?;
+        let head = read_head(input)?;
+        let attributes = read_attributes(input, &head)?;
         let size = attributes.iter().find(|(number, _)| (head.number, *number) == (UPDATE_EXTENT, SIZE));
         let data =
             size.and_then(|(_, value)| value.first_chunk()).map_or(0, |size| u64::from_le_bytes(*size));
@@ -83,36 +83,36 @@ pub(super) fn weigh(input: &mut dyn BufRead, context: &CallContext) -> io::Resul
 
 /// Passes on the stream of one snapshot, with `base_copy` in place of its base. Refuses a stream
 /// that names any other subvolume. `seen` gets most of its chunks.
-pub(super) fn pass(
+pub(super) fn validate_and_forward(
     input: &mut dyn BufRead,
     out: &mut dyn Write,
     announced: &StreamHeader,
     base_copy: Option<Guid>,
     mut seen: impl FnMut(Chunk<'_>),
 ) -> io::Result<()> {
-    let mut out = BufWriter::with_capacity(GATHERED_BYTES, out);
-    start(input)?;
-    out.write_all(START)?;
+    let mut out = BufWriter::with_capacity(WRITE_BUFFER_BYTES, out);
+    read_stream_start(input)?;
+    out.write_all(STREAM_START)?;
     let mut expected = Some(if announced.base.is_some() { SNAPSHOT } else { SUBVOLUME });
     loop {
         if expected.is_none() {
-            let run = plain_run(input.fill_buf()?, &mut seen);
+            let run = unchanged_commands(input.fill_buf()?, &mut seen);
             out.write_all(run)?;
             let count = run.len();
             input.consume(count);
         }
-        let head = head(input)?;
+        let head = read_head(input)?;
         let is_opening = matches!(head.number, SUBVOLUME | SNAPSHOT);
         if expected.take() != is_opening.then_some(head.number) {
             return Err(refuse("it does not hold exactly one snapshot"));
         }
         if is_opening || head.number == CLONE {
-            let mut attributes = attributes(input, &head)?;
+            let mut attributes = read_attributes(input, &head)?;
             for (number, value) in &mut attributes {
-                adapt((head.number, *number), value, announced, base_copy)?;
+                rewrite_attribute((head.number, *number), value, announced, base_copy)?;
             }
             if head.number == CLONE {
-                redirect(&mut attributes, announced.snapshot.guid);
+                redirect_clone_to_base(&mut attributes, announced.snapshot.guid);
             }
             out.write_all(&encode(head.number, &attributes))?;
         } else {
@@ -127,14 +127,15 @@ pub(super) fn pass(
 
 /// The leading whole commands that need no change. They are written at once, so that the receiver
 /// wakes only once.
-fn plain_run<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] {
+fn unchanged_commands<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] {
     let mut rest = ready;
     loop {
         let mut after = rest;
-        let plain =
-            head(&mut after).ok().filter(|head| !matches!(head.number, SUBVOLUME | SNAPSHOT | CLONE | END));
+        let plain = read_head(&mut after)
+            .ok()
+            .filter(|head| !matches!(head.number, SUBVOLUME | SNAPSHOT | CLONE | END));
         let Some(head) = plain else { break };
-        chunk(&head, after).into_iter().for_each(&mut *seen);
+        parse_chunk(&head, after).into_iter().for_each(&mut *seen);
         let Some(next) = after.get(head.length as usize..) else { break };
         rest = next;
     }
@@ -142,7 +143,7 @@ fn plain_run<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] 
 }
 
 /// The chunk of a write command, if `after` holds its attributes up to the start of the data.
-fn chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
+fn parse_chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
     let mut next = |wanted: u16| {
         let (&[a, b, c, d], rest) = after.split_first_chunk()?;
         let length = usize::from(u16::from_le_bytes([c, d]));
@@ -155,13 +156,13 @@ fn chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
     Some(Chunk { path, offset, bytes: next(DATA)?.0 })
 }
 
-impl<'a, F: FnMut(Chunk<'_>)> Watched<'a, F> {
+impl<'a, F: FnMut(Chunk<'_>)> ChunkReporter<'a, F> {
     pub(super) fn new(out: &'a mut dyn Write, seen: F) -> Self {
-        Self { out, seen, to_skip: START.len(), head: Vec::new() }
+        Self { out, seen, to_skip: STREAM_START.len(), head: Vec::new() }
     }
 }
 
-impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
+impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.out.write(bytes)?;
         let mut rest = bytes.split_at(count).0;
@@ -171,8 +172,8 @@ impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
             (rest, self.to_skip) = (after, 0);
             if self.head.len() == HEAD_BYTES as usize {
                 // After a header that cannot be parsed, the rest of the stream is not inspected.
-                let found = head(&mut self.head.as_slice()).ok();
-                found.as_ref().and_then(|head| chunk(head, rest)).into_iter().for_each(&mut self.seen);
+                let found = read_head(&mut self.head.as_slice()).ok();
+                found.as_ref().and_then(|head| parse_chunk(head, rest)).into_iter().for_each(&mut self.seen);
                 self.to_skip = found.map_or(usize::MAX, |head| head.length as usize);
                 self.head.clear();
             }
@@ -186,7 +187,7 @@ impl<F: FnMut(Chunk<'_>)> Write for Watched<'_, F> {
     }
 }
 
-fn adapt(
+fn rewrite_attribute(
     place: (u16, u16),
     value: &mut Vec<u8>,
     announced: &StreamHeader,
@@ -217,7 +218,7 @@ fn adapt(
 /// Rewrites a validated clone command that copies from the base: it names the snapshot itself, with
 /// a path that leads to the copy of the base. btrfs-progs 6.2 finds any other source only by its
 /// received UUID, which that copy may lack, and which other subvolumes may share.
-fn redirect(clone: &mut Attributes, own: Guid) {
+fn redirect_clone_to_base(clone: &mut Attributes, own: Guid) {
     if clone.iter().all(|(number, value)| *number != CLONE_UUID || *value == own) {
         return;
     }
@@ -230,13 +231,13 @@ fn redirect(clone: &mut Attributes, own: Guid) {
     }
 }
 
-fn start(input: &mut dyn BufRead) -> io::Result<()> {
-    let mut start = [0; START.len()];
+fn read_stream_start(input: &mut dyn BufRead) -> io::Result<()> {
+    let mut start = [0; STREAM_START.len()];
     input.read_exact(&mut start)?;
-    if start == *START { Ok(()) } else { Err(refuse("it is not from `btrfs send`")) }
+    if start == *STREAM_START { Ok(()) } else { Err(refuse("it is not from `btrfs send`")) }
 }
 
-fn head(input: &mut dyn BufRead) -> io::Result<Head> {
+fn read_head(input: &mut dyn BufRead) -> io::Result<Head> {
     let mut bytes = [0; 10];
     input.read_exact(&mut bytes)?;
     let [a, b, c, d, low, high, ..] = bytes;
@@ -247,7 +248,7 @@ fn head(input: &mut dyn BufRead) -> io::Result<Head> {
     Ok(Head { bytes, length, number: u16::from_le_bytes([low, high]) })
 }
 
-fn attributes(input: &mut dyn BufRead, head: &Head) -> io::Result<Attributes> {
+fn read_attributes(input: &mut dyn BufRead, head: &Head) -> io::Result<Attributes> {
     let mut body = input.take(head.length.into());
     let mut attributes = Vec::new();
     while 0 < body.limit() {
@@ -309,7 +310,7 @@ mod tests {
     }
 
     fn whole(commands: &[Vec<u8>]) -> Vec<u8> {
-        [START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
+        [STREAM_START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
     }
 
     fn announced() -> StreamHeader {
@@ -319,7 +320,7 @@ mod tests {
 
     fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
-        pass(&mut &*stream, &mut out, &announced(), Some(COPY), |_| {}).map(|()| out)
+        validate_and_forward(&mut &*stream, &mut out, &announced(), Some(COPY), |_| {}).map(|()| out)
     }
 
     #[test]
@@ -346,10 +347,10 @@ mod tests {
                 paths.extend_from_slice(chunk.path);
             };
             let (mut at_source, mut at_target) = (Vec::new(), Vec::new());
-            let mut watched = Watched::new(&mut at_source, &mut note);
+            let mut watched = ChunkReporter::new(&mut at_source, &mut note);
             sent.chunks(size).for_each(|piece| watched.write_all(piece).unwrap());
             assert_eq!((watched.to_skip, watched.head.len()), (0, 0), "{size}");
-            pass(&mut input, &mut at_target, &announced(), Some(COPY), note).unwrap();
+            validate_and_forward(&mut input, &mut at_target, &announced(), Some(COPY), note).unwrap();
             assert!(at_source == sent && at_target == stream(NAME, COPY), "{size}");
             assert!(size < sent.len() || paths == b"acac");
         }

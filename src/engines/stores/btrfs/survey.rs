@@ -19,7 +19,7 @@ use crate::stores::{CallContext, files};
 
 /// The subvolumes in a volume at one time.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(super) struct SubvolumeScan {
     /// The paths, relative to the volume. Parents come before their children.
     paths: Vec<PathBuf>,
     /// The subvolumes' lines in `btrfs subvolume list`, read before the directory walk.
@@ -34,7 +34,7 @@ struct Line {
     path: String,
 }
 
-impl Survey {
+impl SubvolumeScan {
     pub(super) fn of(volume: &Path, context: &CallContext) -> Result<Self, Problem> {
         if run(subvolume("list").arg("-o").arg(volume), context).is_ok_and(|children| children.is_empty()) {
             return Ok(Self::default());

@@ -19,15 +19,15 @@ use crate::stores::{CallContext, VolumeStore};
 /// The smallest loop file in which every store works.
 const MIN_LOOP_BYTES: u64 = 128 << 20;
 const MAX_LOOP_BYTES: u64 = 1 << 46;
-const MAX_SITE: usize = 160;
+const MAX_LOCATION_BYTES: usize = 160;
 /// System folders in which no pool may be made, since other programs act on the files there.
-const SYSTEM: &[&str] =
+const SYSTEM_FOLDERS: &[&str] =
     &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
 /// The name of the loop file, in the pool's own folder.
-const IMAGE: &str = "pool.img";
+const LOOP_FILE: &str = "pool.img";
 /// A marker in the pool's own folder, which was empty before. It proves that everything there comes
 /// from an unfinished attempt to make the pool, and may be removed.
-const UNFINISHED: &str = "unfinished";
+const UNFINISHED_MARKER: &str = "unfinished";
 /// The name of the folder or dataset that a pool makes for itself inside its site.
 const HOME: &str = "palisade";
 
@@ -46,7 +46,7 @@ impl Site<'_> {
     pub(super) fn location(&self) -> String {
         match &self.record.site {
             PoolSite::Default => self.home().display().to_string(),
-            PoolSite::Loop(_) => self.records.join(IMAGE).display().to_string(),
+            PoolSite::Loop(_) => self.records.join(LOOP_FILE).display().to_string(),
             PoolSite::Existing(place) => place.clone(),
         }
     }
@@ -68,7 +68,7 @@ impl Site<'_> {
             (PoolSite::Existing(folder), _) => check_folder(folder, taken).map(|()| Path::new(folder))?,
             (PoolSite::Default, _) => service,
         };
-        if kind == StoreKind::Btrfs && !btrfs::holds(folder) {
+        if kind == StoreKind::Btrfs && !btrfs::is_on_btrfs(folder) {
             let folder = folder.display();
             return Err(invalid(format!("{folder} is not on btrfs; for a pool in a file, add `--loop 8G`")));
         }
@@ -77,14 +77,14 @@ impl Site<'_> {
 
     /// Whether the pool's own folder holds the remains of an attempt to make it.
     pub(super) fn is_unfinished(&self) -> bool {
-        self.records.join(UNFINISHED).exists()
+        self.records.join(UNFINISHED_MARKER).exists()
     }
 
     /// Refuses if anything is in the pool's own folder: it may be a pool whose record was lost.
     pub(super) fn check_vacant(&self) -> Result<(), Problem> {
         let names = if self.records.exists() { files::names(&self.records)? } else { Vec::new() };
         let names = names.iter().filter(|name| *name != "lost+found");
-        let (found, remedy) = match names.max_by_key(|name| [IMAGE, HOME].contains(&name.as_str())) {
+        let (found, remedy) = match names.max_by_key(|name| [LOOP_FILE, HOME].contains(&name.as_str())) {
             Some(name) => (
                 self.records.join(name).display().to_string(),
                 format!("move {} away", self.records.display()),
@@ -104,7 +104,7 @@ impl Site<'_> {
 
     /// Removes the marker of an unfinished attempt, once the pool is listed as made.
     pub(super) fn finish(&self) -> Result<(), Problem> {
-        files::remove(&self.records.join(UNFINISHED))
+        files::remove(&self.records.join(UNFINISHED_MARKER))
     }
 
     /// Creates the pool's folder or dataset, and for a loop file also its file system.
@@ -113,11 +113,11 @@ impl Site<'_> {
             self.clear()?;
         }
         files::make_folder(&self.records)?;
-        let mark = self.records.join(UNFINISHED);
+        let mark = self.records.join(UNFINISHED_MARKER);
         let marked = File::create(&mark).and_then(|_| File::open(&self.records)?.sync_all());
         marked.map_err(failed(format_args!("make {}", mark.display())))?;
         if let PoolSite::Loop(bytes) = self.record.site {
-            let image = self.records.join(IMAGE);
+            let image = self.records.join(LOOP_FILE);
             let made = File::create_new(&image).and_then(|file| file.set_len(bytes));
             made.map_err(failed(format_args!("make {}", image.display())))?;
             let zpool = self.zpool();
@@ -148,7 +148,9 @@ impl Site<'_> {
             zfs::call("zpool", &["destroy", &self.zpool()], &context)?;
         }
         // The marker goes last, so that an interrupted removal can be repeated.
-        ["mount", IMAGE, HOME, UNFINISHED].iter().try_for_each(|name| files::remove(&self.records.join(name)))
+        ["mount", LOOP_FILE, HOME, UNFINISHED_MARKER]
+            .iter()
+            .try_for_each(|name| files::remove(&self.records.join(name)))
     }
 
     /// Whether this is a pool of ZFS in a loop file, and a zpool of its name is imported.
@@ -195,11 +197,11 @@ impl Site<'_> {
             run(
                 command("mount")
                     .args(["-o", "loop,noatime", "-o", discard])
-                    .arg(self.records.join(IMAGE))
+                    .arg(self.records.join(LOOP_FILE))
                     .arg(mount),
                 &context,
             )?;
-            if let Err(problem) = self.cache_once(&context) {
+            if let Err(problem) = self.enable_direct_io(&context) {
                 tracing::info!(%problem, "the file of a pool has no direct IO, so its data is cached twice");
             }
         }
@@ -207,9 +209,9 @@ impl Site<'_> {
     }
 
     /// Makes the loop device bypass the page cache, since the file system in it has its own.
-    fn cache_once(&self, context: &CallContext) -> Result<(), Problem> {
+    fn enable_direct_io(&self, context: &CallContext) -> Result<(), Problem> {
         let mut list = command("losetup");
-        list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(IMAGE));
+        list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(LOOP_FILE));
         let switch = |device| run(command("losetup").args(["--direct-io=on", device]), context).map(drop);
         run(&mut list, context)?.split_whitespace().try_for_each(switch)
     }
@@ -239,7 +241,7 @@ impl Site<'_> {
             part.starts_with(|first: char| first.is_ascii_alphanumeric())
                 && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
         };
-        if MAX_SITE < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
+        if MAX_LOCATION_BYTES < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
             return Err(invalid(format!(
                 "{dataset:?} is no dataset of ZFS; name one that exists, such as tank/vps"
             )));
@@ -260,13 +262,18 @@ fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
         )))
     };
     let folder = Path::new(text);
-    if MAX_SITE < text.len() || text.contains(char::is_control) || !folder.is_absolute() {
+    if MAX_LOCATION_BYTES < text.len() || text.contains(char::is_control) || !folder.is_absolute() {
         return refuse("is not a plain, absolute path");
     }
     if !folder.is_dir() || !fs::canonicalize(folder).is_ok_and(|real| real == folder) {
         return refuse("is not a folder, or leads through a link");
     }
-    if SYSTEM.iter().copied().chain(taken.iter().map(String::as_str)).any(|other| folder.starts_with(other)) {
+    if SYSTEM_FOLDERS
+        .iter()
+        .copied()
+        .chain(taken.iter().map(String::as_str))
+        .any(|other| folder.starts_with(other))
+    {
         return refuse("belongs to the system or to a pool");
     }
     for step in folder.ancestors() {

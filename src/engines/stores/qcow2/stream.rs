@@ -16,9 +16,9 @@ use crate::stores::tree::bad_stream;
 use crate::stores::{CallContext, files};
 
 /// The unit of comparison: a cluster of qcow2.
-const BLOCK: u64 = 64 << 10;
+const BLOCK_BYTES: u64 = 64 << 10;
 /// A file is copied in pieces of this size, between which the call can be cancelled.
-const PIECE: u64 = 16 << 20;
+const COPY_STEP_BYTES: u64 = 16 << 20;
 const MAX_FILES: usize = 32;
 const MAX_NAME: u64 = 64;
 /// Maximum length of a file: 64 TiB.
@@ -28,11 +28,11 @@ fn refuse(what: &str) -> io::Error {
     io::Error::other(bad_stream(what))
 }
 
-fn record(out: &mut dyn Write, letter: u8, first: u64, second: u64) -> io::Result<()> {
+fn write_record(out: &mut dyn Write, letter: u8, first: u64, second: u64) -> io::Result<()> {
     out.write_all(&[&[letter][..], &first.to_le_bytes(), &second.to_le_bytes()].concat())
 }
 
-fn number(input: &mut dyn BufRead) -> io::Result<u64> {
+fn read_u64(input: &mut dyn BufRead) -> io::Result<u64> {
     let mut bytes = [0; 8];
     input.read_exact(&mut bytes).map(|()| u64::from_le_bytes(bytes))
 }
@@ -81,22 +81,22 @@ pub(super) fn write(
     for (name, file) in open_all(Some(folder))? {
         let before = base.get(&name);
         let length = file.metadata()?.len();
-        record(out, b'F', length, name.len() as u64)?;
+        write_record(out, b'F', length, name.len() as u64)?;
         out.write_all(name.as_bytes())?;
         let mut offset = 0;
         loop {
             let in_base = before.map(|before| next_data(before, offset)).transpose()?.flatten();
             let next = next_data(&file, offset)?.into_iter().chain(in_base).min();
             let Some(next) = next.filter(|next| *next < length) else { break };
-            offset = next - next % BLOCK;
-            let count = BLOCK.min(length - offset);
+            offset = next - next % BLOCK_BYTES;
+            let count = BLOCK_BYTES.min(length - offset);
             for (block, source) in [(&mut new, Some(&file)), (&mut old, before)] {
                 block.resize(count as usize, 0);
                 read_block(source, offset, block)?;
             }
             if new != old {
                 let has_data = new.iter().any(|byte| *byte != 0);
-                record(out, if has_data { b'D' } else { b'Z' }, offset, count)?;
+                write_record(out, if has_data { b'D' } else { b'Z' }, offset, count)?;
                 out.write_all(if has_data { &new } else { &[] })?;
             }
             offset += count;
@@ -118,12 +118,12 @@ pub(super) fn read(
     let base = open_all(base)?;
     while let Some(&letter) = input.fill_buf()?.first() {
         input.consume(1);
-        let (first, count) = (number(input)?, number(input)?);
+        let (first, count) = (read_u64(input)?, read_u64(input)?);
         match (letter, made.last()) {
             (b'F', _) if made.len() < MAX_FILES && first <= MAX_LENGTH && count <= MAX_NAME => {
                 let mut name = vec![0; count as usize];
                 input.read_exact(&mut name)?;
-                let name = String::from_utf8(name).ok().filter(|name| is_plain(name));
+                let name = String::from_utf8(name).ok().filter(|name| is_safe_file_name(name));
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
                 let file = File::create_new(folder.join(&name))?;
                 if let Some(before) = base.get(&name) {
@@ -133,7 +133,7 @@ pub(super) fn read(
                 made.push((file, first));
             }
             (b'D' | b'Z', Some((file, length)))
-                if count <= BLOCK && first.saturating_add(count) <= *length =>
+                if count <= BLOCK_BYTES && first.saturating_add(count) <= *length =>
             {
                 block.clear();
                 block.resize(count as usize, 0);
@@ -151,7 +151,7 @@ pub(super) fn read(
     Ok(())
 }
 
-fn is_plain(name: &str) -> bool {
+fn is_safe_file_name(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphanumeric())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
@@ -160,7 +160,7 @@ fn is_plain(name: &str) -> bool {
 pub(super) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
     let (length, mut offset) = (from.metadata()?.len(), 0);
     while let Some(start) = next_data(from, offset)? {
-        offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + PIECE);
+        offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + COPY_STEP_BYTES);
         from.seek(io::SeekFrom::Start(start))?;
         to.seek(io::SeekFrom::Start(start))?;
         io::copy(&mut from.take(offset - start), &mut to)?;

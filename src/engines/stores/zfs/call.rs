@@ -20,7 +20,7 @@ use crate::stores::program::{command, run};
 /// minute on a saturated disk.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 /// How soon a call notices that it was cancelled, or that its zpool was suspended.
-const GLANCE: Duration = Duration::from_millis(200);
+const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The threads of calls that were given up, with their zpools. A zpool gets no new call while it
 /// has such a thread, which bounds the list.
@@ -73,7 +73,7 @@ fn call_within(
     let thread = Builder::new().spawn(move || drop(sender.send(run(&mut command, &theirs))));
     let (thread, started) = (thread.map_err(failed("start a thread"))?, Instant::now());
     let problem = loop {
-        match answer.recv_timeout(GLANCE) {
+        match answer.recv_timeout(CANCEL_CHECK_INTERVAL) {
             Ok(result) => return result,
             Err(RecvTimeoutError::Timeout) if started.elapsed() < limit => {}
             Err(_) => break no_answer(zpool),

@@ -11,8 +11,8 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use super::call::{call_on, zfs};
-use super::family::{Chore, Family, ROLE};
-use super::{MAX_CHORES, Zfs, mount};
+use super::family::{CleanupStep, ROLE, ServerDatasets};
+use super::{MAX_CLEANUP_STEPS, Zfs, mount};
 use crate::records::held;
 use crate::stores::files;
 
@@ -22,18 +22,18 @@ const MAX_WARNINGS: usize = 1_000;
 impl Zfs {
     /// Destroys a server's unneeded datasets and snapshots. It does nothing during a transfer,
     /// which runs the cleanup itself when it ends.
-    pub(super) fn collect(&self, vps: VpsId) {
-        if let Some(_guard) = self.receiving.if_free(vps) {
-            self.collect_locked(vps);
+    pub(super) fn clean_up(&self, vps: VpsId) {
+        if let Some(_guard) = self.receiving.try_acquire(vps) {
+            self.clean_up_locked(vps);
         }
     }
 
     /// Does the cleanup while the caller holds the lock `receiving`. A step that fails is skipped
     /// until the next call.
-    pub(super) fn collect_locked(&self, vps: VpsId) {
+    pub(super) fn clean_up_locked(&self, vps: VpsId) {
         let mut skipped = BTreeSet::new();
-        for _ in 0..MAX_CHORES {
-            match self.with(vps, |family| Ok(self.step(vps, family, &mut skipped))) {
+        for _ in 0..MAX_CLEANUP_STEPS {
+            match self.with_datasets(vps, |family| Ok(self.run_cleanup_step(vps, family, &mut skipped))) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(problem) => return self.warn(vps, problem.detail),
@@ -42,18 +42,23 @@ impl Zfs {
     }
 
     /// Does one cleanup step, and returns whether there may be more.
-    fn step(&self, vps: VpsId, family: &Family, skipped: &mut BTreeSet<Chore>) -> bool {
+    fn run_cleanup_step(
+        &self,
+        vps: VpsId,
+        family: &ServerDatasets,
+        skipped: &mut BTreeSet<CleanupStep>,
+    ) -> bool {
         if self.is_sending(vps) {
             return false;
         }
-        let Some(chore) = family.chores().find(|chore| !skipped.contains(chore)) else {
-            family.obstacles().for_each(|obstacle| self.warn(vps, obstacle));
+        let Some(chore) = family.cleanup_steps().find(|chore| !skipped.contains(chore)) else {
+            family.cleanup_warnings().for_each(|obstacle| self.warn(vps, obstacle));
             return false;
         };
         let done = match &chore {
-            Chore::Destroy(name) => zfs(&["destroy", name]).map(drop),
-            Chore::Promote(name) => zfs(&["promote", name]).map(drop),
-            Chore::Empty(name) => self.empty(name),
+            CleanupStep::Destroy(name) => zfs(&["destroy", name]).map(drop),
+            CleanupStep::Promote(name) => zfs(&["promote", name]).map(drop),
+            CleanupStep::Empty(name) => self.empty(name),
         };
         if let Err(problem) = done {
             self.warn(vps, problem.detail);

@@ -15,7 +15,7 @@ use crate::stores::Snapshot;
 
 /// The ZFS user property that marks a dataset as the server's draft or volume.
 pub(super) const ROLE: &str = "palisade:role";
-/// The properties that [`Family::parse`] reads.
+/// The properties that [`ServerDatasets::parse`] reads.
 pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,defer_destroy,palisade:role";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,20 +60,22 @@ impl Kind {
         match PointId::parse(label) {
             Some(_) if is_deferred => Self::Deferred,
             Some(point) => Self::Point(point),
-            None if label == gone(guid) || label.strip_prefix("part-").is_some_and(is_part) => Self::Waste,
+            None if label == dropped_label(guid) || label.strip_prefix("part-").is_some_and(is_part) => {
+                Self::Waste
+            }
             None => Self::Foreign,
         }
     }
 }
 
 /// The name, after the `@`, that a dropped snapshot has until it is destroyed.
-pub(super) fn gone(guid: u64) -> String {
+pub(super) fn dropped_label(guid: u64) -> String {
     format!("gone-{guid:x}")
 }
 
 /// A snapshot of ZFS.
 #[derive(Debug)]
-pub(super) struct Mark {
+pub(super) struct ZfsSnapshot {
     pub(super) name: String,
     pub(super) line: String,
     pub(super) kind: Kind,
@@ -83,7 +85,7 @@ pub(super) struct Mark {
     created: u64,
 }
 
-impl Mark {
+impl ZfsSnapshot {
     pub(super) fn snapshot(&self) -> Option<Snapshot> {
         let Kind::Point(point) = self.kind else { return None };
         Some(Snapshot { point, guid: u128::from(self.guid).to_be_bytes() })
@@ -96,7 +98,7 @@ impl Mark {
 
 /// One step in the cleanup of a server's datasets.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Chore {
+pub(super) enum CleanupStep {
     Destroy(String),
     Promote(String),
     /// Remove all files of this dataset.
@@ -104,17 +106,17 @@ pub(super) enum Chore {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Family {
+pub(super) struct ServerDatasets {
     /// The name of the parent of the server's datasets, if it exists.
     pub(super) parent: Option<String>,
     pub(super) lines: Vec<Dataset>,
     /// The snapshots of all the server's datasets, oldest first.
-    pub(super) marks: Vec<Mark>,
+    pub(super) marks: Vec<ZfsSnapshot>,
     /// The names of the snapshots, bookmarks and datasets of other programs.
     foreign: Vec<String>,
 }
 
-impl Family {
+impl ServerDatasets {
     /// Parses the output of `zfs get` for `parent` and all below it: rows of name, property and
     /// value.
     pub(super) fn parse(parent: &str, table: &str) -> Self {
@@ -130,11 +132,11 @@ impl Family {
         for (name, properties) in datasets {
             let text = |property| properties.get(property).copied().filter(|value| *value != "-");
             let number = |property| text(property).and_then(|value| value.parse().ok()).unwrap_or_default();
-            let snapshot = name.split_once('@').filter(|(line, _)| family.named(line).is_some());
+            let snapshot = name.split_once('@').filter(|(line, _)| family.dataset_named(line).is_some());
             if let Some((line, label)) = snapshot {
                 let kind = Kind::of(label, number("guid"), text("defer_destroy") == Some("on"));
                 family.foreign.extend((kind == Kind::Foreign).then(|| name.to_owned()));
-                family.marks.push(Mark {
+                family.marks.push(ZfsSnapshot {
                     name: name.to_owned(),
                     line: line.to_owned(),
                     kind,
@@ -154,57 +156,58 @@ impl Family {
         family
     }
 
-    pub(super) fn line(&self, role: Role) -> Option<&Dataset> {
+    pub(super) fn dataset_with_role(&self, role: Role) -> Option<&Dataset> {
         self.lines.iter().find(|line| line.role == role)
     }
 
-    pub(super) fn line_of(&self, mark: &Mark) -> Option<&Dataset> {
-        self.named(&mark.line)
+    pub(super) fn dataset_of(&self, mark: &ZfsSnapshot) -> Option<&Dataset> {
+        self.dataset_named(&mark.line)
     }
 
-    pub(super) fn mark(&self, point: PointId) -> Option<&Mark> {
+    pub(super) fn find_point(&self, point: PointId) -> Option<&ZfsSnapshot> {
         self.marks.iter().find(|mark| mark.kind == Kind::Point(point))
     }
 
-    pub(super) fn last_of(&self, line: &str) -> Option<&Mark> {
+    pub(super) fn last_snapshot_of(&self, line: &str) -> Option<&ZfsSnapshot> {
         self.marks.iter().rfind(|mark| mark.line == line)
     }
 
     /// Whether a stream with this base can be received into the base's own dataset. Later snapshots
     /// of other programs are no obstacle if nothing was written since the base.
-    pub(super) fn may_continue(&self, base: &Mark) -> bool {
-        let last_own = self.marks_of(&base.line).filter(|mark| mark.kind != Kind::Foreign).last();
+    pub(super) fn can_receive_after(&self, base: &ZfsSnapshot) -> bool {
+        let last_own = self.snapshots_of(&base.line).filter(|mark| mark.kind != Kind::Foreign).last();
         last_own.is_some_and(|last| last.name == base.name)
-            && self.line_of(base).is_some_and(|line| line.role == Role::Carrier)
+            && self.dataset_of(base).is_some_and(|line| line.role == Role::Carrier)
     }
 
     /// The cleanup steps that are possible now, the most urgent first.
-    pub(super) fn chores(&self) -> impl Iterator<Item = Chore> {
-        let is_free = |mark: &&Mark| !mark.is_held && self.clones_of(mark).next().is_none();
+    pub(super) fn cleanup_steps(&self) -> impl Iterator<Item = CleanupStep> {
+        let is_free = |mark: &&ZfsSnapshot| !mark.is_held && self.clones_of(mark).next().is_none();
         let waste = self.marks.iter().filter(|mark| mark.kind == Kind::Waste).filter(is_free);
         let idle = || self.lines.iter().filter(|line| !line.is_writable());
-        let bare = idle().filter(|line| self.last_of(&line.name).is_none() && !self.has_foreign(&line.name));
+        let bare = idle()
+            .filter(|line| self.last_snapshot_of(&line.name).is_none() && !self.has_foreign(&line.name));
         let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
         // A promoted clone takes over all snapshots of its origin dataset, which can then be
         // destroyed.
         let heirs = idle().filter_map(|line| {
             let is_needed = |clone: &&Dataset| clone.is_writable() || self.has_points(clone);
-            self.clones_of(self.last_of(&line.name)?).find(is_needed)
+            self.clones_of(self.last_snapshot_of(&line.name)?).find(is_needed)
         });
         let spent = idle().filter(|line| {
             line.role == Role::Carrier && !self.has_points(line) && self.has_foreign(&line.name)
         });
         let doomed = waste.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
         doomed
-            .map(|name| Chore::Destroy(name.clone()))
-            .chain(heirs.map(|line| Chore::Promote(line.name.clone())))
-            .chain(spent.map(|line| Chore::Empty(line.name.clone())))
+            .map(|name| CleanupStep::Destroy(name.clone()))
+            .chain(heirs.map(|line| CleanupStep::Promote(line.name.clone())))
+            .chain(spent.map(|line| CleanupStep::Empty(line.name.clone())))
     }
 
     /// Warnings about dropped snapshots that other programs keep from being freed, with remedies.
-    pub(super) fn obstacles(&self) -> impl Iterator<Item = String> {
+    pub(super) fn cleanup_warnings(&self) -> impl Iterator<Item = String> {
         let dropped = || self.marks.iter().filter(|mark| mark.is_dropped());
-        let held = dropped().filter(|mark| mark.is_held).map(|Mark { name, .. }| {
+        let held = dropped().filter(|mark| mark.is_held).map(|ZfsSnapshot { name, .. }| {
             format!("another program holds the dropped recovery point {name}; see `zfs holds {name}`")
         });
         let clones = dropped().flat_map(|mark| self.clones_of(mark)).filter(|line| line.role == Role::Spent);
@@ -216,20 +219,20 @@ impl Family {
         }))
     }
 
-    fn named(&self, name: &str) -> Option<&Dataset> {
+    fn dataset_named(&self, name: &str) -> Option<&Dataset> {
         self.lines.iter().find(|line| line.name == name)
     }
 
-    fn marks_of(&self, line: &str) -> impl Iterator<Item = &Mark> {
+    fn snapshots_of(&self, line: &str) -> impl Iterator<Item = &ZfsSnapshot> {
         self.marks.iter().filter(move |mark| mark.line == line)
     }
 
-    fn clones_of(&self, mark: &Mark) -> impl Iterator<Item = &Dataset> {
+    fn clones_of(&self, mark: &ZfsSnapshot) -> impl Iterator<Item = &Dataset> {
         self.lines.iter().filter(|line| line.origin.as_ref() == Some(&mark.name))
     }
 
     fn has_points(&self, line: &Dataset) -> bool {
-        self.marks_of(&line.name).any(|mark| mark.snapshot().is_some())
+        self.snapshots_of(&line.name).any(|mark| mark.snapshot().is_some())
     }
 
     /// Whether a dataset has snapshots, bookmarks or children of other programs. ZFS would destroy

@@ -16,14 +16,14 @@ const DATASET_PROPERTIES: [(&str, &str); 2] = [("com.sun:auto-snapshot", "false"
 /// instead of hanging if the underlying disk is full.
 const ZPOOL_PROPERTIES: [(&str, &str); 2] = [("autotrim", "on"), ("failmode", "continue")];
 /// Where Debian's installer and Debian's images list the sources of apt.
-const SOURCES: [&str; 2] = ["/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"];
+const APT_SOURCE_FILES: [&str; 2] = ["/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"];
 
 /// Makes the dataset of a pool, unless it exists.
 pub(in crate::stores) fn make(root: &str, records: &Path) -> Result<(), Problem> {
     if exists(root)? {
         return Ok(());
     }
-    if let Some(remedy) = root.rsplit_once('/').and_then(|(above, _)| load_key(above)) {
+    if let Some(remedy) = root.rsplit_once('/').and_then(|(above, _)| load_key_command(above)) {
         let what = format!("{root} would be encrypted with a key that is not loaded");
         return Err(Problem::new(ProblemCode::Missing, MissingPrerequisite { what, remedy }));
     }
@@ -32,17 +32,17 @@ pub(in crate::stores) fn make(root: &str, records: &Path) -> Result<(), Problem>
 }
 
 pub(super) fn tune_dataset(root: &str) {
-    tune("zfs", root, &DATASET_PROPERTIES);
+    set_default_properties("zfs", root, &DATASET_PROPERTIES);
 }
 
 /// Sets the properties of a zpool. Call it only for one that the service has made.
 pub(in crate::stores) fn tune_zpool(zpool: &str) {
-    tune("zpool", zpool, &ZPOOL_PROPERTIES);
+    set_default_properties("zpool", zpool, &ZPOOL_PROPERTIES);
 }
 
 /// Sets those properties that have no local value, so that an administrator's choice stays. The
 /// pool works without them: zfs-fuse lacks two, and a full pool accepts no change.
-fn tune(program: &str, name: &str, properties: &[(&str, &str)]) {
+fn set_default_properties(program: &str, name: &str, properties: &[(&str, &str)]) {
     let context = CallContext::default();
     for (property, value) in properties {
         let Ok(table) = call(program, &["get", property, name], &context) else { continue };
@@ -63,11 +63,11 @@ pub(in crate::stores) fn remedy(dataset: &str) -> String {
     if exists(zpool) == Ok(false) {
         return format!("zpool import {zpool}");
     }
-    load_key(dataset).unwrap_or_else(|| format!("zpool status {zpool}"))
+    load_key_command(dataset).unwrap_or_else(|| format!("zpool status {zpool}"))
 }
 
 /// The command that loads a dataset's key, if that is missing.
-fn load_key(dataset: &str) -> Option<String> {
+fn load_key_command(dataset: &str) -> Option<String> {
     let values = zfs(&["get", "-H", "-o", "value", "keystatus,encryptionroot", dataset]).ok()?;
     values.trim_end().strip_prefix("unavailable\n").map(|root| format!("zfs load-key {root}"))
 }
@@ -76,7 +76,7 @@ fn load_key(dataset: &str) -> Option<String> {
 pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
     let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
     let (what, remedy) = if !is_installed("zfs") {
-        ("ZFS is not installed", install())
+        ("ZFS is not installed", install_command())
     } else if succeeds("zpool", "list") {
         return None;
     } else if is_installed("zfs-fuse") {
@@ -84,20 +84,20 @@ pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
     } else if succeeds("modinfo", "zfs") {
         ("ZFS does not run", "modprobe zfs".to_owned())
     } else {
-        ("the running kernel has no module for ZFS", install())
+        ("the running kernel has no module for ZFS", install_command())
     };
     Some(MissingPrerequisite { what: what.to_owned(), remedy })
 }
 
-fn install() -> String {
+fn install_command() -> String {
     let read = |path| fs::read_to_string(path).unwrap_or_default();
-    let sources = SOURCES.into_iter().find(|path| Path::new(path).exists());
-    install_on(&read("/etc/os-release"), read("/proc/sys/kernel/osrelease").trim(), sources)
+    let sources = APT_SOURCE_FILES.into_iter().find(|path| Path::new(path).exists());
+    install_command_for(&read("/etc/os-release"), read("/proc/sys/kernel/osrelease").trim(), sources)
 }
 
 /// The command that installs ZFS. Ubuntu's kernels include it. Debian has it in `contrib` as DKMS
 /// source, which needs the headers of the running kernel and of future ones.
-fn install_on(os_release: &str, kernel: &str, sources: Option<&str>) -> String {
+fn install_command_for(os_release: &str, kernel: &str, sources: Option<&str>) -> String {
     if !os_release.lines().any(|line| line == "ID=debian") {
         return "apt-get install zfsutils-linux".to_owned();
     }
@@ -116,11 +116,12 @@ mod tests {
     #[test]
     fn debian_is_advised_to_add_contrib_and_the_headers_of_its_kernel() {
         for (kernel, flavour) in [("6.1.0-18-amd64", "amd64"), ("6.12.48+deb13-cloud-amd64", "cloud-amd64")] {
-            let advice = install_on("NAME=Debian\nID=debian\n", kernel, Some(SOURCES[0]));
+            let advice = install_command_for("NAME=Debian\nID=debian\n", kernel, Some(APT_SOURCE_FILES[0]));
             let packages = format!("linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux");
             assert!(advice.contains("main contrib/' /etc/apt/") && advice.ends_with(&packages), "{advice}");
         }
-        let ubuntu = install_on("ID=ubuntu\nID_LIKE=debian\n", "6.8.0-31-generic", Some(SOURCES[1]));
+        let ubuntu =
+            install_command_for("ID=ubuntu\nID_LIKE=debian\n", "6.8.0-31-generic", Some(APT_SOURCE_FILES[1]));
         assert_eq!(ubuntu, "apt-get install zfsutils-linux");
     }
 }
