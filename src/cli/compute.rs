@@ -41,7 +41,7 @@ pub(super) struct List {
 
 /// The arguments of a command that acts on one named object, such as a server, network or job.
 #[derive(Args)]
-pub(super) struct Named {
+pub(super) struct NameArguments {
     /// The name of the virtual server, network, dataset or job
     #[arg(value_parser = named)]
     name: String,
@@ -49,22 +49,22 @@ pub(super) struct Named {
     host: Host,
 }
 
-fn path_of(folder: &str, name: &str) -> String {
+fn resource_path(folder: &str, name: &str) -> String {
     format!("/{folder}/{}", escaped(name))
 }
 
 /// Deserializes an API response. The structs ignore unknown fields and default missing ones, so the
 /// host may be older or newer than this program.
-fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
+fn parse_response<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
     Ok(T::deserialize(answer).context("read the host's answer")?)
 }
 
-fn read_all<T: DeserializeOwned>(items: &[Value]) -> Result<Vec<T>, Failure> {
-    items.iter().map(read).collect()
+fn parse_items<T: DeserializeOwned>(items: &[Value]) -> Result<Vec<T>, Failure> {
+    items.iter().map(parse_response).collect()
 }
 
 fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
-    read(&ask(host, "GET", path, None)?)
+    parse_response(&ask(host, "GET", path, None)?)
 }
 
 /// Sends a JSON body to the API, leaving out the fields that are null.
@@ -76,7 +76,7 @@ fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value,
 }
 
 /// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.
-fn size(typed: &str) -> Result<u64, String> {
+fn parse_size(typed: &str) -> Result<u64, String> {
     let typed = typed.trim();
     let (number, unit) =
         typed.split_at(typed.find(|letter: char| letter.is_alphabetic()).unwrap_or(typed.len()));
@@ -93,12 +93,12 @@ fn size(typed: &str) -> Result<u64, String> {
 }
 
 /// Formats a byte count with its unit; `None` gives an empty string.
-fn bytes(count: Option<u64>) -> String {
+fn format_bytes(count: Option<u64>) -> String {
     count.map(bytes_in_words).unwrap_or_default()
 }
 
 /// Formats a duration in its two largest units, such as `2 h 5 min`.
-fn span(seconds: u64) -> String {
+fn format_seconds(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
     let mut left = seconds;
     let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
@@ -112,36 +112,36 @@ fn span(seconds: u64) -> String {
     shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
 }
 
-fn took(millis: u64) -> String {
-    if millis < 10_000 { format!("{:.1} s", millis as f64 / 1_000.0) } else { span(millis / 1_000) }
+fn format_millis(millis: u64) -> String {
+    if millis < 10_000 { format!("{:.1} s", millis as f64 / 1_000.0) } else { format_seconds(millis / 1_000) }
 }
 
-fn time(Time(at): &Time) -> String {
+fn format_time(Time(at): &Time) -> String {
     print::time(&at.as_str().into())
 }
 
 /// Makes an optional string from the API safe to print; `None` gives an empty string.
-fn word(text: Option<&String>) -> String {
+fn text_or_empty(text: Option<&String>) -> String {
     text.map(|text| plain(text)).unwrap_or_default()
 }
 
 /// The description of a problem, safe to print; `None` gives an empty string.
-fn trouble(problem: Option<&VpsProblem>) -> String {
-    word(problem.map(|problem| &problem.detail))
+fn problem_text(problem: Option<&VpsProblem>) -> String {
+    text_or_empty(problem.map(|problem| &problem.detail))
 }
 
 /// The first 8 characters of an id, which is the form shown to users.
-fn short(id: &str) -> String {
+fn short_id(id: &str) -> String {
     format!("{id:.8}")
 }
 
 /// Formats a missing prerequisite with the command that installs it.
-fn missing(Lack { what, remedy }: &Lack) -> String {
+fn format_missing_prerequisite(Lack { what, remedy }: &Lack) -> String {
     format!("{}; run `{}`", plain(what), plain(remedy))
 }
 
 /// Prints names and values in two columns, and skips rows whose value is empty.
-fn print_facts(facts: &[(&str, String)]) {
+fn print_name_value_rows(facts: &[(&str, String)]) {
     let width =
         facts.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.len()).max().unwrap_or(0);
     for (name, value) in facts.iter().filter(|(_, value)| !value.is_empty()) {
@@ -157,15 +157,18 @@ mod tests {
     fn sizes_need_their_unit() {
         for (typed, bytes) in [("64M", 64 << 20), ("8g", 8 << 30), ("1.5 GiB", 3 << 29), ("512MB", 512 << 20)]
         {
-            assert_eq!(size(typed), Ok(bytes));
+            assert_eq!(parse_size(typed), Ok(bytes));
         }
         for typed in ["64", "", "G", "-1G", "1e30T", "8X", "NaN"] {
-            assert!(size(typed).is_err(), "{typed}");
+            assert!(parse_size(typed).is_err(), "{typed}");
         }
     }
 
     #[test]
     fn a_span_has_two_units_at_most() {
-        assert_eq!([0, 59, 60, 12_961, 86_401].map(span), ["0 s", "59 s", "1 min", "3 h 36 min", "1 d"]);
+        assert_eq!(
+            [0, 59, 60, 12_961, 86_401].map(format_seconds),
+            ["0 s", "59 s", "1 min", "3 h 36 min", "1 d"]
+        );
     }
 }

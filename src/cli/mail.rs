@@ -16,7 +16,7 @@ use super::print::{number, plain, text, time};
 use super::table::{Table, all_pages, items};
 use super::{Failure, Format, Host, ask, secret};
 
-const QUEUE: Table<8> = Table {
+const QUEUE_TABLE: Table<8> = Table {
     headings: ["ID", "STATE", "KIND", "TO", "QUEUED", "ATTEMPTS", "NEXT ATTEMPT", "LAST ERROR"],
     row: |message| {
         let [state, kind, error] = ["state", "kind", "error"].map(|key| text(&message[key]).to_owned());
@@ -119,8 +119,8 @@ pub(super) struct Set {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Set(arguments) => set(arguments)?,
-        Command::Show { host } => show(host)?,
+        Command::Set(arguments) => set_mail_server(arguments)?,
+        Command::Show { host } => show_mail_server(host)?,
         Command::Remove { host } => {
             println!(
                 "no mail server (log index {})",
@@ -128,12 +128,17 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             );
         }
         Command::Test { to, example, host } => {
-            report(&ask(host, "POST", "/mail/test", Some(&json!({ "to": to, "example": example })))?)?;
+            print_delivery_test(&ask(
+                host,
+                "POST",
+                "/mail/test",
+                Some(&json!({ "to": to, "example": example })),
+            )?)?;
         }
         Command::Queue { all, format, host } => {
             let mut messages = all_pages(host, "/outbox", "")?;
             messages.retain(|message| *all || message["state"] != "sent");
-            QUEUE.print(&messages, *format);
+            QUEUE_TABLE.print(&messages, *format);
         }
         Command::Retry { host } => {
             ask(host, "POST", "/outbox/retry", None)?;
@@ -142,7 +147,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             );
         }
         Command::Preview { what, html, host } => {
-            let letter = ask(host, "GET", &format!("{}/{}", folder_of(what), escaped(what)), None)?;
+            let letter = ask(host, "GET", &format!("{}/{}", preview_base_path(what), escaped(what)), None)?;
             if !html {
                 println!("Subject: {}\n", plain(text(&letter["subject"])));
             }
@@ -154,7 +159,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-fn set(Set { name, port, encryption, user, password_stdin, from, host }: &Set) -> Result<(), Failure> {
+fn set_mail_server(
+    Set { name, port, encryption, user, password_stdin, from, host }: &Set,
+) -> Result<(), Failure> {
     let encryption = encryption.as_deref().unwrap_or(if *port == Some(465) { "tls" } else { "starttls" });
     let port = port.unwrap_or(match encryption {
         "tls" => 465,
@@ -173,7 +180,7 @@ fn set(Set { name, port, encryption, user, password_stdin, from, host }: &Set) -
     Ok(())
 }
 
-fn show(host: &Host) -> Result<(), Failure> {
+fn show_mail_server(host: &Host) -> Result<(), Failure> {
     let server = &ask(host, "GET", "/mail/server", None)?["server"];
     if server.is_null() {
         println!("no mail server; set one with `palisade mail set --host NAME --from ADDRESS`");
@@ -187,7 +194,7 @@ fn show(host: &Host) -> Result<(), Failure> {
 }
 
 /// Prints how a test of the mail server or the webhook went.
-pub(super) fn report(trial: &Value) -> Result<(), Failure> {
+pub(super) fn print_delivery_test(trial: &Value) -> Result<(), Failure> {
     items(&trial["dialogue"]).iter().for_each(|line| println!("{}", plain(text(line))));
     let [to, host, error] = ["to", "host", "error"].map(|key| plain(text(&trial[key])));
     if trial["accepted"] != true {
@@ -197,7 +204,7 @@ pub(super) fn report(trial: &Value) -> Result<(), Failure> {
     Ok(())
 }
 
-fn folder_of(what: &str) -> &'static str {
+fn preview_base_path(what: &str) -> &'static str {
     if what.parse::<u64>().is_ok() {
         "/outbox"
     } else if ["today", "yesterday"].contains(&what) || what.starts_with(|first: char| first.is_ascii_digit())

@@ -183,7 +183,7 @@ fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failur
     if let Some(url) = url {
         to_webhook(host, url)?;
     }
-    if *test { super::mail::report(&ask(host, "POST", "/webhook/test", None)?) } else { Ok(()) }
+    if *test { super::mail::print_delivery_test(&ask(host, "POST", "/webhook/test", None)?) } else { Ok(()) }
 }
 
 fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {

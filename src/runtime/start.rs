@@ -26,9 +26,9 @@ use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
 use super::compute::bridges::BridgeTask;
 use super::compute::host::EngineHost;
-use super::compute::points::{CompareTask, MeasureTask};
+use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::Reconciler;
-use super::compute::tasks::{LeaseTask, ScheduleTask, SurveyTask};
+use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::driver::{self, Outlets};
 use super::firewall::commands::FirewallHandle;
 use super::firewall::enforced::BlockFeed;
@@ -335,12 +335,12 @@ impl Startup<'_> {
     /// Starts the tasks for virtual servers. They rest on a host without an engine service.
     fn start_compute(&self, engines: &Arc<EngineHost>) {
         let engines = || Arc::clone(engines);
-        self.start_task(SurveyTask { engines: engines(), misses: 0 });
+        self.start_task(CapabilityReportTask { engines: engines(), misses: 0 });
         self.start_task(LeaseTask(engines()));
         self.start_task(Reconciler::new(engines()));
         self.start_task(BridgeTask(engines()));
-        self.start_task(CompareTask(engines()));
-        self.start_task(MeasureTask::new(engines()));
+        self.start_task(LostSnapshotCheckTask(engines()));
+        self.start_task(SnapshotSizeTask::new(engines()));
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 

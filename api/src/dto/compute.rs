@@ -85,7 +85,7 @@ impl<'a> ComputeView<'a> {
 }
 
 /// The hosts that may run virtual servers: all except removed and sensor-only ones.
-pub(crate) fn members(views: &ReadModels) -> impl Iterator<Item = HostId> {
+pub(crate) fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
     let rows =
         views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
     rows.map(|row| row.host)
@@ -105,11 +105,11 @@ impl VpsName {
 
 impl From<&event::Problem> for VpsProblem {
     fn from(problem: &event::Problem) -> Self {
-        Self { code: problem.code.name().to_owned(), detail: visible(&problem.detail) }
+        Self { code: problem.code.name().to_owned(), detail: escape_for_display(&problem.detail) }
     }
 }
 
 /// Makes untrusted text from another host or a virtual server safe to display.
-fn visible(text: &str) -> String {
+fn escape_for_display(text: &str) -> String {
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }

@@ -52,7 +52,7 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
 ];
 
 /// The minimum length of an id prefix that identifies a task, a run or a recovery point.
-const SHORTEST_ID: usize = 4;
+const MIN_ID_PREFIX_LENGTH: usize = 4;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -61,12 +61,12 @@ struct Paging {
     per: Option<usize>,
 }
 
-fn page_of(call: &Call) -> Result<Page, ApiError> {
+fn requested_page(call: &Call) -> Result<Page, ApiError> {
     let Paging { page, per } = call.query()?;
     page::parse(page, per)
 }
 
-fn listed<T, R>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> R) -> List<R> {
+fn paginate<T, R>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> R) -> List<R> {
     let total = all.len();
     let items = all.into_iter().skip(page.skip).take(page.take).map(row).collect();
     List { total, ..List::whole(items, shown.views.applied(), shown.now) }
@@ -86,7 +86,7 @@ fn find_by_prefix<T: Ord + ToString>(
     typed: &str,
 ) -> Result<T, ApiError> {
     let mut found: BTreeSet<T> =
-        all.filter(|id| SHORTEST_ID <= typed.len() && id.to_string().starts_with(typed)).collect();
+        all.filter(|id| MIN_ID_PREFIX_LENGTH <= typed.len() && id.to_string().starts_with(typed)).collect();
     let only = found.pop_first().filter(|_| found.is_empty());
     Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
 }
@@ -108,12 +108,12 @@ fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
 }
 
 /// Finds the named host, or returns the host that handles the request if no name is given.
-fn host_or_this(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
+fn named_or_local_host(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
     typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
 }
 
 /// Parses a request field such as an IP address. `form` describes a valid value in the error.
-fn parsed<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiError> {
+fn parse_field<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiError> {
     typed
         .trim()
         .parse()
@@ -121,7 +121,12 @@ fn parsed<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiErro
 }
 
 /// Parses a request field that must be the name of one of the values in `all`.
-fn chosen<T: Copy>(field: &str, typed: &str, all: &[T], name: fn(T) -> &'static str) -> Result<T, ApiError> {
+fn parse_choice<T: Copy>(
+    field: &str,
+    typed: &str,
+    all: &[T],
+    name: fn(T) -> &'static str,
+) -> Result<T, ApiError> {
     all.iter().copied().find(|known| name(*known) == typed).ok_or_else(|| {
         let known = all.iter().map(|known| name(*known)).collect::<Vec<_>>().join(", ");
         ApiError::invalid_field(field, format!("{} is not known; use one of {known}", quoted(typed)))
@@ -132,13 +137,13 @@ impl Call {
     /// Waits until this host has applied the latest log entries, so that a name just created
     /// through another host is found. A missing quorum is ignored here: the write that follows
     /// reports it.
-    async fn catch_up(&mut self) {
+    async fn catch_up_with_log(&mut self) {
         self.app.ports.reads.confirm().await;
     }
 
     /// Finds the virtual server named in the URL path, after catching up with the cluster's log.
     async fn vps(&mut self) -> Result<VpsId, ApiError> {
-        self.catch_up().await;
+        self.catch_up_with_log().await;
         find_vps(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))
     }
 
@@ -148,12 +153,12 @@ impl Call {
     }
 
     /// Submits a command, and responds with the id of the task that the command has started.
-    async fn start(self, command: ComputeCommand) -> Result<Response, ApiError> {
+    async fn submit_task(self, command: ComputeCommand) -> Result<Response, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
         // A bridge that the log calls missing may have been set up a moment ago.
         let lacking = Vec::from_iter(ports.reads.views().compute.hosts_without_a_bridge());
-        ask_for_bridges(&self.app, lacking).await;
+        request_bridge_reports(&self.app, lacking).await;
         let index = write.submit(&ports, CommandBody::compute(command)).await?;
         let views = ports.reads.views();
         let job = views.compute.jobs().find(|job| job.command == write.id);
@@ -164,7 +169,7 @@ impl Call {
 }
 
 /// Asks each of these hosts that is active to report the state of its bridges to the log.
-async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
+async fn request_bridge_reports(app: &App, mut hosts: Vec<HostId>) {
     {
         let views = app.ports.reads.views();
         hosts.retain(|host| ComputeView::new(&views, views.last_accepted_at()).is_active(*host));
@@ -173,7 +178,7 @@ async fn ask_for_bridges(app: &App, mut hosts: Vec<HostId>) {
 }
 
 /// Fetches from the hosts the progress of the running tasks that `is_shown` selects.
-async fn progress(app: &App, is_shown: impl Fn(&Job) -> bool) -> Vec<(JobId, Progress)> {
+async fn fetch_task_progress(app: &App, is_shown: impl Fn(&Job) -> bool) -> Vec<(JobId, Progress)> {
     let hosts: BTreeSet<HostId> = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at());

@@ -20,21 +20,21 @@ use crate::proofs;
 const LONGEST_PASSWORD: usize = 1_024;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/mail/server", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::put("/mail/server", |call| Box::pin(set(call))).may(Privilege::MailEdit),
-    Route::delete("/mail/server", |call| Box::pin(remove(call))).may(Privilege::MailEdit),
-    Route::post("/mail/test", |call| Box::pin(test(call)))
+    Route::get("/mail/server", |call| Box::pin(show_mail_server(call))).may(Privilege::SipRead),
+    Route::put("/mail/server", |call| Box::pin(set_mail_server(call))).may(Privilege::MailEdit),
+    Route::delete("/mail/server", |call| Box::pin(remove_mail_server(call))).may(Privilege::MailEdit),
+    Route::post("/mail/test", |call| Box::pin(send_test_mail(call)))
         .may(Privilege::SettingsEdit)
         .audited(Audit::HostLog),
-    Route::get("/mail/examples/{example}", |call| Box::pin(example(call))).may(Privilege::SipRead),
-    Route::get("/mail/summaries/{day}", |call| Box::pin(summary(call))).may(Privilege::SipRead),
-    Route::post("/users/{user}/login-mail", |call| Box::pin(send_login(call))).may(Privilege::UserEdit),
+    Route::get("/mail/examples/{example}", |call| Box::pin(preview_example(call))).may(Privilege::SipRead),
+    Route::get("/mail/summaries/{day}", |call| Box::pin(preview_summary(call))).may(Privilege::SipRead),
+    Route::post("/users/{user}/login-mail", |call| Box::pin(send_login_mail(call))).may(Privilege::UserEdit),
     Route::post("/webhook/test", |call| Box::pin(test_webhook(call)))
         .may(Privilege::SettingsEdit)
         .audited(Audit::HostLog),
 ];
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show_mail_server(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let server = context.view(|views| views.mail.server.clone()).map(|server| {
         let MailServer { host, port, encryption, user, password, from, may_be_inside: _ } = server;
@@ -56,7 +56,7 @@ struct PutServer {
     from: String,
 }
 
-async fn set(mut call: Call) -> Result<Response, ApiError> {
+async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
     let PutServer { host, port, encryption, user, password, from } = call.secret_json().await?;
     let encryption = Encryption::from_name(&encryption).ok_or_else(|| {
         ApiError::invalid_field(
@@ -71,7 +71,9 @@ async fn set(mut call: Call) -> Result<Response, ApiError> {
             return Err(ApiError::invalid_field("password", advice));
         }
         Some(typed) => Some(call.app.ports.secrets.seal(typed.into_bytes(), MAIL_PASSWORD.to_owned()).await?),
-        None => stored_server(&call).await.ok().and_then(|old| old.password).filter(|_| !user.is_empty()),
+        None => {
+            stored_mail_server(&call).await.ok().and_then(|old| old.password).filter(|_| !user.is_empty())
+        }
     };
     let host = host.trim().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
     let [user, from] = [user, from].map(|text| text.trim().to_owned());
@@ -82,13 +84,13 @@ async fn set(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove_mail_server(call: Call) -> Result<Response, ApiError> {
     let removed = MailServerSet { after: None, before: None };
     respond::written(StatusCode::OK, call.submit(CommandBody::mail(removed)).await?)
 }
 
 /// The mail server's settings, read after catching up with changes made through other hosts.
-fn stored_server(call: &Call) -> impl Future<Output = Result<MailServer, Refused>> + Send + use<> {
+fn stored_mail_server(call: &Call) -> impl Future<Output = Result<MailServer, Refused>> + Send + use<> {
     let reads = call.app.ports.reads.clone();
     async move {
         reads.confirm().await;
@@ -103,33 +105,37 @@ struct PostTest {
     example: Option<String>,
 }
 
-async fn test(mut call: Call) -> Result<Response, ApiError> {
+async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let PostTest { to, example } = call.json().await?;
     call.confirm_caller().await?;
-    let server = stored_server(&call).await?;
-    let letter = letter_of(&call, example.as_deref().unwrap_or("test"))
+    let server = stored_mail_server(&call).await?;
+    let letter = render_example_mail(&call, example.as_deref().unwrap_or("test"))
         .map_err(|advice| ApiError::invalid_field("example", advice))?;
     let listed = call.app.ports.reads.views().mail.notifications.recipients.first().cloned();
     let own = call.own_user().ok().map(|user| user.profile.email);
     let to = to.or(own).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
     check_address("to", &to)?;
     let trial = call.app.ports.post.try_mail(server, to.clone(), letter).await;
-    tried(&to, &call.app.host_name, trial)
+    delivery_test_response(&to, &call.app.host_name, trial)
 }
 
 async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
     let trial = call.app.ports.post.try_webhook().await;
-    tried("the webhook", &call.app.host_name, trial)
+    delivery_test_response("the webhook", &call.app.host_name, trial)
 }
 
-fn tried(to: &str, host: &str, DeliveryTest { dialogue, error }: DeliveryTest) -> Result<Response, ApiError> {
+fn delivery_test_response(
+    to: &str,
+    host: &str,
+    DeliveryTest { dialogue, error }: DeliveryTest,
+) -> Result<Response, ApiError> {
     let answer =
         json!({ "accepted": error.is_none(), "to": to, "host": host, "error": error, "dialogue": dialogue });
     respond::json(StatusCode::OK, &answer)
 }
 
-fn letter_of(call: &Call, example: &str) -> Result<RenderedMail, String> {
+fn render_example_mail(call: &Call, example: &str) -> Result<RenderedMail, String> {
     let (now, console) = (call.app.ports.reads.now(), call.app.ports.post.own_console());
     let letter = Writer::new(&call.app.ports.reads.views(), &console).example(example, now);
     letter.ok_or_else(|| {
@@ -137,12 +143,12 @@ fn letter_of(call: &Call, example: &str) -> Result<RenderedMail, String> {
     })
 }
 
-async fn example(call: Call) -> Result<Response, ApiError> {
-    let letter = letter_of(&call, call.path_value("example"));
-    shown(&letter.map_err(|advice| ApiError::invalid_parameter("example", advice))?)
+async fn preview_example(call: Call) -> Result<Response, ApiError> {
+    let letter = render_example_mail(&call, call.path_value("example"));
+    mail_preview_response(&letter.map_err(|advice| ApiError::invalid_parameter("example", advice))?)
 }
 
-async fn summary(call: Call) -> Result<Response, ApiError> {
+async fn preview_summary(call: Call) -> Result<Response, ApiError> {
     let (ports, typed) = (call.app.ports.clone(), call.path_value("day").to_owned());
     let now = ports.reads.now();
     let calendar = Calendar::of(&ports.reads.views().mail.notifications);
@@ -159,11 +165,11 @@ async fn summary(call: Call) -> Result<Response, ApiError> {
     let found = tokio::task::spawn_blocking(move || DayOfAttacks::count(log, calendar, day)).await;
     let found = found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
     let console = ports.post.own_console();
-    shown(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
+    mail_preview_response(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
 }
 
 /// Responds with a mail's subject, text and HTML as JSON.
-pub(super) fn shown(letter: &RenderedMail) -> Result<Response, ApiError> {
+pub(super) fn mail_preview_response(letter: &RenderedMail) -> Result<Response, ApiError> {
     respond::json(
         StatusCode::OK,
         &json!({ "subject": letter.subject, "text": letter.text(), "html": letter.html() }),
@@ -177,10 +183,10 @@ struct PostLogin {
     link: Option<String>,
 }
 
-async fn send_login(mut call: Call) -> Result<Response, ApiError> {
+async fn send_login_mail(mut call: Call) -> Result<Response, ApiError> {
     let PostLogin { link } = call.secret_json().await?;
     let user = call.path_user()?;
-    stored_server(&call).await?;
+    stored_mail_server(&call).await?;
     let mut ordered = LoginMailOrdered { user: user.person(), link: None };
     if let Some(path) = link {
         let secret = path.rsplit('#').next().unwrap_or_default();

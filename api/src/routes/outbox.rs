@@ -95,7 +95,9 @@ async fn letter(call: Call) -> Result<Response, ApiError> {
     let unknown =
         || format!("the outbox has no mail '{}'; `palisade mail queue` lists them", typed.escape_debug());
     let message = found.ok_or_else(|| ApiError::new(Code::NotFound, unknown()))?;
-    mail::shown(&ports.post.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, why))?)
+    mail::mail_preview_response(
+        &ports.post.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, why))?,
+    )
 }
 
 async fn retry(call: Call) -> Result<Response, ApiError> {

@@ -6,7 +6,7 @@ use api::compute::Vps;
 use clap::Subcommand;
 use serde_json::json;
 
-use super::{Named, get, path_of, send, shown};
+use super::{NameArguments, get, resource_path, send, shown};
 use crate::cli::print::plain;
 use crate::cli::{Failure, ask};
 
@@ -16,7 +16,7 @@ pub(in crate::cli) enum Command {
     /// that network's bridge
     Add {
         #[command(flatten)]
-        vps: Named,
+        vps: NameArguments,
         /// The network [default: the network of --address, or else of the server's first address]
         #[arg(long, value_name = "NAME")]
         network: Option<String>,
@@ -31,9 +31,9 @@ pub(in crate::cli) enum Command {
     /// connection
     Change {
         #[command(flatten)]
-        vps: Named,
+        vps: NameArguments,
         /// The IP address to replace
-        #[arg(value_parser = address)]
+        #[arg(value_parser = parse_ip_address)]
         old: IpAddr,
         /// The new address [default: the next free one]
         #[arg(required_unless_present = "network")]
@@ -45,20 +45,20 @@ pub(in crate::cli) enum Command {
     /// Remove an IP address from a virtual server. A network card is removed with its last address
     Remove {
         #[command(flatten)]
-        vps: Named,
+        vps: NameArguments,
         /// The IP address to remove
-        #[arg(value_parser = address)]
+        #[arg(value_parser = parse_ip_address)]
         address: IpAddr,
     },
 }
 
-fn address(typed: &str) -> Result<IpAddr, &'static str> {
+fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
     typed.trim().parse().map_err(|_| "write an address without a prefix, such as 10.1.0.5 or 2001:db8::5")
 }
 
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     let (Command::Add { vps, .. } | Command::Change { vps, .. } | Command::Remove { vps, .. }) = command;
-    let (Named { name, host }, path) = (vps, path_of("vps", &vps.name));
+    let (NameArguments { name, host }, path) = (vps, resource_path("vps", &vps.name));
     let before: Vps = get(host, &format!("{path}?usage=false"))?;
     match command {
         Command::Add { network, address, mac, .. } => send(
@@ -75,12 +75,12 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         )?,
         Command::Remove { address, .. } => ask(host, "DELETE", &format!("{path}/addresses/{address}"), None)?,
     };
-    let (after, is_applied) = shown::applied(host, name)?;
+    let (after, is_applied) = shown::wait_until_changes_applied(host, name)?;
     let when = if is_applied { "" } else { " from its next start" };
-    for (card, address) in beyond(&before, &after) {
+    for (card, address) in addresses_only_in_first(&before, &after) {
         println!("{name} no longer has {address} on {card}{when}");
     }
-    for (card, address) in beyond(&after, &before) {
+    for (card, address) in addresses_only_in_first(&after, &before) {
         println!("{name} has {address} on {card}{when}");
     }
     if before.nics == after.nics {
@@ -92,7 +92,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 /// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
-fn beyond(one: &Vps, other: &Vps) -> Vec<(String, String)> {
+fn addresses_only_in_first(one: &Vps, other: &Vps) -> Vec<(String, String)> {
     let has =
         |address: &str| other.nics.iter().flat_map(|card| &card.addresses).any(|own| own.address == address);
     let all = one.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, &own.address)));

@@ -4,16 +4,16 @@ use api::compute::{Point, VpsTask};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::rows::Rows;
-use super::schedule::{self, Options, minutes};
+use super::rows::TableLayout;
+use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
-use super::{List, Named, path_of, read_all, send, short, shown, switch, time};
+use super::{List, NameArguments, format_time, parse_items, resource_path, send, short_id, shown, switch};
 use crate::cli::client::{escaped, named};
 use crate::cli::print::plain;
 use crate::cli::table::{all_pages, items};
 use crate::cli::{Failure, Host, ask};
 
-const DATASETS: Rows<api::compute::Dataset, 6> = Rows {
+const DATASET_TABLE: TableLayout<api::compute::Dataset, 6> = TableLayout {
     headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
     row: |dataset| {
         let counts = [
@@ -106,7 +106,7 @@ pub(in crate::cli) enum Dataset {
     /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
     Add {
         #[command(flatten)]
-        dataset: Named,
+        dataset: NameArguments,
         /// The host that stores the backups, ideally one that runs none of the servers [default:
         /// the host that receives this command]
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
@@ -136,7 +136,7 @@ pub(in crate::cli) enum Dataset {
     /// Remove a dataset that no job uses
     Remove {
         #[command(flatten)]
-        dataset: Named,
+        dataset: NameArguments,
         /// Also remove the backups in the dataset
         #[arg(long)]
         with_backups: bool,
@@ -148,12 +148,12 @@ pub(in crate::cli) enum Job {
     /// Add a job that makes backups
     Add {
         #[command(flatten)]
-        job: Named,
+        job: NameArguments,
         /// The dataset that gets the backups
         #[arg(long, value_name = "NAME")]
         dataset: String,
         /// The interval between runs: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
-        #[arg(long, value_name = "TIME", value_parser = minutes, default_value = "24h")]
+        #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes, default_value = "24h")]
         every: u16,
         #[command(flatten)]
         options: Options,
@@ -164,12 +164,12 @@ pub(in crate::cli) enum Job {
 
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Dataset(command) => dataset(command)?,
+        Command::Dataset(command) => run_dataset_command(command)?,
         Command::Job(Job::Add { job, dataset, every, options }) => {
-            let mut form = options.form(Some(*every));
+            let mut form = options.request_body(Some(*every));
             (form["name"], form["dataset"]) = (json!(job.name), json!(dataset));
             send(&job.host, "POST", "/schedules", form)?;
-            schedule::say_next(job, "added")?;
+            schedule::print_next_run(job, "added")?;
         }
         Command::Job(Job::Other(command)) => schedule::run(command, "backup")?,
         Command::List { dataset, vps, list: List { format, host } } => {
@@ -177,19 +177,19 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let filter: String = given
                 .filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?))))
                 .collect();
-            shown::POINTS.print(&all_pages(host, "/backups", &filter)?, *format)?;
+            shown::POINT_TABLE.print(&all_pages(host, "/backups", &filter)?, *format)?;
         }
         Command::Restore { backup, name, network, address, isolated, wait } => {
             let form = json!({ "name": name, "network": network, "address": address, "isolated": isolated });
             backup
-                .start("restore", form, *wait)?
-                .map_or(Ok(()), |task| shown::announce(&backup.host, &task))?;
+                .start_task("restore", form, *wait)?
+                .map_or(Ok(()), |task| shown::wait_and_print_location(&backup.host, &task))?;
         }
         Command::Check { backup, wait } => {
-            backup.start("check", json!({}), *wait)?.iter().for_each(switch::say_tried)
+            backup.start_task("check", json!({}), *wait)?.iter().for_each(switch::print_test_boot_result)
         }
         Command::Remove { id, host } => {
-            ask(host, "DELETE", &path_of("points", id), None)?;
+            ask(host, "DELETE", &resource_path("points", id), None)?;
             println!("removed the backup {id}");
         }
     }
@@ -197,10 +197,10 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl Backup {
-    fn start(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<VpsTask>, Failure> {
+    fn start_task(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<VpsTask>, Failure> {
         let Self { backup, host } = self;
         let of_server: Vec<Point> =
-            read_all(&all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?)?;
+            parse_items(&all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?)?;
         let newest = of_server.first();
         if let Some(newest) = newest {
             if of_server.iter().any(|other| other.original_vps_id != newest.original_vps_id) {
@@ -208,10 +208,15 @@ impl Backup {
                     "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --vps {backup}`"
                 )));
             }
-            println!("the newest backup of {backup} is {}, of {}", short(&newest.id), time(&newest.taken_at));
-            if verb == "restore" && has_check(newest, "failed") {
-                let passed = of_server.iter().find(|other| has_check(other, "passed"));
-                let other = passed.map(|passed| format!("; the newest that passed is {}", short(&passed.id)));
+            println!(
+                "the newest backup of {backup} is {}, of {}",
+                short_id(&newest.id),
+                format_time(&newest.taken_at)
+            );
+            if verb == "restore" && has_check_state(newest, "failed") {
+                let passed = of_server.iter().find(|other| has_check_state(other, "passed"));
+                let other =
+                    passed.map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
                 println!("it has failed its check{}", other.unwrap_or_default());
             }
         } else if !backup.bytes().all(|digit| digit.is_ascii_hexdigit()) {
@@ -219,19 +224,19 @@ impl Backup {
                 "there is no backup of a server called {backup}; `palisade backup list` shows all, each with its id"
             )));
         }
-        let path = format!("{}/{verb}", path_of("points", newest.map_or(backup, |newest| &newest.id)));
-        wait.on(host, &send(host, "POST", &path, form)?)
+        let path = format!("{}/{verb}", resource_path("points", newest.map_or(backup, |newest| &newest.id)));
+        wait.wait_for_task(host, &send(host, "POST", &path, form)?)
     }
 }
 
-fn has_check(point: &Point, state: &str) -> bool {
+fn has_check_state(point: &Point, state: &str) -> bool {
     point.check.as_ref().is_some_and(|check| check.state == state)
 }
 
-fn dataset(command: &Dataset) -> Result<(), Failure> {
+fn run_dataset_command(command: &Dataset) -> Result<(), Failure> {
     match command {
         Dataset::Add {
-            dataset: Named { name, host },
+            dataset: NameArguments { name, host },
             on,
             pool,
             keep_last,
@@ -248,10 +253,15 @@ fn dataset(command: &Dataset) -> Result<(), Failure> {
             println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
         }
         Dataset::List(List { format, host }) => {
-            DATASETS.print(items(&ask(host, "GET", "/datasets", None)?), *format)?;
+            DATASET_TABLE.print(items(&ask(host, "GET", "/datasets", None)?), *format)?;
         }
-        Dataset::Remove { dataset: Named { name, host }, with_backups } => {
-            ask(host, "DELETE", &format!("{}?with_backups={with_backups}", path_of("datasets", name)), None)?;
+        Dataset::Remove { dataset: NameArguments { name, host }, with_backups } => {
+            ask(
+                host,
+                "DELETE",
+                &format!("{}?with_backups={with_backups}", resource_path("datasets", name)),
+                None,
+            )?;
             println!("removed the dataset {name}");
         }
     }

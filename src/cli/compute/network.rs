@@ -4,13 +4,13 @@ use api::compute::VpsNetwork;
 use clap::Subcommand;
 use serde_json::json;
 
-use super::rows::Rows;
-use super::{List, Named, path_of, read_all, send, word};
+use super::rows::TableLayout;
+use super::{List, NameArguments, parse_items, resource_path, send, text_or_empty};
 use crate::cli::print::plain;
 use crate::cli::table::all_pages;
 use crate::cli::{Failure, Format, ask};
 
-const TABLE: Rows<VpsNetwork, 8> = Rows {
+const TABLE: TableLayout<VpsNetwork, 8> = TableLayout {
     headings: ["NAME", "RANGE", "BRIDGE", "GATEWAY", "PARTITION", "SERVERS", "NEXT FREE", "DECOYS"],
     row: |network| {
         [
@@ -20,7 +20,7 @@ const TABLE: Rows<VpsNetwork, 8> = Rows {
             plain(&network.gateway),
             plain(&network.partition),
             network.servers.to_string(),
-            word(network.next_free_address.as_ref()),
+            text_or_empty(network.next_free_address.as_ref()),
             if network.decoys { "on" } else { "off" }.to_owned(),
         ]
     },
@@ -32,7 +32,7 @@ pub(in crate::cli) enum Command {
     /// Add a network for virtual servers
     Add {
         #[command(flatten)]
-        network: Named,
+        network: NameArguments,
         /// The network's IP range, such as 10.1.0.0/24
         range: String,
         /// The network's bridge on every host. If no host has this bridge or a route to the range,
@@ -55,25 +55,26 @@ pub(in crate::cli) enum Command {
     /// Turn decoys on or off: unused addresses of a network that detect scanners
     Decoys {
         #[command(flatten)]
-        network: Named,
+        network: NameArguments,
         /// Whether the network's unused addresses are decoys
         #[arg(value_parser = ["on", "off"])]
         state: String,
     },
     /// Remove a network that no server uses. Its bridge stays until the host's next boot
-    Remove(Named),
+    Remove(NameArguments),
 }
 
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { network: Named { name, host }, range, bridge, gateway, partition, decoys } => {
+        Command::Add { network: NameArguments { name, host }, range, bridge, gateway, partition, decoys } => {
             let form = json!({
                 "name": name, "range": range, "bridge": bridge, "gateway": gateway, "partition": partition, "decoys": decoys,
             });
             send(host, "POST", "/networks", form)?;
             println!("added the network {name}, {range}");
             // A role may add networks without being allowed to list them.
-            let networks: Vec<VpsNetwork> = read_all(&all_pages(host, "/networks", "").unwrap_or_default())?;
+            let networks: Vec<VpsNetwork> =
+                parse_items(&all_pages(host, "/networks", "").unwrap_or_default())?;
             for added in networks.iter().filter(|network| network.name == *name) {
                 if added.own == Some(true) {
                     println!(
@@ -82,28 +83,28 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
                         plain(&added.gateway)
                     );
                 }
-                say_missing(added);
+                print_missing_bridges(added);
             }
         }
         Command::List(List { format, host }) => {
             let networks = all_pages(host, "/networks", "")?;
             TABLE.print(&networks, *format)?;
             if *format == Format::Text {
-                read_all(&networks)?.iter().for_each(say_missing);
+                parse_items(&networks)?.iter().for_each(print_missing_bridges);
             }
         }
-        Command::Decoys { network: Named { name, host }, state } => {
-            send(host, "PATCH", &path_of("networks", name), json!({ "decoys": state == "on" }))?;
+        Command::Decoys { network: NameArguments { name, host }, state } => {
+            send(host, "PATCH", &resource_path("networks", name), json!({ "decoys": state == "on" }))?;
             println!("the decoys of {name} are {state}");
         }
-        Command::Remove(Named { name, host }) => {
-            ask(host, "DELETE", &path_of("networks", name), None)?;
+        Command::Remove(NameArguments { name, host }) => {
+            ask(host, "DELETE", &resource_path("networks", name), None)?;
             println!("removed the network {name}");
         }
     }
     Ok(())
 }
 
-fn say_missing(network: &VpsNetwork) {
+fn print_missing_bridges(network: &VpsNetwork) {
     network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
 }

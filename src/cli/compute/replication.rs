@@ -4,8 +4,8 @@ use api::compute::LinkMeasured;
 use clap::Subcommand;
 use serde_json::json;
 
-use super::schedule::{self, Options, minutes};
-use super::{Named, bytes, read, send, span};
+use super::schedule::{self, Options, parse_interval_minutes};
+use super::{NameArguments, format_bytes, format_seconds, parse_response, send};
 use crate::cli::print::plain;
 use crate::cli::{Failure, Host};
 
@@ -14,12 +14,12 @@ pub(in crate::cli) enum Command {
     /// Measure the link to a host, and add a job that copies virtual servers there
     Add {
         #[command(flatten)]
-        job: Named,
+        job: NameArguments,
         /// The host that keeps the copies
         #[arg(long, value_name = "HOST")]
         to: String,
         /// The interval between runs: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
-        #[arg(long, value_name = "TIME", value_parser = minutes)]
+        #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes)]
         every: u16,
         /// Recovery points to keep of each server, up to 64 [default: 2]
         #[arg(long, value_name = "N")]
@@ -45,22 +45,26 @@ pub(in crate::cli) enum Command {
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { job, to, every, keep, options, no_measure } => {
-            let (mut form, mut link) = (options.form(Some(*every)), options.selection());
+            let (mut form, mut link) = (options.request_body(Some(*every)), options.selection());
             (form["name"], form["to"], form["keep"], link["to"]) =
                 (json!(job.name), json!(to), json!(keep), json!(to));
             // A failed measurement does not stop the job from being added: its servers may not
             // exist yet, or the link may be up again by the first run.
-            let measured = (!no_measure).then(|| read(&send(&job.host, "POST", "/links/measure", link)?));
+            let measured =
+                (!no_measure).then(|| parse_response(&send(&job.host, "POST", "/links/measure", link)?));
             send(&job.host, "POST", "/schedules", form)?;
             match measured {
                 Some(Ok(link)) => print_link_rate(&link, Some(u64::from(*every) * 60)),
                 Some(Err(failure)) => println!("the link is not measured ({failure})"),
                 None => {}
             }
-            schedule::say_next(job, "added")
+            schedule::print_next_run(job, "added")
         }
         Command::Measure { to, host } => {
-            print_link_rate(&read(&send(host, "POST", "/links/measure", json!({ "to": to }))?)?, None);
+            print_link_rate(
+                &parse_response(&send(host, "POST", "/links/measure", json!({ "to": to }))?)?,
+                None,
+            );
             Ok(())
         }
         Command::Job(command) => schedule::run(command, "replication"),
@@ -75,11 +79,11 @@ fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
     if let Some(seconds) = link.first_copy_seconds {
         let longer = cycle_seconds
             .filter(|cycle| *cycle < seconds)
-            .map(|cycle| format!("; the cycle is only {}", span(cycle)));
+            .map(|cycle| format!("; the cycle is only {}", format_seconds(cycle)));
         println!(
             "a full copy of {} needs about {}{}",
-            bytes(link.first_copy_bytes),
-            span(seconds),
+            format_bytes(link.first_copy_bytes),
+            format_seconds(seconds),
             longer.unwrap_or_default()
         );
     }

@@ -3,25 +3,25 @@
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::read_all;
+use super::parse_items;
 use crate::cli::table::Table;
 use crate::cli::{Failure, Format};
 
 /// The layout of a text table with `N` columns and one row for each `T`.
-pub(super) struct Rows<T, const N: usize> {
+pub(super) struct TableLayout<T, const N: usize> {
     pub(super) headings: [&'static str; N],
     pub(super) row: fn(&T) -> [String; N],
     /// The message that is printed if the list is empty.
     pub(super) empty: &'static str,
 }
 
-impl<T: DeserializeOwned, const N: usize> Rows<T, N> {
+impl<T: DeserializeOwned, const N: usize> TableLayout<T, N> {
     /// Prints the items. JSON lines pass them on unchanged, including fields unknown to this
     /// program.
     pub(super) fn print(&self, items: &[Value], format: Format) -> Result<(), Failure> {
         match format {
             Format::Jsonl => self.table().print(items, format),
-            Format::Text => self.print_text(&read_all(items)?),
+            Format::Text => self.print_text(&parse_items(items)?),
         }
         Ok(())
     }

@@ -6,11 +6,11 @@ use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
 use serde_json::{Value, json};
 
-use super::rows::Rows;
+use super::rows::TableLayout;
 use super::tasks::{self, Wait, poll};
 use super::{
-    List, Named, bytes, get, path_of, print_facts, read, read_all, send, short, span, time, took, trouble,
-    word,
+    List, NameArguments, format_bytes, format_millis, format_seconds, format_time, get, parse_items,
+    parse_response, print_name_value_rows, problem_text, resource_path, send, short_id, text_or_empty,
 };
 use crate::cli::address::seconds;
 use crate::cli::print::plain;
@@ -18,35 +18,43 @@ use crate::cli::table::items;
 use crate::cli::{DocumentFormat, Failure, Format, Host, ask};
 
 /// The most runs that the `show` command lists.
-const RUNS_SHOWN: usize = 10;
+const MAX_RUNS_SHOWN: usize = 10;
 
-const JOBS: Rows<Schedule, 7> = Rows {
+const JOB_TABLE: TableLayout<Schedule, 7> = TableLayout {
     headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "WARNING"],
     row: |job| {
-        let last = job.last_run.as_ref().map(|run| spaced(&run.state)).unwrap_or_default();
-        [plain(&job.name), target(job), cycle(job), job.vps.len().to_string(), next(job), last, warnings(job)]
+        let last = job.last_run.as_ref().map(|run| underscores_to_spaces(&run.state)).unwrap_or_default();
+        [
+            plain(&job.name),
+            format_target(job),
+            format_interval(job),
+            job.vps.len().to_string(),
+            format_next_run(job),
+            last,
+            format_warnings(job),
+        ]
     },
     empty: "no jobs",
 };
 
-const RUNS: Rows<Run, 7> = Rows {
+const RUN_TABLE: TableLayout<Run, 7> = TableLayout {
     headings: ["RUN", "STARTED", "STATE", "TOOK", "DATA", "RATE", "NOTE"],
     row: |run| {
         let missed = (0 < run.missed).then(|| format!("{} slots were missed", run.missed));
         [
-            short(&run.id),
-            time(&run.started_at),
-            spaced(&run.state),
-            took(run.duration_ms),
+            short_id(&run.id),
+            format_time(&run.started_at),
+            underscores_to_spaces(&run.state),
+            format_millis(run.duration_ms),
             bytes_in_words(run.bytes),
-            tasks::rate(run.rate.as_ref()),
-            run.skipped_because.as_deref().map(spaced).or(missed).unwrap_or_default(),
+            tasks::format_rate(run.rate.as_ref()),
+            run.skipped_because.as_deref().map(underscores_to_spaces).or(missed).unwrap_or_default(),
         ]
     },
     empty: "no runs yet",
 };
 
-const COPIES: Rows<VpsTask, 9> = Rows {
+const COPY_TASK_TABLE: TableLayout<VpsTask, 9> = TableLayout {
     headings: ["SERVER", "SYNC", "STATE", "ADDRESS", "MEMORY", "TEMPLATE", "DATA", "RATE", "TOOK"],
     row: |task| {
         let sync = match task.sync.as_deref() {
@@ -55,15 +63,15 @@ const COPIES: Rows<VpsTask, 9> = Rows {
             _ => "",
         };
         [
-            tasks::server(task),
+            tasks::server_name(task),
             sync.to_owned(),
-            spaced(&task.state),
-            super::shown::addresses(task.address.as_ref(), task.addresses.iter()),
-            bytes(task.memory_bytes),
-            word(task.template.as_ref()),
-            bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
-            tasks::rate(task.rate.as_ref()),
-            took(task.duration_ms),
+            underscores_to_spaces(&task.state),
+            super::shown::format_addresses(task.address.as_ref(), task.addresses.iter()),
+            format_bytes(task.memory_bytes),
+            text_or_empty(task.template.as_ref()),
+            format_bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
+            tasks::format_rate(task.rate.as_ref()),
+            format_millis(task.duration_ms),
         ]
     },
     empty: "no server had to be copied",
@@ -96,7 +104,7 @@ impl Options {
         json!({ "vps": self.vps, "partition": self.partition })
     }
 
-    pub(super) fn form(&self, every: Option<u16>) -> Value {
+    pub(super) fn request_body(&self, every: Option<u16>) -> Value {
         json!({
             "every_minutes": every, "at": self.at, "time_zone": self.time_zone,
             "vps": self.vps, "partition": self.partition, "limit_mbps": self.limit_mbps,
@@ -105,7 +113,7 @@ impl Options {
 }
 
 /// Parses a job's interval, such as `4h`, into minutes.
-pub(super) fn minutes(typed: &str) -> Result<u16, String> {
+pub(super) fn parse_interval_minutes(typed: &str) -> Result<u16, String> {
     let minutes = Some(seconds(typed)?)
         .filter(|seconds| seconds % 60 == 0)
         .and_then(|seconds| (seconds / 60).try_into().ok());
@@ -119,7 +127,7 @@ pub(in crate::cli) enum Command {
     /// Show a job, its runs, and what the newest run did for each server
     Show {
         #[command(flatten)]
-        job: Named,
+        job: NameArguments,
         /// Show this run in place of the newest
         #[arg(long, value_name = "ID")]
         run: Option<String>,
@@ -130,16 +138,16 @@ pub(in crate::cli) enum Command {
     /// Run a job now
     Run {
         #[command(flatten)]
-        job: Named,
+        job: NameArguments,
         #[command(flatten)]
         wait: Wait,
     },
     /// Change a job's settings. They apply from its next run
     Set {
         #[command(flatten)]
-        job: Named,
+        job: NameArguments,
         /// The interval between runs, such as 4h
-        #[arg(long, value_name = "TIME", value_parser = minutes)]
+        #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes)]
         every: Option<u16>,
         /// Recovery points to keep, for a replication job
         #[arg(long, value_name = "N")]
@@ -148,40 +156,42 @@ pub(in crate::cli) enum Command {
         options: Options,
     },
     /// Pause a job's schedule. A run in progress continues
-    Pause(Named),
+    Pause(NameArguments),
     /// Resume the schedule of a paused job
-    Resume(Named),
+    Resume(NameArguments),
     /// Remove a job and its recovery points. Backups stay in their dataset
-    Remove(Named),
+    Remove(NameArguments),
 }
 
 /// Runs a subcommand for jobs of one `kind`: `replication` or `backup`.
 pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
-    let change = |job: &Named, form| {
-        send(&job.host, "PATCH", &path(job, kind)?, form)?;
-        say_next(job, "changed")
+    let change = |job: &NameArguments, form| {
+        send(&job.host, "PATCH", &job_path(job, kind)?, form)?;
+        print_next_run(job, "changed")
     };
     match command {
         Command::List(List { format, host }) => {
             let all = ask(host, "GET", "/schedules", None)?;
             let jobs: Vec<Value> = items(&all).iter().filter(|job| job["kind"] == kind).cloned().collect();
-            JOBS.print(&jobs, *format)?;
+            JOB_TABLE.print(&jobs, *format)?;
             if *format == Format::Text {
-                read_all(&jobs)?.iter().for_each(say_overlaps);
+                parse_items(&jobs)?.iter().for_each(print_overlapping_jobs);
             }
             Ok(())
         }
-        Command::Show { job, run, format } => show(&job.host, &path(job, kind)?, run.as_deref(), *format),
-        Command::Run { job, wait } => run_now(job, &path(job, kind)?, *wait),
+        Command::Show { job, run, format } => {
+            show_job(&job.host, &job_path(job, kind)?, run.as_deref(), *format)
+        }
+        Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
         Command::Set { job, every, keep, options } => {
-            let mut form = options.form(*every);
+            let mut form = options.request_body(*every);
             form["keep"] = json!(keep);
             change(job, form)
         }
         Command::Pause(job) => change(job, json!({ "enabled": false })),
         Command::Resume(job) => change(job, json!({ "enabled": true })),
         Command::Remove(job) => {
-            ask(&job.host, "DELETE", &path(job, kind)?, None)?;
+            ask(&job.host, "DELETE", &job_path(job, kind)?, None)?;
             println!("removed the job {}", job.name);
             Ok(())
         }
@@ -189,8 +199,8 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
 }
 
 /// The API path of the named job. Fails if the job is not of this `kind` (replication or backup).
-fn path(Named { name, host }: &Named, kind: &str) -> Result<String, Failure> {
-    let path = path_of("schedules", name);
+fn job_path(NameArguments { name, host }: &NameArguments, kind: &str) -> Result<String, Failure> {
+    let path = resource_path("schedules", name);
     match get::<Schedule>(host, &path)?.kind.as_str() {
         found if found == kind => Ok(path),
         "backup" => Err(Failure::Refused(format!("{name} is a backup job; use `palisade backup job`"))),
@@ -198,24 +208,32 @@ fn path(Named { name, host }: &Named, kind: &str) -> Result<String, Failure> {
     }
 }
 
-pub(super) fn say_next(Named { name, host }: &Named, done: &str) -> Result<(), Failure> {
-    let job: Schedule = get(host, &path_of("schedules", name))?;
-    println!("{done} the job {name}: every {} to {}; next run: {}", cycle(&job), target(&job), next(&job));
-    say_overlaps(&job);
+pub(super) fn print_next_run(
+    NameArguments { name, host }: &NameArguments,
+    done: &str,
+) -> Result<(), Failure> {
+    let job: Schedule = get(host, &resource_path("schedules", name))?;
+    println!(
+        "{done} the job {name}: every {} to {}; next run: {}",
+        format_interval(&job),
+        format_target(&job),
+        format_next_run(&job)
+    );
+    print_overlapping_jobs(&job);
     Ok(())
 }
 
-fn say_overlaps(job: &Schedule) {
+fn print_overlapping_jobs(job: &Schedule) {
     if let Some(slot) = job.next_24_hours.iter().find(|slot| !slot.overlaps.is_empty()) {
-        println!("{} overlaps {} at {}", plain(&job.name), slot.overlaps.join(","), time(&slot.at));
+        println!("{} overlaps {} at {}", plain(&job.name), slot.overlaps.join(","), format_time(&slot.at));
     }
 }
 
-fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), Failure> {
-    let started: RunStarted = read(&send(host, "POST", &format!("{path}/runs"), json!({}))?)?;
+fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait) -> Result<(), Failure> {
+    let started: RunStarted = parse_response(&send(host, "POST", &format!("{path}/runs"), json!({}))?)?;
     let id = started.run.as_deref().unwrap_or("-");
     if wait.no_wait {
-        println!("started run {} of {name}", short(id));
+        println!("started run {} of {name}", short_id(id));
         return Ok(());
     }
     let waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
@@ -223,8 +241,8 @@ fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), F
             return (0 < run.checking).then(|| "checking the backups".to_owned());
         }
         let line = tasks.last().map(|task| {
-            let warning = word(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
-            format!("{}: {} {warning}", tasks::server(task), tasks::detail(task))
+            let warning = text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
+            format!("{}: {} {warning}", tasks::server_name(task), tasks::format_task_detail(task))
         });
         Some(line.unwrap_or_default())
     };
@@ -232,96 +250,96 @@ fn run_now(Named { name, host }: &Named, path: &str, wait: Wait) -> Result<(), F
     print_run(&ended);
     match ended.run.state.as_str() {
         "completed" => Ok(()),
-        state => Err(anyhow!("the run of {name} ended as {}", spaced(state)).into()),
+        state => Err(anyhow!("the run of {name} ended as {}", underscores_to_spaces(state)).into()),
     }
 }
 
-fn show(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) -> Result<(), Failure> {
+fn show_job(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) -> Result<(), Failure> {
     let (job, listed) = (ask(host, "GET", path, None)?, ask(host, "GET", &format!("{path}/runs"), None)?);
-    let runs: Vec<Run> = read_all(items(&listed))?;
+    let runs: Vec<Run> = parse_items(items(&listed))?;
     let newest = runs.iter().find(|run| run.state != "skipped").map(|run| run.id.as_str());
     let chosen = run
         .or(newest)
-        .map(|run| ask(host, "GET", &format!("{path}{}", path_of("runs", run)), None))
+        .map(|run| ask(host, "GET", &format!("{path}{}", resource_path("runs", run)), None))
         .transpose()?;
     if format == DocumentFormat::Json {
         let tasks = chosen.map_or(json!([]), |chosen| chosen["tasks"].clone());
         println!("{:#}", json!({ "job": job, "runs": items(&listed), "tasks": tasks }));
         return Ok(());
     }
-    let job: Schedule = read(&job)?;
+    let job: Schedule = parse_response(&job)?;
     let servers: Vec<String> = job.vps.iter().map(|vps| plain(&vps.name)).collect();
-    print_facts(&[
+    print_name_value_rows(&[
         ("job", plain(&job.name)),
-        ("to", target(&job)),
-        ("every", cycle(&job)),
-        ("next run", next(&job)),
+        ("to", format_target(&job)),
+        ("every", format_interval(&job)),
+        ("next run", format_next_run(&job)),
         ("keeps", job.keep.map(|keep| format!("{keep} recovery points")).unwrap_or_default()),
         ("limit", job.limit_mbps.map(|limit| format!("{limit} Mbps")).unwrap_or_default()),
         ("servers", if servers.is_empty() { "none".to_owned() } else { servers.join(", ") }),
-        ("warning", warnings(&job)),
+        ("warning", format_warnings(&job)),
     ]);
     println!("");
-    RUNS.print_text(runs.chunks(RUNS_SHOWN).next().unwrap_or_default());
+    RUN_TABLE.print_text(runs.chunks(MAX_RUNS_SHOWN).next().unwrap_or_default());
     if let Some(chosen) = chosen {
         println!("");
-        print_run(&read(&chosen)?);
+        print_run(&parse_response(&chosen)?);
     }
     Ok(())
 }
 
 fn print_run(RunWithTasks { run, tasks }: &RunWithTasks) {
-    let (id, state) = (short(&run.id), spaced(&run.state));
-    println!("run {id}: {state}, {} in {}", bytes_in_words(run.bytes), took(run.duration_ms));
-    COPIES.print_text(tasks);
+    let (id, state) = (short_id(&run.id), underscores_to_spaces(&run.state));
+    println!("run {id}: {state}, {} in {}", bytes_in_words(run.bytes), format_millis(run.duration_ms));
+    COPY_TASK_TABLE.print_text(tasks);
     for task in tasks {
         let check = task.check.as_ref().map(|check| match check.state.as_str() {
             "passed" => "its copy passed the check".to_owned(),
-            "failed" => format!("its copy failed the check: {}", trouble(check.problem.as_ref())),
+            "failed" => format!("its copy failed the check: {}", problem_text(check.problem.as_ref())),
             _ => String::new(),
         });
         let notes = [
-            trouble(task.problem.as_ref()),
-            word(task.waits_for.as_ref()),
-            word(task.fallback_reason.as_ref()),
+            problem_text(task.problem.as_ref()),
+            text_or_empty(task.waits_for.as_ref()),
+            text_or_empty(task.fallback_reason.as_ref()),
             check.unwrap_or_default(),
         ];
         for note in notes.iter().filter(|note| !note.is_empty()) {
-            println!("{}: {note}", tasks::server(task));
+            println!("{}: {note}", tasks::server_name(task));
         }
     }
     if let Some(rate) = run.rate.as_ref().filter(|rate| rate.warning.is_some()) {
-        println!("{} {}", word(rate.warning.as_ref()), word(rate.cause.as_ref()));
+        println!("{} {}", text_or_empty(rate.warning.as_ref()), text_or_empty(rate.cause.as_ref()));
     }
 }
 
 /// Turns an API identifier such as `too_late` into words: `too late`.
-fn spaced(name: &str) -> String {
+fn underscores_to_spaces(name: &str) -> String {
     plain(name).replace('_', " ")
 }
 
-fn target(job: &Schedule) -> String {
-    let host = word(job.to.as_ref().map(|to| &to.name));
+fn format_target(job: &Schedule) -> String {
+    let host = text_or_empty(job.to.as_ref().map(|to| &to.name));
     match &job.dataset {
         None => host,
         Some(dataset) => format!("{} on {host}", plain(dataset)),
     }
 }
 
-fn cycle(job: &Schedule) -> String {
+fn format_interval(job: &Schedule) -> String {
     let at = job.at.as_ref().map(|at| format!(" from {at} {}", plain(&job.time_zone)));
-    span(u64::from(job.every_minutes) * 60).replace("1 d", "24 h") + &at.unwrap_or_default()
+    format_seconds(u64::from(job.every_minutes) * 60).replace("1 d", "24 h") + &at.unwrap_or_default()
 }
 
-fn next(job: &Schedule) -> String {
+fn format_next_run(job: &Schedule) -> String {
     match &job.next_run_at {
         _ if !job.enabled => "paused".to_owned(),
-        Some(at) => time(at),
+        Some(at) => format_time(at),
         None => "never".to_owned(),
     }
 }
 
-fn warnings(job: &Schedule) -> String {
+fn format_warnings(job: &Schedule) -> String {
     let all = [
         (job.without_servers, "it has no server to copy"),
         (job.slow_link, "the link is under 25 Mbps"),

@@ -15,18 +15,18 @@ use log_format::event::HostCapabilities;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::rows::Rows;
+use super::rows::TableLayout;
 use super::tasks::Wait;
-use super::{List, bytes, missing, read, read_all, send, size};
+use super::{List, format_bytes, format_missing_prerequisite, parse_items, parse_response, parse_size, send};
 use crate::cli::print::plain;
 use crate::cli::table::items;
 use crate::cli::{Failure, Format, Host, ask, block_on};
 use crate::config::Config;
 
 /// The engine service's systemd unit from the package, and the directory that the unit uses.
-const UNIT: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
+const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
 /// How many times, and at what interval, a newly started engine service is polled.
-const KNOCKS: (u32, Duration) = (150, Duration::from_millis(200));
+const STARTUP_POLL_COUNT_AND_INTERVAL: (u32, Duration) = (150, Duration::from_millis(200));
 
 /// A storage pool together with its host: one row of `palisade storage list`.
 #[derive(Deserialize)]
@@ -36,21 +36,24 @@ struct PoolOfHost {
     pool: Pool,
 }
 
-const POOLS: Rows<PoolOfHost, 7> = Rows {
+const POOL_TABLE: TableLayout<PoolOfHost, 7> = TableLayout {
     headings: ["HOST", "POOL", "KIND", "SIZE", "FREE", "LOCATION", "PROBLEM"],
     row: |PoolOfHost { host, pool }| {
         let [host, name, kind, location] =
             [&host.name, &pool.name, &pool.kind, &pool.location].map(|text| plain(text));
-        let problem = pool.missing.as_ref().map(missing).unwrap_or_default();
-        [host, name, kind, bytes(pool.total_bytes), bytes(pool.free_bytes), location, problem]
+        let problem = pool.missing.as_ref().map(format_missing_prerequisite).unwrap_or_default();
+        [host, name, kind, format_bytes(pool.total_bytes), format_bytes(pool.free_bytes), location, problem]
     },
     empty: "no pools",
 };
 
-const TEMPLATES: Rows<Template, 3> = Rows {
+const TEMPLATE_TABLE: TableLayout<Template, 3> = TableLayout {
     headings: ["TEMPLATE", "ENGINE", "ABOUT"],
     row: |template| {
-        let lack = template.missing.as_ref().map(|lack| format!(" Not ready: {}", missing(lack)));
+        let lack = template
+            .missing
+            .as_ref()
+            .map(|lack| format!(" Not ready: {}", format_missing_prerequisite(lack)));
         [plain(&template.name), plain(&template.engine), plain(&template.about) + &lack.unwrap_or_default()]
     },
     empty: "no templates",
@@ -73,7 +76,7 @@ pub(in crate::cli) enum Templates {
 #[derive(Args)]
 pub(in crate::cli) struct Init {
     /// Create the pool in a new loop file of this size, such as 8G, on any file system
-    #[arg(long = "loop", value_name = "SIZE", value_parser = size, conflicts_with = "path")]
+    #[arg(long = "loop", value_name = "SIZE", value_parser = parse_size, conflicts_with = "path")]
     loop_bytes: Option<u64>,
     /// Create the pool in this empty folder, or for zfs below this dataset
     #[arg(long, value_name = "FOLDER|DATASET")]
@@ -98,10 +101,10 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let hosts = ask(host, "GET", "/storage", None)?;
             let pools = items(&hosts)
                 .iter()
-                .flat_map(|row| items(&row["pools"]).iter().map(|pool| with_host(pool, row)));
-            POOLS.print(&pools.collect::<Vec<_>>(), *format)?;
+                .flat_map(|row| items(&row["pools"]).iter().map(|pool| pool_with_host(pool, row)));
+            POOL_TABLE.print(&pools.collect::<Vec<_>>(), *format)?;
             if *format == Format::Text {
-                read_all(items(&hosts))?.iter().for_each(say_what_lacks);
+                parse_items(items(&hosts))?.iter().for_each(print_host_warnings);
             }
             Ok(())
         }
@@ -110,24 +113,24 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 
 pub(in crate::cli) fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
     let catalogue = ask(host, "GET", "/templates", None)?;
-    TEMPLATES.print(items(&catalogue), *format)?;
+    TEMPLATE_TABLE.print(items(&catalogue), *format)?;
     if *format == Format::Text
-        && let Some(lack) = read::<TemplateList>(&catalogue)?.missing
+        && let Some(lack) = parse_response::<TemplateList>(&catalogue)?.missing
     {
-        println!("this host is not ready: {}", missing(&lack));
+        println!("this host is not ready: {}", format_missing_prerequisite(&lack));
     }
     Ok(())
 }
 
-fn with_host(pool: &Value, row: &Value) -> Value {
+fn pool_with_host(pool: &Value, row: &Value) -> Value {
     let mut pool = pool.clone();
     pool["host"] = row["host"].clone();
     pool
 }
 
-fn say_what_lacks(row: &HostStorage) {
+fn print_host_warnings(row: &HostStorage) {
     if let Some(lack) = &row.missing {
-        println!("host {} is not ready: {} there", plain(&row.host.name), missing(lack));
+        println!("host {} is not ready: {} there", plain(&row.host.name), format_missing_prerequisite(lack));
     }
     if let Some(warning) = &row.virtualization_warning {
         println!("{}", plain(warning));
@@ -136,7 +139,7 @@ fn say_what_lacks(row: &HostStorage) {
 
 fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
-        let survey = running_service(&host.load()?)?;
+        let survey = ensure_engine_service_runs(&host.load()?)?;
         let is_bare = loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
         if is_bare && !survey.pools.is_empty() {
             let pools: Vec<_> = survey.pools.iter().map(|pool| plain(&pool.name)).collect();
@@ -145,30 +148,34 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
         }
     }
     let form = json!({ "loop_bytes": loop_bytes, "path": path, "kind": kind, "name": name, "host": on });
-    let Some(task) = Wait { no_wait: false }.on(host, &send(host, "POST", "/storage/pools", form)?)? else {
+    let Some(task) =
+        Wait { no_wait: false }.wait_for_task(host, &send(host, "POST", "/storage/pools", form)?)?
+    else {
         return Ok(());
     };
     println!("made the pool {} on {}", plain(&task.pool), plain(&task.host.name));
-    let hosts: Vec<HostStorage> = read_all(items(&ask(host, "GET", "/storage", None)?))?;
+    let hosts: Vec<HostStorage> = parse_items(items(&ask(host, "GET", "/storage", None)?))?;
     let row = hosts.into_iter().find(|row| row.host == task.host).unwrap_or_default();
     if kind.as_deref() == Some("qcow2") {
         row.virtualization_warning.iter().for_each(|line| println!("{line}"));
     } else if let Some(lack) = &row.missing {
-        println!("before its first virtual server: {}", missing(lack));
+        println!("before its first virtual server: {}", format_missing_prerequisite(lack));
     }
     Ok(())
 }
 
-fn survey(client: &Client) -> Option<HostCapabilities> {
+fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
     let answer = block_on(async { client.order(EngineRequest::Survey).await.map_err(anyhow::Error::from) });
     if let Ok(EngineResponse::Survey(survey)) = answer { Some(survey) } else { None }
 }
 
 /// Starts the engine service if it is not running, through systemd if the package's unit applies
 /// and otherwise directly. Returns the capabilities that the service reports.
-fn running_service(Config { data, engines: own, .. }: &Config) -> Result<HostCapabilities, Failure> {
-    let (client, (unit, folder)) = (Client::at(own.clone()), UNIT);
-    if let Some(survey) = survey(&client) {
+fn ensure_engine_service_runs(
+    Config { data, engines: own, .. }: &Config,
+) -> Result<HostCapabilities, Failure> {
+    let (client, (unit, folder)) = (Client::at(own.clone()), ENGINE_UNIT_AND_DIRECTORY);
+    if let Some(survey) = query_capabilities(&client) {
         return Ok(survey);
     }
     if !rustix::process::geteuid().is_root() {
@@ -193,10 +200,12 @@ fn running_service(Config { data, engines: own, .. }: &Config) -> Result<HostCap
         engines::spawn(&program, &client, owner).context("start the engine service")?;
     }
     let knock = |_| {
-        survey(&client).or_else(|| {
-            std::thread::sleep(KNOCKS.1);
+        query_capabilities(&client).or_else(|| {
+            std::thread::sleep(STARTUP_POLL_COUNT_AND_INTERVAL.1);
             None
         })
     };
-    Ok((0..KNOCKS.0).find_map(knock).context("the engine service does not answer")?)
+    Ok((0..STARTUP_POLL_COUNT_AND_INTERVAL.0)
+        .find_map(knock)
+        .context("the engine service does not answer")?)
 }

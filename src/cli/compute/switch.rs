@@ -4,8 +4,8 @@ use api::compute::{HostStorage, Vps, VpsTask};
 use clap::Subcommand;
 use serde_json::{Value, json};
 
-use super::vps::Waited;
-use super::{List, get, path_of, read_all, shown, tasks, word};
+use super::vps::VpsWaitArguments;
+use super::{List, get, parse_items, resource_path, shown, tasks, text_or_empty};
 use crate::cli::client::named;
 use crate::cli::print::plain;
 use crate::cli::table::{all_pages, items};
@@ -28,7 +28,7 @@ pub(in crate::cli) enum Command {
     /// changes are copied
     Move {
         #[command(flatten)]
-        target: Waited,
+        target: VpsWaitArguments,
         /// The host to move the server to
         #[arg(long, value_name = "HOST")]
         to: String,
@@ -37,7 +37,7 @@ pub(in crate::cli) enum Command {
     /// down
     Takeover {
         #[command(flatten)]
-        target: Waited,
+        target: VpsWaitArguments,
         /// The host with the recovery point
         #[arg(long, value_name = "HOST")]
         to: String,
@@ -57,49 +57,52 @@ pub(in crate::cli) enum Command {
     /// Test-boot the newest recovery point without a network, to check that a takeover would work
     Drill {
         #[command(flatten)]
-        target: Waited,
+        target: VpsWaitArguments,
         /// The host with the recovery point
         #[arg(long, value_name = "HOST")]
         on: String,
     },
     /// Move a virtual server back to its former host, with all that it has written since
-    Failback(Waited),
+    Failback(VpsWaitArguments),
 }
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Points { name, remove, list: List { format, host } } => {
-            let path = path_of("vps", name);
+            let path = resource_path("vps", name);
             remove
                 .iter()
-                .try_for_each(|point| ask(host, "DELETE", &path_of("points", point), None).map(drop))?;
-            shown::POINTS.print(&all_pages(host, &format!("{path}/points"), "")?, *format)?;
+                .try_for_each(|point| ask(host, "DELETE", &resource_path("points", point), None).map(drop))?;
+            shown::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format)?;
             let vps: Vps = get(host, &format!("{path}?usage=false"))?;
             if let Some(recovery) = vps.recovery.as_ref().filter(|_| *format == Format::Text) {
-                println!("\nnewest recovery point on another host: {}", shown::recovery(recovery));
+                println!(
+                    "\nnewest recovery point on another host: {}",
+                    shown::format_recovery_status(recovery)
+                );
             }
             Ok(())
         }
-        Command::Move { target, to } => switch(target, "move", json!({ "to": to })),
-        Command::Failback(target) => switch(target, "failback", json!({})),
-        Command::Takeover { target, to, point, reason, force, .. } => switch(
+        Command::Move { target, to } => move_to_other_host(target, "move", json!({ "to": to })),
+        Command::Failback(target) => move_to_other_host(target, "failback", json!({})),
+        Command::Takeover { target, to, point, reason, force, .. } => move_to_other_host(
             target,
             "takeover",
             json!({ "to": to, "point": point, "reason": reason, "source_is_off": force }),
         ),
         Command::Drill { target, on } => {
-            target.start("drill", json!({ "to": on }))?.iter().for_each(say_tried);
+            target.start_task("drill", json!({ "to": on }))?.iter().for_each(print_test_boot_result);
             Ok(())
         }
     }
 }
 
-fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
-    let Some(task) = target.start(verb, form)? else { return Ok(()) };
-    shown::announce(&target.vps.host, &task)?;
-    let name = tasks::server(&task);
-    match word(task.mac_held_by.as_ref()) {
-        _ if verb != "takeover" => println!("copied: {}", tasks::detail(&task)),
+fn move_to_other_host(target: &VpsWaitArguments, verb: &str, form: Value) -> Result<(), Failure> {
+    let Some(task) = target.start_task(verb, form)? else { return Ok(()) };
+    shown::wait_and_print_location(&target.vps.host, &task)?;
+    let name = tasks::server_name(&task);
+    match text_or_empty(task.mac_held_by.as_ref()) {
+        _ if verb != "takeover" => println!("copied: {}", tasks::format_task_detail(&task)),
         holder if !holder.is_empty() => {
             println!("its MAC address is new, since {holder} has the one of the recovery point")
         }
@@ -108,7 +111,7 @@ fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
     }
     if verb == "takeover" {
         println!("to go back with all new data: palisade vps failback {name}");
-        if let Some(to) = spare_host(&target.vps.host, &task) {
+        if let Some(to) = suggest_replication_target(&target.vps.host, &task) {
             println!(
                 "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --vps {name}"
             );
@@ -118,8 +121,8 @@ fn switch(target: &Waited, verb: &str, form: Value) -> Result<(), Failure> {
 }
 
 /// Suggests a replication target for a server after a takeover, preferring its former host.
-fn spare_host(host: &Host, task: &VpsTask) -> Option<String> {
-    let all: Vec<HostStorage> = read_all(items(&ask(host, "GET", "/storage", None).ok()?)).ok()?;
+fn suggest_replication_target(host: &Host, task: &VpsTask) -> Option<String> {
+    let all: Vec<HostStorage> = parse_items(items(&ask(host, "GET", "/storage", None).ok()?)).ok()?;
     let is_spare =
         |row: &&HostStorage| row.active && !row.pools.is_empty() && Some(&row.host) != task.to.as_ref();
     let spare = all.iter().filter(is_spare).min_by_key(|row| row.host != task.host)?;
@@ -127,12 +130,12 @@ fn spare_host(host: &Host, task: &VpsTask) -> Option<String> {
 }
 
 /// Prints the result of a test boot of a recovery point or backup.
-pub(super) fn say_tried(task: &VpsTask) {
+pub(super) fn print_test_boot_result(task: &VpsTask) {
     let sip = if task.answers_sip == Some(true) {
         "answered SIP"
     } else {
         "stayed up, but answered no SIP on port 5060"
     };
-    let (name, host) = (tasks::server(task), plain(&task.host.name));
+    let (name, host) = (tasks::server_name(task), plain(&task.host.name));
     println!("a copy of {name} started on {host} in isolation and {sip}; the copy is removed");
 }

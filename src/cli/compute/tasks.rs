@@ -11,24 +11,35 @@ use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::rows::Rows;
-use super::{List, bytes, get, path_of, print_facts, read, short, time, took, trouble, word};
+use super::rows::TableLayout;
+use super::{
+    List, format_bytes, format_millis, format_time, get, parse_response, print_name_value_rows, problem_text,
+    resource_path, short_id, text_or_empty,
+};
 use crate::cli::client::{escaped, named};
 use crate::cli::print::plain;
 use crate::cli::table::items;
 use crate::cli::{Failure, Host, ask};
 
 /// The first and the longest pause between two polls of the API.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 /// How many polls in a row may fail before a command stops waiting. The host may be restarting.
-const MAX_SILENT: u32 = 60;
+const MAX_FAILED_POLLS: u32 = 60;
 
-const TABLE: Rows<VpsTask, 7> = Rows {
+const TABLE: TableLayout<VpsTask, 7> = TableLayout {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
         let of = plain(task.vps.as_ref().map_or(&task.pool, |vps| &vps.name));
         let [kind, state] = [&task.kind, &task.state].map(|name| plain(name).replace('_', " "));
-        [short(&task.id), kind, of, state, time(&task.started_at), took(task.duration_ms), detail(task)]
+        [
+            short_id(&task.id),
+            kind,
+            of,
+            state,
+            format_time(&task.started_at),
+            format_millis(task.duration_ms),
+            format_task_detail(task),
+        ]
     },
     empty: "no tasks",
 };
@@ -84,10 +95,10 @@ pub(in crate::cli) fn run(Arguments { command, vps, limit, list }: &Arguments) -
                 list.format,
             )?;
         }
-        Some(Command::Show(Task { id, host })) => show(&get(host, &path_of("vps-tasks", id))?),
-        Some(Command::Wait(Task { id, host })) => show(&follow(host, id)?),
+        Some(Command::Show(Task { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
+        Some(Command::Wait(Task { id, host })) => show(&wait_until_task_ends(host, id)?),
         Some(Command::Cancel(Task { id, host })) => {
-            ask(host, "POST", &format!("{}/cancel", path_of("vps-tasks", id)), Some(&json!({})))?;
+            ask(host, "POST", &format!("{}/cancel", resource_path("vps-tasks", id)), Some(&json!({})))?;
             println!("cancelled task {id}; what it has made is being removed");
         }
     }
@@ -98,51 +109,51 @@ fn show(task: &VpsTask) {
     let steps = task.steps.iter().enumerate().map(|(place, step)| {
         format!("{}{}", plain(step).replace('_', " "), if place < task.steps_done { " (done)" } else { "" })
     });
-    print_facts(&[
+    print_name_value_rows(&[
         ("task", plain(&task.id)),
         ("kind", plain(&task.kind)),
-        ("server", server(task)),
+        ("server", server_name(task)),
         ("state", plain(&task.state)),
-        ("detail", detail(task)),
+        ("detail", format_task_detail(task)),
         ("steps", steps.collect::<Vec<_>>().join(", ")),
         ("host", plain(&task.host.name)),
-        ("to", word(task.to.as_ref().map(|to| &to.name))),
+        ("to", text_or_empty(task.to.as_ref().map(|to| &to.name))),
         ("by", plain(&task.by)),
-        ("started", time(&task.started_at)),
-        ("took", took(task.duration_ms)),
+        ("started", format_time(&task.started_at)),
+        ("took", format_millis(task.duration_ms)),
     ]);
 }
 
 /// The name of a task's server; empty if it has none.
-pub(super) fn server(task: &VpsTask) -> String {
-    word(task.vps.as_ref().map(|vps| &vps.name))
+pub(super) fn server_name(task: &VpsTask) -> String {
+    text_or_empty(task.vps.as_ref().map(|vps| &vps.name))
 }
 
 /// Formats a transfer rate in Mbps; `None` gives an empty string.
-pub(super) fn rate(rate: Option<&TransferRate>) -> String {
+pub(super) fn format_rate(rate: Option<&TransferRate>) -> String {
     rate.map(|rate| format!("{:.1} Mbps", rate.mbps)).unwrap_or_default()
 }
 
 /// Formats a task's details on one line: its current step, bytes copied, rate and any problem.
-pub(super) fn detail(task: &VpsTask) -> String {
+pub(super) fn format_task_detail(task: &VpsTask) -> String {
     let is_open = task.state == "running";
     let data = match (task.done_bytes, task.total_bytes) {
-        (None, _) => bytes(task.rate.as_ref().map(|rate| rate.bytes)),
-        (done, None) => bytes(done),
-        (done, total) => format!("{} of {}", bytes(done), bytes(total)),
+        (None, _) => format_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
+        (done, None) => format_bytes(done),
+        (done, total) => format!("{} of {}", format_bytes(done), format_bytes(total)),
     };
     let parts = [
-        word(task.steps.get(task.steps_done).filter(|_| is_open)).replace('_', " "),
-        word(task.sync.as_ref()),
+        text_or_empty(task.steps.get(task.steps_done).filter(|_| is_open)).replace('_', " "),
+        text_or_empty(task.sync.as_ref()),
         data,
-        rate(task.rate.as_ref()),
+        format_rate(task.rate.as_ref()),
         match task.answers_sip {
             Some(true) => "answered SIP".to_owned(),
             Some(false) if task.problem.is_none() => "answered no SIP".to_owned(),
             Some(false) | None => String::new(),
         },
-        word(task.waits_for.as_ref()),
-        trouble(task.problem.as_ref()),
+        text_or_empty(task.waits_for.as_ref()),
+        problem_text(task.problem.as_ref()),
         if is_open && 1 < task.attempt { format!("attempt {}", task.attempt) } else { String::new() },
         task.cancelled_by.as_ref().map(|by| format!("by {}", plain(by))).unwrap_or_default(),
     ];
@@ -156,7 +167,7 @@ pub(super) fn poll<T: DeserializeOwned>(
     path: &str,
     waiting: impl Fn(&T) -> Option<String>,
 ) -> Result<T, Failure> {
-    let (mut pause, mut silent, is_terminal) = (PAUSES.0, 0, std::io::stderr().is_terminal());
+    let (mut pause, mut silent, is_terminal) = (POLL_INTERVAL_RANGE.0, 0, std::io::stderr().is_terminal());
     let show = |line: &str| {
         if is_terminal {
             eprint!("\r\x1b[K{line:.110}");
@@ -165,7 +176,7 @@ pub(super) fn poll<T: DeserializeOwned>(
     loop {
         match ask(host, "GET", path, None) {
             Ok(answer) => {
-                let answer = read(&answer)?;
+                let answer = parse_response(&answer)?;
                 let line = waiting(&answer);
                 show(line.as_deref().unwrap_or_default());
                 if line.is_none() {
@@ -173,27 +184,30 @@ pub(super) fn poll<T: DeserializeOwned>(
                 }
                 silent = 0;
             }
-            Err(Failure::Failed(_) | Failure::NoLeader) if silent < MAX_SILENT => silent += 1,
+            Err(Failure::Failed(_) | Failure::NoLeader) if silent < MAX_FAILED_POLLS => silent += 1,
             Err(failure) => return Err(failure),
         }
         std::thread::sleep(pause);
-        pause = (pause * 5 / 4).min(PAUSES.1);
+        pause = (pause * 5 / 4).min(POLL_INTERVAL_RANGE.1);
     }
 }
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
-fn follow(host: &Host, id: &str) -> Result<VpsTask, Failure> {
+fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
     let waiting = |task: &VpsTask| {
-        (task.state == "running").then(|| format!("task {}: {}", short(&task.id), detail(task)))
+        (task.state == "running")
+            .then(|| format!("task {}: {}", short_id(&task.id), format_task_detail(task)))
     };
-    let task = poll(host, &path_of("vps-tasks", id), waiting)?;
-    let (problem, id) = (trouble(task.problem.as_ref()), short(&task.id));
+    let task = poll(host, &resource_path("vps-tasks", id), waiting)?;
+    let (problem, id) = (problem_text(task.problem.as_ref()), short_id(&task.id));
     match (task.state.as_str(), task.problem.as_ref().map(|problem| problem.code.as_str())) {
         ("completed", _) => Ok(task),
         ("cancelled", _) => {
-            Err(anyhow!("task {id} was cancelled by {}", word(task.cancelled_by.as_ref())).into())
+            Err(anyhow!("task {id} was cancelled by {}", text_or_empty(task.cancelled_by.as_ref())).into())
         }
-        _ if task.kind == "drill" => Err(anyhow!("the check of {} failed: {problem}", server(&task)).into()),
+        _ if task.kind == "drill" => {
+            Err(anyhow!("the check of {} failed: {problem}", server_name(&task)).into())
+        }
         (_, Some("invalid")) => Err(Failure::Usage(problem)),
         (_, Some("missing")) => Err(Failure::Refused(problem)),
         _ => Err(anyhow!("task {id} failed and is undone: {problem}").into()),
@@ -202,13 +216,13 @@ fn follow(host: &Host, id: &str) -> Result<VpsTask, Failure> {
 
 impl Wait {
     /// Waits for the task named in the response `started`, and returns it; `None` with `--no-wait`.
-    pub(super) fn on(self, host: &Host, started: &Value) -> Result<Option<VpsTask>, Failure> {
-        let started: VpsTaskStarted = read(started)?;
+    pub(super) fn wait_for_task(self, host: &Host, started: &Value) -> Result<Option<VpsTask>, Failure> {
+        let started: VpsTaskStarted = parse_response(started)?;
         let id = started.task.as_deref().unwrap_or("-");
         if self.no_wait {
-            println!("started task {}", short(id));
+            println!("started task {}", short_id(id));
             return Ok(None);
         }
-        follow(host, id).map(Some)
+        wait_until_task_ends(host, id).map(Some)
     }
 }

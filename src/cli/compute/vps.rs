@@ -9,14 +9,16 @@ use log_format::event::Cpus;
 use serde_json::{Value, json};
 
 use super::tasks::Wait;
-use super::{List, Named, addresses, get, path_of, read, send, shown, size, switch};
+use super::{
+    List, NameArguments, addresses, get, parse_response, parse_size, resource_path, send, shown, switch,
+};
 use crate::cli::address::seconds;
 use crate::cli::client::named;
 use crate::cli::print::plain;
 use crate::cli::table::all_pages;
 use crate::cli::{DocumentFormat, Failure, ask, secret};
 
-const EXCLUSIONS: [&str; 3] = ["never", "next", "always"];
+const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
@@ -30,23 +32,23 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_enum, default_value = "text")]
         format: DocumentFormat,
         #[command(flatten)]
-        vps: Named,
+        vps: NameArguments,
     },
     /// Start a virtual server
-    Start(Waited),
+    Start(VpsWaitArguments),
     /// Ask a virtual server to stop, and kill it after its grace period
     Stop {
         /// Seconds until the server is killed, up to 600 [default: the server's setting, initially
         /// 60]
-        #[arg(long, value_name = "SECONDS", value_parser = grace)]
+        #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
         grace: Option<u64>,
         #[command(flatten)]
-        target: Waited,
+        target: VpsWaitArguments,
     },
     /// Give a virtual server another name
     Rename {
         #[command(flatten)]
-        vps: Named,
+        vps: NameArguments,
         /// The new name
         new: String,
     },
@@ -58,7 +60,7 @@ pub(in crate::cli) enum Command {
     /// Change the MAC address of a virtual server's first card
     Mac {
         #[command(flatten)]
-        vps: Named,
+        vps: NameArguments,
         /// The new address, such as 02:00:5e:10:00:01
         mac: String,
         /// Change the MAC address at once and announce it on the network, instead of at the next
@@ -74,7 +76,7 @@ pub(in crate::cli) enum Command {
         #[arg(long)]
         yes: bool,
         #[command(flatten)]
-        target: Waited,
+        target: VpsWaitArguments,
     },
     #[command(flatten)]
     Switch(switch::Command),
@@ -82,9 +84,9 @@ pub(in crate::cli) enum Command {
 
 /// The arguments that name a virtual server and say whether the command waits for the result.
 #[derive(Args)]
-pub(in crate::cli) struct Waited {
+pub(in crate::cli) struct VpsWaitArguments {
     #[command(flatten)]
-    pub(super) vps: Named,
+    pub(super) vps: NameArguments,
     #[command(flatten)]
     pub(super) wait: Wait,
 }
@@ -105,7 +107,7 @@ struct NicArguments {
 #[derive(Args)]
 pub(in crate::cli) struct Create {
     #[command(flatten)]
-    target: Waited,
+    target: VpsWaitArguments,
     /// A template of `palisade template list` [default: busybox]
     #[arg(long, value_name = "NAME", conflicts_with = "image")]
     template: Option<String>,
@@ -119,13 +121,13 @@ pub(in crate::cli) struct Create {
     #[command(flatten)]
     card: NicArguments,
     /// The server's memory, such as 64M or 2G [default: 512M]
-    #[arg(long, value_name = "SIZE", value_parser = size)]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
     /// The CPU limit in processors, such as 2 or 1.5 [default: no limit; for qemu 1]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     cpus: Option<Cpus>,
     /// Seconds that the server gets to shut down before it is killed [default: 60]
-    #[arg(long, value_name = "SECONDS", value_parser = grace)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
     /// The host that runs the server [default: the host that receives this command, or else another
     /// that is able to]
@@ -151,7 +153,7 @@ pub(in crate::cli) struct Create {
 #[derive(Args)]
 pub(in crate::cli) struct CloneVps {
     #[command(flatten)]
-    target: Waited,
+    target: VpsWaitArguments,
     /// The name of the clone
     #[arg(value_parser = named)]
     new: String,
@@ -161,14 +163,14 @@ pub(in crate::cli) struct CloneVps {
     #[arg(long, value_name = "JOB")]
     replicate: Option<String>,
     /// When backup jobs leave the clone out [default: never]
-    #[arg(long, value_name = "WHEN", value_parser = EXCLUSIONS)]
+    #[arg(long, value_name = "WHEN", value_parser = BACKUP_EXCLUSION_VALUES)]
     exclude_from_backup: Option<String>,
 }
 
 #[derive(Args)]
 pub(in crate::cli) struct Set {
     #[command(flatten)]
-    vps: Named,
+    vps: NameArguments,
     #[command(flatten)]
     changes: Changes,
 }
@@ -177,20 +179,20 @@ pub(in crate::cli) struct Set {
 #[group(required = true, multiple = true)]
 struct Changes {
     /// The server's memory from its next start, such as 2G
-    #[arg(long, value_name = "SIZE", value_parser = size)]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
     /// The CPU limit in processors, such as 2 or 1.5; 0 means no limit
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     cpus: Option<Cpus>,
     /// Seconds that the server gets to shut down before it is killed, up to 600
-    #[arg(long, value_name = "SECONDS", value_parser = grace)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
     /// When backup jobs skip this server
-    #[arg(long, value_name = "WHEN", value_parser = EXCLUSIONS)]
+    #[arg(long, value_name = "WHEN", value_parser = BACKUP_EXCLUSION_VALUES)]
     exclude_from_backup: Option<String>,
     /// The mode of a rule for attacks on this server: off, observe, enforce, or cluster for the
     /// cluster's setting
-    #[arg(long, value_name = "RULE=MODE", value_parser = rule_and_mode)]
+    #[arg(long, value_name = "RULE=MODE", value_parser = parse_rule_and_mode)]
     rule: Vec<(String, String)>,
     /// Block a source after N failed SIP registrations a minute at this server; 0 uses the
     /// cluster's setting
@@ -198,11 +200,11 @@ struct Changes {
     bad_registrations_per_minute: Option<u32>,
 }
 
-fn grace(typed: &str) -> Result<u64, String> {
+fn parse_grace_seconds(typed: &str) -> Result<u64, String> {
     typed.parse().or_else(|_| seconds(typed))
 }
 
-fn rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
+fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
     let (rule, mode) = typed.split_once('=').ok_or("write a rule and its mode, such as sweep=observe")?;
     Ok((rule.to_owned(), mode.to_owned()))
 }
@@ -214,29 +216,38 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             let servers = all_pages(host, "/vps", "")?;
             let lack =
                 if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
-            shown::list(&servers, lack.as_ref(), *format)
+            shown::print_vps_list(&servers, lack.as_ref(), *format)
         }
-        Command::Show { format, vps: Named { name, host } } => {
-            let vps = ask(host, "GET", &path_of("vps", name), None)?;
+        Command::Show { format, vps: NameArguments { name, host } } => {
+            let vps = ask(host, "GET", &resource_path("vps", name), None)?;
             match format {
-                DocumentFormat::Text => shown::print(&read(&vps)?),
+                DocumentFormat::Text => shown::print_vps_details(&parse_response(&vps)?),
                 DocumentFormat::Json => println!("{vps:#}"),
             }
             Ok(())
         }
-        Command::Start(target) => power(target, "start", json!({})),
-        Command::Stop { grace, target } => power(target, "stop", json!({ "grace_seconds": grace })),
-        Command::Rename { vps: Named { name, host }, new } => {
-            send(host, "PATCH", &path_of("vps", name), json!({ "name": new }))?;
+        Command::Start(target) => start_or_stop(target, "start", json!({})),
+        Command::Stop { grace, target } => start_or_stop(target, "stop", json!({ "grace_seconds": grace })),
+        Command::Rename { vps: NameArguments { name, host }, new } => {
+            send(host, "PATCH", &resource_path("vps", name), json!({ "name": new }))?;
             println!("{name} is now called {new}");
             Ok(())
         }
-        Command::Set(arguments) => set(arguments),
+        Command::Set(arguments) => change_settings(arguments),
         Command::Address(command) => addresses::run(command),
-        Command::Mac { vps: Named { name, host }, mac, live } => {
-            send(host, "PUT", &format!("{}/mac", path_of("vps", name)), json!({ "mac": mac, "live": live }))?;
-            let vps = if *live { shown::settled(host, name)? } else { get(host, &path_of("vps", name))? };
-            println!("{name} has the MAC address {}", shown::mac(&vps));
+        Command::Mac { vps: NameArguments { name, host }, mac, live } => {
+            send(
+                host,
+                "PUT",
+                &format!("{}/mac", resource_path("vps", name)),
+                json!({ "mac": mac, "live": live }),
+            )?;
+            let vps = if *live {
+                shown::wait_until_settled(host, name)?
+            } else {
+                get(host, &resource_path("vps", name))?
+            };
+            println!("{name} has the MAC address {}", shown::format_mac(&vps));
             Ok(())
         }
         Command::Clone(CloneVps { target, new, card, replicate, exclude_from_backup }) => {
@@ -245,23 +256,28 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
                 "name": new, "network": network, "address": address, "mac": mac,
                 "replicate": replicate, "exclude_from_backup": exclude_from_backup,
             });
-            target.start("clone", form)?.map_or(Ok(()), |task| shown::announce(&target.vps.host, &task))
+            target
+                .start_task("clone", form)?
+                .map_or(Ok(()), |task| shown::wait_and_print_location(&target.vps.host, &task))
         }
         Command::Delete { yes, target } => delete(target, *yes),
         Command::Switch(command) => switch::run(command),
     }
 }
 
-impl Waited {
+impl VpsWaitArguments {
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
-    pub(super) fn start(&self, verb: &str, form: Value) -> Result<Option<VpsTask>, Failure> {
-        let Named { name, host } = &self.vps;
-        self.wait.on(host, &send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?)
+    pub(super) fn start_task(&self, verb: &str, form: Value) -> Result<Option<VpsTask>, Failure> {
+        let NameArguments { name, host } = &self.vps;
+        self.wait.wait_for_task(
+            host,
+            &send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?,
+        )
     }
 }
 
 fn create(arguments: &Create) -> Result<(), Failure> {
-    let Create { target: Waited { vps: Named { name, host }, wait }, card, .. } = arguments;
+    let Create { target: VpsWaitArguments { vps: NameArguments { name, host }, wait }, card, .. } = arguments;
     let image = arguments.image.as_ref().map(std::path::absolute).transpose().map_err(anyhow::Error::from)?;
     let form = json!({
         "name": name,
@@ -281,29 +297,30 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "allow_emulation": arguments.allow_emulation,
         "start": !arguments.no_start,
     });
-    wait.on(host, &send(host, "POST", "/vps", form)?)?.map_or(Ok(()), |task| shown::announce(host, &task))
+    wait.wait_for_task(host, &send(host, "POST", "/vps", form)?)?
+        .map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
 }
 
-fn power(
-    Waited { vps: Named { name, host }, wait }: &Waited,
+fn start_or_stop(
+    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
     verb: &str,
     form: Value,
 ) -> Result<(), Failure> {
-    send(host, "POST", &format!("{}/{verb}", path_of("vps", name)), form)?;
+    send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
     if wait.no_wait {
         println!("{name} is to {verb}");
         return Ok(());
     }
-    let vps = shown::settled(host, name)?;
+    let vps = shown::wait_until_settled(host, name)?;
     match &vps.last_stop {
-        Some(stop) if vps.state == "stopped" => println!("{name} has stopped {}", shown::stop(stop)),
-        _ => println!("{}", shown::whereabouts(&vps)),
+        Some(stop) if vps.state == "stopped" => println!("{name} has stopped {}", shown::format_stop(stop)),
+        _ => println!("{}", shown::format_location(&vps)),
     }
     Ok(())
 }
 
-fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> {
-    let path = path_of("vps", name);
+fn change_settings(Set { vps: NameArguments { name, host }, changes }: &Set) -> Result<(), Failure> {
+    let path = resource_path("vps", name);
     let mut form = json!({
         "memory_bytes": changes.memory,
         "cpus": changes.cpus.map(Cpus::number),
@@ -320,7 +337,7 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
     }
     send(host, "PATCH", &path, form)?;
     let memory = if changes.memory.is_some() { "; the memory applies at its next start" } else { "" };
-    let is_limit_later = changes.cpus.is_some() && !shown::applied(host, name)?.1;
+    let is_limit_later = changes.cpus.is_some() && !shown::wait_until_changes_applied(host, name)?.1;
     println!(
         "changed {name}{memory}{}",
         if is_limit_later { "; the processors apply at its next start" } else { "" }
@@ -328,9 +345,12 @@ fn set(Set { vps: Named { name, host }, changes }: &Set) -> Result<(), Failure> 
     Ok(())
 }
 
-fn delete(Waited { vps: Named { name, host }, wait }: &Waited, is_sure: bool) -> Result<(), Failure> {
+fn delete(
+    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
+    is_sure: bool,
+) -> Result<(), Failure> {
     if !is_sure && std::io::stdin().is_terminal() {
-        let known = plain(&get::<Vps>(host, &format!("{}?usage=false", path_of("vps", name)))?.name);
+        let known = plain(&get::<Vps>(host, &format!("{}?usage=false", resource_path("vps", name)))?.name);
         eprint!("This deletes {known} with all its data and recovery points. Type its name to go on: ");
         let mut typed = String::new();
         std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
@@ -338,7 +358,7 @@ fn delete(Waited { vps: Named { name, host }, wait }: &Waited, is_sure: bool) ->
             return Err(Failure::Refused(format!("that is not {known}, so nothing was deleted")));
         }
     }
-    if wait.on(host, &ask(host, "DELETE", &path_of("vps", name), None)?)?.is_some() {
+    if wait.wait_for_task(host, &ask(host, "DELETE", &resource_path("vps", name), None)?)?.is_some() {
         println!("deleted {name}");
     }
     Ok(())

@@ -13,9 +13,9 @@ use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The shortest time between two checks of the bridges.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const BRIDGE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Extra time between two checks for each network, since the routes are read once per network.
-const FOR_EACH_NETWORK: Duration = Duration::from_millis(30);
+const EXTRA_INTERVAL_PER_NETWORK: Duration = Duration::from_millis(30);
 
 pub(crate) struct BridgeTask(pub(crate) Arc<EngineHost>);
 
@@ -24,9 +24,9 @@ impl BackgroundTask for BridgeTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let networks = u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
-        let next = Next::After(LOOK_EVERY + FOR_EACH_NETWORK * networks);
+        let next = Next::After(BRIDGE_CHECK_INTERVAL + EXTRA_INTERVAL_PER_NETWORK * networks);
         self.0
-            .observe_bridges()
+            .report_bridge_states()
             .await
             .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
     }
@@ -34,22 +34,23 @@ impl BackgroundTask for BridgeTask {
 
 impl EngineHost {
     /// Checks this host's bridges, and reports those whose state the log does not have yet.
-    pub(super) async fn observe_bridges(&self) -> Result<(), String> {
+    pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
         let _guard = self.reporting_bridges.lock().await;
         let networks: Vec<VpsNetwork> = {
             let compute = &self.host.views().compute;
             compute.networks().filter(|_| compute.has_level_5()).cloned().collect()
         };
-        if networks.is_empty() || self.only_senses(self.this()) {
+        if networks.is_empty() || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
         }
-        let looking =
-            tokio::task::spawn_blocking(|| networks.into_iter().map(look_at).collect::<Result<Vec<_>, _>>());
+        let looking = tokio::task::spawn_blocking(|| {
+            networks.into_iter().map(inspect_bridge).collect::<Result<Vec<_>, _>>()
+        });
         let mut seen = looking.await.map_err(|error| error.to_string())??;
         {
             let compute = &self.host.views().compute;
             seen.retain(|(network, state)| {
-                compute.bridge_state(network, self.this()) != Some(*state)
+                compute.bridge_state(network, self.local_host_id()) != Some(*state)
                     || compute.is_own(network).is_none()
             });
         }
@@ -60,7 +61,7 @@ impl EngineHost {
     }
 }
 
-fn look_at(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
+fn inspect_bridge(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
     let view = look_for_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {

@@ -20,20 +20,20 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::released::Released;
+use super::released::ConfirmedLeaseReleases;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
 
 /// The prefix that marks another host's request on the bulk connection as one for this module.
-const QUESTION: &[u8] = b"engines:";
+const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
 /// How long an API request waits for live data from a host, such as progress or disk usage.
-const FIGURES_WITHIN: Duration = Duration::from_secs(4);
+const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout for a quick request to the engine service, such as a query or a lease renewal.
-pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(20);
+pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The requests that other hosts may send to this host. None of them changes a virtual server.
 #[derive(Serialize, Deserialize)]
-enum Question {
+enum PeerEngineRequest {
     Progress,
     Space,
     Usage(VpsId),
@@ -53,7 +53,7 @@ pub(crate) struct EngineHost {
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
     pub(super) reporting_bridges: tokio::sync::Mutex<()>,
-    leasing: tokio::sync::Mutex<Released>,
+    leasing: tokio::sync::Mutex<ConfirmedLeaseReleases>,
 }
 
 impl EngineHost {
@@ -70,12 +70,12 @@ impl EngineHost {
         }
     }
 
-    pub(super) fn this(&self) -> HostId {
+    pub(super) fn local_host_id(&self) -> HostId {
         self.host.identity.host
     }
 
     /// Whether a host is sensor-only, and so may do nothing with virtual servers.
-    pub(super) fn only_senses(&self, host: HostId) -> bool {
+    pub(super) fn is_sensor_only(&self, host: HostId) -> bool {
         self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
     }
 
@@ -87,7 +87,7 @@ impl EngineHost {
     pub(super) async fn query(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
         let late =
             || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
-        timeout(LOOK_WITHIN, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
+        timeout(ENGINE_QUERY_TIMEOUT, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
     }
 
     pub(super) async fn report(&self, report: Report) -> Result<(), String> {
@@ -103,7 +103,7 @@ impl EngineHost {
 
     /// Queries the engine service's capabilities and reports changes to the log. Returns whether
     /// the service answered.
-    pub(super) async fn survey(&self) -> Result<bool, String> {
+    pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
         let _turn = self.surveying.lock().await;
         let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
             return Ok(false);
@@ -112,8 +112,8 @@ impl EngineHost {
     }
 
     pub(super) async fn report_capabilities(&self, survey: Option<HostCapabilities>) -> Result<(), String> {
-        let lease = self.wanted_lease();
-        if self.host.views().compute.has_survey(self.this(), survey.as_ref(), lease) {
+        let lease = self.wanted_lease_seconds();
+        if self.host.views().compute.has_survey(self.local_host_id(), survey.as_ref(), lease) {
             return Ok(());
         }
         // Start the leases first: once this report is in the log, other hosts rely on them.
@@ -126,14 +126,14 @@ impl EngineHost {
     /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or
     /// fewer. There, the failure of another host ends the majority, which must not stop this host's
     /// servers.
-    fn wanted_lease(&self) -> u32 {
+    fn wanted_lease_seconds(&self) -> u32 {
         let is_fragile = self.host.picture().as_ref().is_some_and(|picture| picture.voters.len() <= 2);
         if is_fragile { 0 } else { self.lease_seconds }
     }
 
     /// Whether the log records that this host runs its replicated servers under leases.
     pub(super) fn has_leases(&self) -> bool {
-        self.host.views().compute.has_leases(self.this())
+        self.host.views().compute.has_leases(self.local_host_id())
     }
 
     /// Renews the leases of this host's servers, after confirming that a majority is reachable. A
@@ -144,23 +144,23 @@ impl EngineHost {
         let asked = self.host.clocks.now().monotonic;
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.host.confirm().await.ok_or_else(unconfirmed)?;
-        let order = self.lease_order(asked);
+        let order = self.build_lease_request(asked);
         // Reset the state first: a request that gets no answer may still have started a lease.
-        let confirmed = std::mem::take(&mut *last).after(&order);
+        let confirmed = std::mem::take(&mut *last).after_confirmation(&order);
         self.query(order).await?;
         *last = confirmed;
         Ok(())
     }
 
     /// Whether no server needs a lease, and the engine service has confirmed that it holds none.
-    pub(super) async fn is_released(&self) -> bool {
+    pub(super) async fn are_all_leases_released(&self) -> bool {
         let last = self.leasing.lock().await;
-        let order = self.lease_order(self.host.clocks.now().monotonic);
-        last.covers(&order)
+        let order = self.build_lease_request(self.host.clocks.now().monotonic);
+        last.makes_redundant(&order)
     }
 
-    fn lease_order(&self, asked: Duration) -> EngineRequest {
-        let (this, wanted) = (self.this(), self.wanted_lease());
+    fn build_lease_request(&self, asked: Duration) -> EngineRequest {
+        let (this, wanted) = (self.local_host_id(), self.wanted_lease_seconds());
         let compute = &self.host.views().compute;
         let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
         // Hold leases as soon as they are wanted, and until the log records that they have ended.
@@ -172,22 +172,22 @@ impl EngineHost {
         }
     }
 
-    pub(super) async fn ship(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
+    pub(super) async fn send_snapshot(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
         let report = |progress| {
             self.progress().insert(transfer.job, progress);
         };
-        let sent = if transfer.to_host == self.this() {
+        let sent = if transfer.to_host == self.local_host_id() {
             streams::copy(&self.client, transfer, report).await
         } else {
             // Hold a lease first: once a recovery point exists, another host can take the server
             // over.
             self.renew_leases().await?;
-            streams::ship(&self.client, || self.stream_to(transfer.to_host), transfer, report).await
+            streams::ship(&self.client, || self.open_stream_to(transfer.to_host), transfer, report).await
         };
         // The engine service knows only host ids, so add the target's name to the error.
         sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
             Some(rest) => {
-                Problem::new(problem.code, format!("target {}{rest}", self.name_of(transfer.to_host)))
+                Problem::new(problem.code, format!("target {}{rest}", self.host_name(transfer.to_host)))
             }
             None => problem,
         })
@@ -206,7 +206,7 @@ impl EngineHost {
                 host.confirm().await.ok_or_else(unconfirmed)?;
                 // Report lost snapshots first, or the new recovery point could displace the only
                 // intact one.
-                engines.compare_points(offered.fence.vps).await;
+                engines.report_lost_snapshots(offered.fence.vps).await;
                 let views = host.views();
                 let job = views.compute.job(offered.job).filter(|job| job.host() == from);
                 let wanted = job.and_then(|job| servers::transfer_request(&views.compute, job));
@@ -225,12 +225,12 @@ impl EngineHost {
         }
     }
 
-    fn name_of(&self, host: HostId) -> String {
+    fn host_name(&self, host: HostId) -> String {
         self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
     }
 
-    fn unreachable(&self, host: HostId, error: &anyhow::Error) -> Problem {
-        let name = self.name_of(host);
+    fn unreachable_problem(&self, host: HostId, error: &anyhow::Error) -> Problem {
+        let name = self.host_name(host);
         Problem::new(
             ProblemCode::TargetUnreachable,
             format!("target {name} unreachable: {}", error.root_cause()),
@@ -242,52 +242,58 @@ impl EngineHost {
         self.host.connect(host, address).await
     }
 
-    async fn stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
+    async fn open_stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
         let opening = async { anyhow::Ok(self.connect(host).await?.into_stream().await?) };
-        opening.await.map_err(|error| self.unreachable(host, &error))
+        opening.await.map_err(|error| self.unreachable_problem(host, &error))
     }
 
     /// Answers another host's request about engines; `None` if the request lacks this module's
     /// prefix.
     pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
-        let question = serde_json::from_slice(request.strip_prefix(QUESTION)?);
-        let only_senses = self.only_senses(from);
+        let question = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
+        let only_senses = self.is_sensor_only(from);
         Some(match question {
-            Ok(Question::Measure(_)) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
-            Ok(question) => self.reply(question).await,
+            Ok(PeerEngineRequest::Measure(_)) if only_senses => {
+                Err(Rejection::SensorOnly { host: from }.to_string())
+            }
+            Ok(question) => self.handle_request(question).await,
             Err(_) => Err("this version does not know the question".to_owned()),
         })
     }
 
-    async fn reply(&self, question: Question) -> Result<Bytes, String> {
+    async fn handle_request(&self, question: PeerEngineRequest) -> Result<Bytes, String> {
         let json = match question {
-            Question::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
-            Question::Space => {
+            PeerEngineRequest::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
+            PeerEngineRequest::Space => {
                 serde_json::to_vec(&self.query(EngineRequest::Space).await.map_err(|problem| problem.detail)?)
             }
-            Question::Usage(vps) => serde_json::to_vec(
+            PeerEngineRequest::Usage(vps) => serde_json::to_vec(
                 &self.query(EngineRequest::Inspect(vps)).await.map_err(|problem| problem.detail)?,
             ),
-            Question::Survey => serde_json::to_vec(&self.survey().await?),
-            Question::Bridges => {
+            PeerEngineRequest::Survey => serde_json::to_vec(&self.refresh_capabilities().await?),
+            PeerEngineRequest::Bridges => {
                 // The host that asks may have added a network a moment ago.
                 self.host.confirm().await;
-                serde_json::to_vec(&self.observe_bridges().await?)
+                serde_json::to_vec(&self.report_bridge_states().await?)
             }
-            Question::Measure(to) => {
-                let measuring = async { streams::measure(self.stream_to(to).await?).await };
+            PeerEngineRequest::Measure(to) => {
+                let measuring = async { streams::measure(self.open_stream_to(to).await?).await };
                 serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
             }
         };
         json.map(Bytes::from).map_err(|error| error.to_string())
     }
 
-    async fn ask<T: DeserializeOwned>(&self, host: HostId, question: Question) -> Result<T, String> {
-        let answer = if host == self.this() {
-            self.reply(question).await?
+    async fn request_from_host<T: DeserializeOwned>(
+        &self,
+        host: HostId,
+        question: PeerEngineRequest,
+    ) -> Result<T, String> {
+        let answer = if host == self.local_host_id() {
+            self.handle_request(question).await?
         } else {
             let asking = async {
-                let request = [QUESTION, &serde_json::to_vec(&question)?].concat();
+                let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&question)?].concat();
                 anyhow::Ok(self.connect(host).await?.owner(request.into()).await?)
             };
             asking.await.map_err(|error| format!("{error:#}"))?
@@ -295,39 +301,43 @@ impl EngineHost {
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
     }
 
-    async fn figures<T: DeserializeOwned>(&self, host: HostId, question: Question) -> Option<T> {
-        timeout(FIGURES_WITHIN, self.ask(host, question)).await.ok()?.ok()
+    async fn fetch_live_data<T: DeserializeOwned>(
+        &self,
+        host: HostId,
+        question: PeerEngineRequest,
+    ) -> Option<T> {
+        timeout(LIVE_DATA_TIMEOUT, self.request_from_host(host, question)).await.ok()?.ok()
     }
 }
 
 impl Engines for EngineHost {
     fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
-        self.figures(host, Question::Progress).map(Option::unwrap_or_default).boxed()
+        self.fetch_live_data(host, PeerEngineRequest::Progress).map(Option::unwrap_or_default).boxed()
     }
 
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>> {
-        let answer = self.figures(host, Question::Space);
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Space);
         answer
             .map(|answer| if let Some(EngineResponse::Space(space)) = answer { space } else { Vec::new() })
             .boxed()
     }
 
     fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>> {
-        let answer = self.figures(host, Question::Usage(vps));
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Usage(vps));
         answer
             .map(|answer| if let Some(EngineResponse::Usage(usage)) = answer { Some(usage) } else { None })
             .boxed()
     }
 
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {
-        self.ask::<bool>(host, Question::Survey).map(drop).boxed()
+        self.request_from_host::<bool>(host, PeerEngineRequest::Survey).map(drop).boxed()
     }
 
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()> {
-        self.figures::<()>(host, Question::Bridges).map(drop).boxed()
+        self.fetch_live_data::<()>(host, PeerEngineRequest::Bridges).map(drop).boxed()
     }
 
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {
-        self.ask(from, Question::Measure(to)).boxed()
+        self.request_from_host(from, PeerEngineRequest::Measure(to)).boxed()
     }
 }

@@ -14,36 +14,36 @@ use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The pause between two checks that all of this host's snapshots still exist.
-const COMPARE_EVERY: Duration = Duration::from_secs(20);
+const LOST_SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_secs(20);
 /// The pause between the checks of two servers, since on ZFS each check starts a process.
-const BETWEEN_SERVERS: Duration = Duration::from_millis(500);
+const PAUSE_BETWEEN_SERVERS: Duration = Duration::from_millis(500);
 /// How long the engine service may take to measure one snapshot.
-const MEASURE_WITHIN: Duration = Duration::from_secs(900);
+const SIZE_MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(900);
 /// How long after a failed measurement of a snapshot the next one is tried.
-const MEASURE_AGAIN_AFTER: Duration = Duration::from_secs(600);
+const SIZE_MEASUREMENT_RETRY_DELAY: Duration = Duration::from_secs(600);
 
 /// Finds recovery points and backups that are missing from their pool, even while no job uses them.
-pub(crate) struct CompareTask(pub(crate) Arc<EngineHost>);
+pub(crate) struct LostSnapshotCheckTask(pub(crate) Arc<EngineHost>);
 
-impl BackgroundTask for CompareTask {
+impl BackgroundTask for LostSnapshotCheckTask {
     const NAME: &'static str = "point_inventory";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let this = self.0.this();
+        let this = self.0.local_host_id();
         let servers: BTreeSet<VpsId> = {
             let views = self.0.host.views();
             views.compute.points().filter(|point| point.place.host == this).map(|point| point.vps).collect()
         };
         for vps in servers {
-            self.0.compare_points(vps).await;
-            sleep(BETWEEN_SERVERS).await;
+            self.0.report_lost_snapshots(vps).await;
+            sleep(PAUSE_BETWEEN_SERVERS).await;
         }
-        TaskOutcome::ok(Next::After(COMPARE_EVERY))
+        TaskOutcome::ok(Next::After(LOST_SNAPSHOT_CHECK_INTERVAL))
     }
 }
 
 /// Measures the sizes of this host's new recovery points and backups, one at a time.
-pub(crate) struct MeasureTask {
+pub(crate) struct SnapshotSizeTask {
     engines: Arc<EngineHost>,
     /// The snapshots whose measurement was attempted, each with the monotonic time of the attempt.
     tried: BTreeMap<PointId, Duration>,
@@ -51,37 +51,40 @@ pub(crate) struct MeasureTask {
     done_at: Option<u64>,
 }
 
-impl MeasureTask {
+impl SnapshotSizeTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
         Self { engines, tried: BTreeMap::new(), done_at: None }
     }
 }
 
-impl BackgroundTask for MeasureTask {
+impl BackgroundTask for SnapshotSizeTask {
     const NAME: &'static str = "point_sizes";
     const PAUSE: Duration = Duration::from_millis(100);
 
     async fn run_once(&mut self) -> TaskOutcome {
         let now = self.engines.host.clocks.now().monotonic;
-        if self.tried.extract_if(.., |_, at| *at + MEASURE_AGAIN_AFTER <= now).count() > 0 {
+        if self.tried.extract_if(.., |_, at| *at + SIZE_MEASUREMENT_RETRY_DELAY <= now).count() > 0 {
             self.done_at = None;
         }
         let next = {
             let compute = &self.engines.host.views().compute;
             let is_due = compute.has_level_5() && self.done_at != Some(compute.revision());
-            let mut left = is_due.then(|| compute.unmeasured(self.engines.this())).into_iter().flatten();
+            let mut left =
+                is_due.then(|| compute.unmeasured(self.engines.local_host_id())).into_iter().flatten();
             let next = left.find(|point| !self.tried.contains_key(&point.id));
             self.done_at = next.is_none().then(|| compute.revision());
             next.map(|point| (point.vps, point.place.pool.clone(), point.id))
         };
         let Some((vps, pool, point)) = next else {
-            return TaskOutcome::ok(Next::OnLogOrAfter(MEASURE_AGAIN_AFTER));
+            return TaskOutcome::ok(Next::OnLogOrAfter(SIZE_MEASUREMENT_RETRY_DELAY));
         };
         self.tried.insert(point, now);
         // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
-        if let Ok(Ok(EngineResponse::Bytes(bytes))) =
-            timeout(MEASURE_WITHIN, self.engines.client.order(EngineRequest::Measure { vps, pool, point }))
-                .await
+        if let Ok(Ok(EngineResponse::Bytes(bytes))) = timeout(
+            SIZE_MEASUREMENT_TIMEOUT,
+            self.engines.client.order(EngineRequest::Measure { vps, pool, point }),
+        )
+        .await
         {
             drop(self.engines.report(Report::Measured(vps, point, bytes)).await);
         }
@@ -93,19 +96,20 @@ impl EngineHost {
     /// Reports a server's snapshots that are in the log but missing from this host's pools. An
     /// unreadable pool reports nothing. The log is read before the pool, so a snapshot that has
     /// just arrived is never reported as lost.
-    pub(super) async fn compare_points(&self, vps: VpsId) {
+    pub(super) async fn report_lost_snapshots(&self, vps: VpsId) {
         let mut named = BTreeMap::<String, Vec<PointId>>::new();
         {
             let compute = &self.host.views().compute;
             let own = compute
                 .points_of(vps)
                 .iter()
-                .filter(|point| compute.has_level_5() && point.place.host == self.this());
+                .filter(|point| compute.has_level_5() && point.place.host == self.local_host_id());
             own.for_each(|point| named.entry(point.place.pool.clone()).or_default().push(point.id));
         }
         for (pool, points) in named {
             // Check twice: a listing made while ZFS renames a dataset can miss a snapshot.
-            let points = self.absent(vps, &pool, self.absent(vps, &pool, points).await).await;
+            let points =
+                self.missing_snapshots(vps, &pool, self.missing_snapshots(vps, &pool, points).await).await;
             if !points.is_empty()
                 && let Err(problem) = self.report(Report::Lost { vps, pool, points }).await
             {
@@ -115,7 +119,7 @@ impl EngineHost {
     }
 
     /// Returns the snapshots in `points` that the pool lacks; none if the pool cannot be read.
-    async fn absent(&self, vps: VpsId, pool: &str, mut points: Vec<PointId>) -> Vec<PointId> {
+    async fn missing_snapshots(&self, vps: VpsId, pool: &str, mut points: Vec<PointId>) -> Vec<PointId> {
         if points.is_empty() {
             return points;
         }

@@ -18,21 +18,21 @@ use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the engine service is asked which servers run, while the log does not change.
-const OBSERVE_EVERY: Duration = Duration::from_secs(2);
+const ENGINE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The delay before the same start, stop or removal is tried again, so that a server that exits at
 /// once does not fill the log.
-const REST: Duration = Duration::from_secs(15);
+const RETRY_DELAY: Duration = Duration::from_secs(15);
 /// The shorter retry delay: after an attempt that reached no engine or found a bridge or a pool
 /// missing, and after a report that changed nothing.
-const SHORT_REST: Duration = Duration::from_secs(1);
+const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The most actions of one kind that run at once, so a booting host starts its servers in batches.
-const MAX_AT_WORK: usize = 16;
+const MAX_RUNNING_ACTIONS_PER_KIND: usize = 16;
 /// How long after startup a host without leases waits for a majority before it starts replicated
 /// servers anyway. It waits because another host may have taken one of them over by force.
-const ALONE_AFTER: Duration = Duration::from_secs(30);
+const STARTUP_QUORUM_WAIT: Duration = Duration::from_secs(30);
 /// How many times a server's state is reported before giving up. The limit lets a server start
 /// without a majority.
-const CONDITION_TRIES: u32 = 5;
+const MAX_STATE_REPORT_ATTEMPTS: u32 = 5;
 
 pub(crate) struct Reconciler {
     engines: Arc<EngineHost>,
@@ -50,18 +50,18 @@ impl BackgroundTask for Reconciler {
     const PAUSE: Duration = Duration::from_millis(5);
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let (host, this) = (Arc::clone(&self.engines.host), self.engines.this());
+        let (host, this) = (Arc::clone(&self.engines.host), self.engines.local_host_id());
         let (revision, has_engines) = {
             let views = host.views();
             (views.compute.revision(), views.compute.host(this).is_some())
         };
         if !has_engines {
-            return TaskOutcome::ok(Next::After(OBSERVE_EVERY / 4));
+            return TaskOutcome::ok(Next::After(ENGINE_POLL_INTERVAL / 4));
         }
         let now = host.clocks.now().monotonic;
         // Collect finished actions first, so that the query below already reflects their effects.
-        let has_reaped = self.reap(now);
-        if has_reaped || revision != self.planned.0 || self.planned.1 + OBSERVE_EVERY <= now {
+        let has_reaped = self.collect_finished_actions(now);
+        if has_reaped || revision != self.planned.0 || self.planned.1 + ENGINE_POLL_INTERVAL <= now {
             self.planned = (revision, now);
             let running = if let Ok(EngineResponse::Running(running)) =
                 self.engines.query(EngineRequest::Observe).await
@@ -71,13 +71,13 @@ impl BackgroundTask for Reconciler {
                 None
             };
             let wanted = planned_actions(&host.views().compute, this, running.as_deref());
-            self.follow(wanted);
+            self.start_and_abort_actions(wanted);
         }
         // Poll faster while actions run, since each ends shortly after its report reaches the log.
         TaskOutcome::ok(Next::OnLogOrAfter(if self.at_work.is_empty() {
-            OBSERVE_EVERY
+            ENGINE_POLL_INTERVAL
         } else {
-            OBSERVE_EVERY / 40
+            ENGINE_POLL_INTERVAL / 40
         }))
     }
 }
@@ -88,18 +88,18 @@ impl Reconciler {
     }
 
     /// Moves finished actions into their retry delay. Returns whether any action has finished.
-    fn reap(&mut self, now: Duration) -> bool {
+    fn collect_finished_actions(&mut self, now: Duration) -> bool {
         self.resting.retain(|_, (_, until)| now < *until);
         let mut has_reaped = false;
         for (name, (turn, work)) in self.at_work.extract_if(.., |_, (_, work)| work.is_finished()) {
             has_reaped = true;
-            let rest = work.now_or_never().and_then(Result::ok).unwrap_or(REST);
+            let rest = work.now_or_never().and_then(Result::ok).unwrap_or(RETRY_DELAY);
             self.resting.insert(name, (turn, now + rest));
         }
         has_reaped
     }
 
-    fn follow(&mut self, wanted: Vec<PlannedAction>) {
+    fn start_and_abort_actions(&mut self, wanted: Vec<PlannedAction>) {
         let is_dropped = |name: &ActionKey| {
             !matches!(name, ActionKey::Power(_)) && !wanted.iter().any(|planned| planned.name == *name)
         };
@@ -117,24 +117,27 @@ impl Reconciler {
             // Actions that only wait and report are cheap and exempt from the limit, so that they
             // cannot delay a takeover.
             let is_telling = matches!(planned.action, Action::Report(_));
-            let has_room = is_telling || self.at_work.keys().filter(is_alike).count() < MAX_AT_WORK;
+            let has_room =
+                is_telling || self.at_work.keys().filter(is_alike).count() < MAX_RUNNING_ACTIONS_PER_KIND;
             if has_room && !is_resting && !self.at_work.contains_key(&planned.name) {
                 let (name, turn) = (planned.name.clone(), planned.generation);
                 self.at_work
-                    .insert(name, (turn, tokio::spawn(carry_out(Arc::clone(&self.engines), planned))));
+                    .insert(name, (turn, tokio::spawn(run_action(Arc::clone(&self.engines), planned))));
             }
         }
     }
 }
 
 /// Runs an action and reports its result. Returns the delay before the action may be repeated.
-async fn carry_out(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration {
+async fn run_action(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration {
     sleep(planned.after).await;
     let report = match &planned.action {
         Action::Report(report) => Some(report.clone()),
-        Action::Transfer(transfer) => planned.report_step(engines.ship(transfer).await.map(Output::Sent)),
+        Action::Transfer(transfer) => {
+            planned.report_step(engines.send_snapshot(transfer).await.map(Output::Sent))
+        }
         Action::Request(order, secret) => {
-            planned.report(execute(&engines, &planned, order.clone(), secret.clone()).await)
+            planned.report(send_engine_request(&engines, &planned, order.clone(), secret.clone()).await)
         }
         Action::Both(first, second) => {
             drop(engines.client.order(first.clone()).await);
@@ -143,38 +146,43 @@ async fn carry_out(engines: Arc<EngineHost>, planned: PlannedAction) -> Duration
         Action::Probed(probe, snapshot) => {
             let answers_sip =
                 engines.query(probe.clone()).await == Ok(EngineResponse::Tried { answers_sip: true });
-            let taken = execute(&engines, &planned, snapshot.clone(), None).await;
+            let taken = send_engine_request(&engines, &planned, snapshot.clone(), None).await;
             planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
         }
         Action::StartLeased(order) => {
-            let is_alone = || !engines.has_leases() && ALONE_AFTER <= engines.host.clocks.now().monotonic;
+            let is_alone =
+                || !engines.has_leases() && STARTUP_QUORUM_WAIT <= engines.host.clocks.now().monotonic;
             match engines.renew_leases().await {
                 // A move must not wait for ever for a target whose engine service is gone.
                 Err(problem) if problem.code == ProblemCode::EnginesUnreachable => {
                     planned.report(Err(problem))
                 }
-                Err(_) if !is_alone() => return SHORT_REST,
-                _ if !may_start(&engines.host.views().compute, order) => return SHORT_REST,
-                _ => planned.report(execute(&engines, &planned, order.clone(), None).await),
+                Err(_) if !is_alone() => return SHORT_RETRY_DELAY,
+                _ if !may_start(&engines.host.views().compute, order) => return SHORT_RETRY_DELAY,
+                _ => planned.report(send_engine_request(&engines, &planned, order.clone(), None).await),
             }
         }
     };
     let is_power = matches!(planned.name, ActionKey::Power(_));
-    let Some(report) = report else { return if is_power { SHORT_REST } else { REST } };
+    let Some(report) = report else { return if is_power { SHORT_RETRY_DELAY } else { RETRY_DELAY } };
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
-    for _ in 0..if is_power { CONDITION_TRIES } else { u32::MAX } {
+    for _ in 0..if is_power { MAX_STATE_REPORT_ATTEMPTS } else { u32::MAX } {
         match engines.report(report.clone()).await {
             Ok(()) => break,
-            Err(_) => sleep(OBSERVE_EVERY / 2).await,
+            Err(_) => sleep(ENGINE_POLL_INTERVAL / 2).await,
         }
     }
     let is_waiting = matches!(report, Report::Condition { condition: Condition::Failed(problem), .. }
         if problem.code == ProblemCode::Missing);
-    if is_power && !is_waiting && !matches!(planned.action, Action::Report(_)) { REST } else { SHORT_REST }
+    if is_power && !is_waiting && !matches!(planned.action, Action::Report(_)) {
+        RETRY_DELAY
+    } else {
+        SHORT_RETRY_DELAY
+    }
 }
 
-async fn execute(
+async fn send_engine_request(
     engines: &EngineHost,
     planned: &PlannedAction,
     mut order: EngineRequest,
@@ -187,7 +195,7 @@ async fn execute(
     }
     if let Some(vps) = order.concerns_points_of() {
         // Report lost snapshots first, which also fails any task that needs one of them.
-        engines.compare_points(vps).await;
+        engines.report_lost_snapshots(vps).await;
     }
     if let (EngineRequest::Start(fence, _), true) =
         (&order, planned.is_restart && engines.host.leader().is_some())
@@ -204,14 +212,14 @@ async fn execute(
     let answer = engines.client.order_with_progress(order, report).await;
     match &answer {
         // Record a new pool in the log before the task that created it ends.
-        Ok(EngineResponse::Survey(_)) => drop(engines.survey().await),
+        Ok(EngineResponse::Survey(_)) => drop(engines.refresh_capabilities().await),
         Ok(_) => {}
         // An engine service that was not restarted after an upgrade cannot parse the check. Skip
         // it, so that a takeover still works.
         Err(problem) if is_check && problem.detail.starts_with(engines::UNREADABLE) => {
             return Ok(EngineResponse::Done);
         }
-        Err(problem) if is_known(engines, planned, problem) => {}
+        Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}
         Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
     }
     answer
@@ -219,7 +227,7 @@ async fn execute(
 
 /// Whether the log already records this problem for the server. This avoids a warning at every
 /// retry, such as while a server waits for its bridge.
-fn is_known(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
+fn is_problem_already_recorded(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
     let ActionKey::Power(vps) = planned.name else { return false };
     let views = engines.host.views();
     views

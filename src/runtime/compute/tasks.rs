@@ -11,19 +11,19 @@ use engines::Client;
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
-use super::host::{EngineHost, LOOK_WITHIN};
+use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the engine service is asked for its capabilities.
-const SURVEY_EVERY: Duration = Duration::from_secs(10);
+const CAPABILITY_QUERY_INTERVAL: Duration = Duration::from_secs(10);
 /// How often the capability query is retried while the engine service does not answer.
-const RETRY_EVERY: Duration = Duration::from_secs(2);
+const CAPABILITY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How many capability queries in a row may fail before the log records the engine service as down.
 /// A quick restart of the service is thus not recorded.
-const MISSES: u32 = 5;
+const MAX_FAILED_CAPABILITY_QUERIES: u32 = 5;
 /// How often leases are renewed. Several renewals may fail before the shortest lease expires, so a
 /// short outage stops no server.
-const RENEW_EVERY: Duration = Duration::from_secs(2);
+const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts the engine service for a host that root runs without the systemd unit, if `storage init`
 /// has created the service's folder and the service is not running. Call this before the process
@@ -38,8 +38,8 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
     }
     let start = || -> anyhow::Result<_> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let answer =
-            runtime.block_on(async { timeout(LOOK_WITHIN, client.order(EngineRequest::Observe)).await });
+        let answer = runtime
+            .block_on(async { timeout(ENGINE_QUERY_TIMEOUT, client.order(EngineRequest::Observe)).await });
         if matches!(answer, Ok(Ok(_))) {
             return Ok(None);
         }
@@ -52,31 +52,37 @@ pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + 
         }
         loop {
             drop(client.order(EngineRequest::Observe).await);
-            sleep(SURVEY_EVERY / 2).await;
+            sleep(CAPABILITY_QUERY_INTERVAL / 2).await;
         }
     })
 }
 
 /// Records the capabilities of this host's engine service in the log. A host that never had an
 /// engine service records nothing.
-pub(crate) struct SurveyTask {
+pub(crate) struct CapabilityReportTask {
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) misses: u32,
 }
 
-impl BackgroundTask for SurveyTask {
+impl BackgroundTask for CapabilityReportTask {
     const NAME: &'static str = "engine_survey";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let mut surveyed = self.engines.survey().await;
+        let mut surveyed = self.engines.refresh_capabilities().await;
         self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
-        if MISSES <= self.misses && self.engines.host.views().compute.host(self.engines.this()).is_some() {
+        if MAX_FAILED_CAPABILITY_QUERIES <= self.misses
+            && self.engines.host.views().compute.host(self.engines.local_host_id()).is_some()
+        {
             let reported = self.engines.report_capabilities(None).await;
             surveyed = reported.and(Err("the engine service does not answer".to_owned()));
         }
         match surveyed {
-            Ok(answers) => TaskOutcome::ok(Next::After(if answers { SURVEY_EVERY } else { RETRY_EVERY })),
-            Err(problem) => TaskOutcome::failed(Next::After(RETRY_EVERY), problem),
+            Ok(answers) => TaskOutcome::ok(Next::After(if answers {
+                CAPABILITY_QUERY_INTERVAL
+            } else {
+                CAPABILITY_RETRY_INTERVAL
+            })),
+            Err(problem) => TaskOutcome::failed(Next::After(CAPABILITY_RETRY_INTERVAL), problem),
         }
     }
 }
@@ -89,10 +95,11 @@ impl BackgroundTask for LeaseTask {
     const NAME: &'static str = "vps_leases";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let has_servers = self.0.host.views().compute.servers().any(|vps| vps.place.host == self.0.this());
-        let is_due = has_servers && !self.0.is_released().await;
+        let has_servers =
+            self.0.host.views().compute.servers().any(|vps| vps.place.host == self.0.local_host_id());
+        let is_due = has_servers && !self.0.are_all_leases_released().await;
         let renewed = if is_due { self.0.renew_leases().await } else { Ok(()) };
-        let next = Next::After(RENEW_EVERY);
+        let next = Next::After(LEASE_RENEWAL_INTERVAL);
         renewed.map_or_else(|problem| TaskOutcome::failed(next, problem.detail), |()| TaskOutcome::ok(next))
     }
 }

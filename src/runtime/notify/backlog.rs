@@ -18,17 +18,17 @@ use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause between two attempts; pauses double up to it.
-const LONGEST_PAUSE: Duration = Duration::from_secs(300);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// An incident is skipped after this time, so that later ones are delivered.
-const GIVE_UP: Duration = Duration::from_secs(24 * 3_600);
+const GIVE_UP_DELIVERY_AFTER: Duration = Duration::from_secs(24 * 3_600);
 /// How many log entries are read at once.
-const PIECE: usize = 1_000;
+const LOG_ENTRIES_PER_READ: usize = 1_000;
 /// File with the last entry whose incidents were delivered.
-const FILE: &str = "webhook-told";
+const DELIVERED_INDEX_FILE: &str = "webhook-told";
 /// After this many entries without incidents, the position is saved all the same.
-const SAVE_AFTER: u64 = 1_000;
+const SAVE_INDEX_AFTER_ENTRIES: u64 = 1_000;
 
 pub(super) struct Backlog {
     notifier: Arc<Notifier>,
@@ -62,14 +62,15 @@ impl Backlog {
         let host = Arc::clone(&self.notifier.host);
         if host.views().settings.current().webhook.is_empty() {
             if self.delivered.take().is_some() {
-                self.data.remove(FILE);
+                self.data.remove(DELIVERED_INDEX_FILE);
                 host.state.told.store(0, Ordering::Relaxed);
             }
             return None;
         }
         let heard = host.picture().iter().flat_map(|all| &all.hosts).map(|host| host.status.notified).max();
-        let delivered = self.delivered.unwrap_or_else(|| self.begin()).max(heard.unwrap_or_default());
-        self.advance(delivered, SAVE_AFTER);
+        let delivered =
+            self.delivered.unwrap_or_else(|| self.initial_log_index()).max(heard.unwrap_or_default());
+        self.set_delivered_index(delivered, SAVE_INDEX_AFTER_ENTRIES);
         let end = host.views().mail.outbox_since();
         if !host.is_leader() || end.is_some_and(|end| end <= delivered) {
             return None;
@@ -78,26 +79,31 @@ impl Backlog {
             self.deliver_failures(failures).await;
         }
         self.deliver_log(delivered, end).await;
-        Some(TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY)))
+        Some(TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)))
     }
 
     /// Where delivery starts: at the saved position, or else at the last change of the settings.
-    fn begin(&self) -> LogIndex {
-        let saved = self.data.text(FILE).ok().and_then(|text| text.trim().parse().ok()).map(LogIndex::new);
+    fn initial_log_index(&self) -> LogIndex {
+        let saved = self
+            .data
+            .text(DELIVERED_INDEX_FILE)
+            .ok()
+            .and_then(|text| text.trim().parse().ok())
+            .map(LogIndex::new);
         let named = self.notifier.host.views().settings.last_change().map(|change| change.log_index);
         saved.or(named).unwrap_or_default()
     }
 
     /// Shares the last delivered log index with the other hosts. Saves the index to disk if it has
     /// advanced by `step` entries or was never saved.
-    fn advance(&mut self, delivered: LogIndex, step: u64) {
+    fn set_delivered_index(&mut self, delivered: LogIndex, step: u64) {
         self.delivered = Some(delivered);
         self.notifier.host.state.told.store(delivered.get(), Ordering::Relaxed);
         if self.saved != LogIndex::default() && delivered.get() < self.saved.get() + step {
             return;
         }
         self.saved = delivered;
-        if let Err(error) = self.data.replace(FILE, &format!("{delivered}\n")) {
+        if let Err(error) = self.data.replace(DELIVERED_INDEX_FILE, &format!("{delivered}\n")) {
             tracing::warn!(%error, "cannot save the webhook's position; incidents may be sent again after a restart");
         }
     }
@@ -108,7 +114,7 @@ impl Backlog {
             failures.iter().filter_map(|topic| incidents::of_failure(topic, now, &cluster)).collect();
         self.failing.retain(|id| all.iter().any(|incident| incident.id == *id));
         for incident in all {
-            if !self.failing.contains(&incident.id) && self.is_delivered(&incident).await {
+            if !self.failing.contains(&incident.id) && self.try_deliver(&incident).await {
                 self.failing.insert(incident.id);
             }
         }
@@ -117,7 +123,7 @@ impl Backlog {
     async fn deliver_log(&mut self, mut delivered: LogIndex, end: Option<LogIndex>) {
         let host = Arc::clone(&self.notifier.host);
         while host.is_leader() {
-            let (entries, upto) = match host.events_after(delivered, PIECE) {
+            let (entries, upto) = match host.events_after(delivered, LOG_ENTRIES_PER_READ) {
                 Tail::Entries { entries, upto } => (entries, upto),
                 Tail::TooOld => {
                     tracing::error!(from = %delivered, "webhook backlog too long; skipping these incidents");
@@ -130,23 +136,26 @@ impl Backlog {
             for (index, envelope) in entries.into_iter().filter(|(index, _)| *index <= end) {
                 let incidents = incidents::of_entry(index, &envelope, &host.cluster());
                 for incident in &incidents {
-                    if !self.is_delivered(incident).await {
+                    if !self.try_deliver(incident).await {
                         return;
                     }
                 }
-                self.advance(index, if incidents.is_empty() { SAVE_AFTER } else { 1 });
+                self.set_delivered_index(
+                    index,
+                    if incidents.is_empty() { SAVE_INDEX_AFTER_ENTRIES } else { 1 },
+                );
             }
             if upto.min(end) <= delivered {
                 return;
             }
             delivered = upto.min(end);
-            self.advance(delivered, if end < upto { 1 } else { SAVE_AFTER });
+            self.set_delivered_index(delivered, if end < upto { 1 } else { SAVE_INDEX_AFTER_ENTRIES });
         }
     }
 
     /// Posts an incident, unless the retry delay after a failure is still running. Returns true if
     /// the incident was delivered, or given up after a day of failures.
-    async fn is_delivered(&mut self, incident: &Incident) -> bool {
+    async fn try_deliver(&mut self, incident: &Incident) -> bool {
         let now = self.notifier.host.clocks.now().monotonic;
         if self.outage.is_some_and(|(_, again)| now < again) {
             return false;
@@ -155,7 +164,8 @@ impl Backlog {
         let Err(failed) = self.notifier.post(incident).await else { return true };
         tracing::warn!(incident = incident.id, error = failed.reason, "webhook did not accept an incident");
         let failing_for = now.saturating_sub(since);
-        self.outage = (failing_for < GIVE_UP).then(|| (since, now + failing_for.min(LONGEST_PAUSE)));
+        self.outage =
+            (failing_for < GIVE_UP_DELIVERY_AFTER).then(|| (since, now + failing_for.min(MAX_RETRY_DELAY)));
         self.outage.is_none()
     }
 }

@@ -27,14 +27,14 @@ use crate::runtime::secrets::vault::Vault;
 
 /// The timeout for sending one mail. Some mail servers scan a mail for minutes, but the attempt
 /// must end before this host's five-minute claim on the message expires.
-const MAIL_TIME: Duration = Duration::from_secs(240);
+const MAIL_TIMEOUT: Duration = Duration::from_secs(240);
 /// How long a mail server may take for a test mail, for which a person waits.
-const TEST_TIME: Duration = Duration::from_secs(30);
+const TEST_MAIL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for one POST request to the webhook.
-const POST_TIME: Duration = Duration::from_secs(10);
+const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most delivery tests that run at once.
-const MAX_TESTS: usize = 4;
-const ERASED: &str = "its cause was attack data, which is erased";
+const MAX_CONCURRENT_DELIVERY_TESTS: usize = 4;
+const ERASED_DATA_REASON: &str = "its cause was attack data, which is erased";
 
 /// Delivers this host's messages to the mail server and the webhook.
 pub(crate) struct Notifier {
@@ -48,7 +48,7 @@ pub(crate) struct Notifier {
 }
 
 /// A mail's recipient, Message-ID and date, and how long the server may take for it.
-struct Dispatch<'a> {
+struct MailDeliveryOptions<'a> {
     to: &'a str,
     id: String,
     at: Timestamp,
@@ -63,8 +63,8 @@ impl Delivery for Notifier {
     fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>> {
         async move {
             let mut context = self.render_context(&message).await.map_err(|failed| failed.reason)?;
-            context.link = sealed_link(&context).map(|_| "hidden".to_owned());
-            self.write(&message, &context).map_err(|failed| failed.reason)
+            context.link = encrypted_login_link(&context).map(|_| "hidden".to_owned());
+            self.render_mail(&message, &context).map_err(|failed| failed.reason)
         }
         .boxed()
     }
@@ -78,8 +78,13 @@ impl Delivery for Notifier {
         async move {
             let _permit = self.tests.acquire().await;
             let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
-            let dispatch = Dispatch { to: &to, id: self.message_id(at, "test"), at, within: TEST_TIME };
-            let sent = self.mail(&server, dispatch, &rendered, &mut dialogue).await;
+            let dispatch = MailDeliveryOptions {
+                to: &to,
+                id: self.message_id(at, "test"),
+                at,
+                within: TEST_MAIL_TIMEOUT,
+            };
+            let sent = self.send_over_smtp(&server, dispatch, &rendered, &mut dialogue).await;
             DeliveryTest { dialogue, error: sent.err().map(|failed| failed.reason) }
         }
         .boxed()
@@ -101,7 +106,7 @@ impl Delivery for Notifier {
 impl Notifier {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, fetcher: Fetcher, vault: Vault) -> Self {
         let (console, key) = (config.console_url(), config.webhook_key.clone());
-        Self { host, fetcher, vault, console, key, tests: Semaphore::new(MAX_TESTS) }
+        Self { host, fetcher, vault, console, key, tests: Semaphore::new(MAX_CONCURRENT_DELIVERY_TESTS) }
     }
 
     /// Makes one attempt to deliver a message.
@@ -109,18 +114,18 @@ impl Notifier {
         let mut context = self.render_context(message).await?;
         let Some(to) = &message.to else {
             let incident = incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
-            return self.post(&incident.ok_or_else(|| Undelivered::for_good(ERASED))?).await;
+            return self.post(&incident.ok_or_else(|| Undelivered::for_good(ERASED_DATA_REASON))?).await;
         };
-        if let Some(sealed) = sealed_link(&context) {
-            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(for_now)?);
+        if let Some(sealed) = encrypted_login_link(&context) {
+            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(temporary_failure)?);
         }
-        let rendered = self.write(message, &context)?;
+        let rendered = self.render_mail(message, &context)?;
         let server = self.host.views().mail.server.clone();
         let server = server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))?;
         let id = self.message_id(message.queued_at, &message.number.to_string());
-        self.mail(
+        self.send_over_smtp(
             &server,
-            Dispatch { to, id, at: message.queued_at, within: MAIL_TIME },
+            MailDeliveryOptions { to, id, at: message.queued_at, within: MAIL_TIMEOUT },
             &rendered,
             &mut Vec::new(),
         )
@@ -141,15 +146,15 @@ impl Notifier {
         let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::for_good)?;
         // The error leaves out the URL, since that of a chat's webhook is a secret.
         self.fetcher()
-            .post(&url, request, POST_TIME)
+            .post(&url, request, WEBHOOK_TIMEOUT)
             .await
             .map_err(|error| Undelivered::by_server(error.reason))
     }
 
-    async fn mail(
+    async fn send_over_smtp(
         &self,
         server: &MailServer,
-        Dispatch { to, id, at, within }: Dispatch<'_>,
+        MailDeliveryOptions { to, id, at, within }: MailDeliveryOptions<'_>,
         rendered: &RenderedMail,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
@@ -178,7 +183,7 @@ impl Notifier {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    fn write(&self, message: &Message, context: &RenderContext) -> Result<RenderedMail, Undelivered> {
+    fn render_mail(&self, message: &Message, context: &RenderContext) -> Result<RenderedMail, Undelivered> {
         let cluster = self.host.cluster();
         let modes: Vec<_> =
             cluster.hosts.iter().filter_map(|host| Some(host.status.as_ref()?.firewall.mode)).collect();
@@ -187,14 +192,17 @@ impl Notifier {
         if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
             writer = writer.only_watching();
         }
-        writer.render(message, context).ok_or_else(|| Undelivered::for_good(ERASED))
+        writer.render(message, context).ok_or_else(|| Undelivered::for_good(ERASED_DATA_REASON))
     }
 
     async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
         let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
         let read = spawn_blocking(move || {
             let Topic::Summary { day } = topic else {
-                return Ok(RenderContext { entry: Some(entry(&host, index)?), ..RenderContext::default() });
+                return Ok(RenderContext {
+                    entry: Some(read_log_entry(&host, index)?),
+                    ..RenderContext::default()
+                });
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
             let log = host.views().attacks.clone();
@@ -203,11 +211,13 @@ impl Notifier {
                 ..RenderContext::default()
             })
         });
-        read.await.unwrap_or_else(|error| Err(error.into())).map_err(|error| for_now(format!("{error:#}")))
+        read.await
+            .unwrap_or_else(|error| Err(error.into()))
+            .map_err(|error| temporary_failure(format!("{error:#}")))
     }
 }
 
-fn entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
+fn read_log_entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
     let read = || {
         let entries = host.history().entries(index, index.next(), 1)?;
         anyhow::Ok(Envelope::decode(&entries.first().context("it is missing")?.data)?)
@@ -215,12 +225,12 @@ fn entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
     read().with_context(|| format!("read entry {index} of the log"))
 }
 
-fn sealed_link(context: &RenderContext) -> Option<Sealed> {
+fn encrypted_login_link(context: &RenderContext) -> Option<Sealed> {
     let Event::Mail(event) = &context.entry.as_ref()?.events.first()?.event else { return None };
     if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
 }
 
 /// A failure that delays only this message, such as one in rendering it.
-const fn for_now(reason: String) -> Undelivered {
+const fn temporary_failure(reason: String) -> Undelivered {
     Undelivered { setback: FailureScope::Message, reason }
 }

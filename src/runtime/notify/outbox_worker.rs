@@ -16,10 +16,11 @@ use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
 
 /// How often the queue is polled, since retry delays and claims expire without a log entry.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The most messages in one run, so that the task's other work is not starved.
-const MAX_IN_A_RUN: usize = 200;
-const INTERRUPTED: &[u8] = b"the host stopped during an attempt, so the message may arrive twice";
+const MAX_MESSAGES_PER_RUN: usize = 200;
+const INTERRUPTED_ATTEMPT_REASON: &[u8] =
+    b"the host stopped during an attempt, so the message may arrive twice";
 
 pub(super) struct OutboxWorker {
     pub(super) notifier: Arc<Notifier>,
@@ -36,7 +37,7 @@ impl OutboxWorker {
     /// Sends the due messages if this host is the leader. Every host records the results of its own
     /// attempts.
     pub(super) async fn run(&mut self) -> TaskOutcome {
-        let next = Next::OnLogOrAfter(LOOK_EVERY);
+        let next = Next::OnLogOrAfter(POLL_INTERVAL);
         if let Err(error) = self.send_all().await {
             return TaskOutcome::failed(next, format!("the log does not take the outbox's records: {error}"));
         }
@@ -53,9 +54,9 @@ impl OutboxWorker {
     }
 
     async fn send_all(&mut self) -> Result<(), SubmitError> {
-        self.unrecorded = self.unrecorded.take().or_else(|| self.interrupted());
-        self.record().await?;
-        for _ in 0..MAX_IN_A_RUN {
+        self.unrecorded = self.unrecorded.take().or_else(|| self.interrupted_attempt_event());
+        self.record_pending_result().await?;
+        for _ in 0..MAX_MESSAGES_PER_RUN {
             let Some(message) = self.claim_next().await? else { break };
             let Some(attempt) = message.attempt() else { break };
             self.unrecorded = Some(match self.notifier.deliver(&message).await {
@@ -66,21 +67,28 @@ impl OutboxWorker {
                     MessageFailed { attempt, setback, reason: Text::new(reason.as_bytes()) }.into()
                 }
             });
-            self.record().await?;
+            self.record_pending_result().await?;
         }
         Ok(())
     }
 
     /// Returns a failure event for a message that this host has claimed but is not sending, as
     /// happens after a crash.
-    fn interrupted(&self) -> Option<MailEvent> {
+    fn interrupted_attempt_event(&self) -> Option<MailEvent> {
         let (views, this) = (self.notifier.host.views(), self.notifier.host.identity.host);
         let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
         let attempt = attempts.find(|attempt| attempt.host == this)?;
-        Some(MessageFailed { attempt, setback: FailureScope::Message, reason: Text::new(INTERRUPTED) }.into())
+        Some(
+            MessageFailed {
+                attempt,
+                setback: FailureScope::Message,
+                reason: Text::new(INTERRUPTED_ATTEMPT_REASON),
+            }
+            .into(),
+        )
     }
 
-    async fn record(&mut self) -> Result<(), SubmitError> {
+    async fn record_pending_result(&mut self) -> Result<(), SubmitError> {
         if let Some(result) = self.unrecorded.clone() {
             self.submit(result).await?;
         }

@@ -16,12 +16,12 @@ use super::outbox_worker::OutboxWorker;
 use crate::runtime::runner::{BackgroundTask, TaskOutcome};
 
 /// How often to check for due summaries and expiring tokens. Each check reads all tokens.
-const CALENDAR_EVERY: Duration = Duration::from_secs(5);
+const DUE_MAIL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The most summaries and token warnings that one check queues.
-const MAX_QUEUED: usize = 100;
+const MAX_MAILS_QUEUED_PER_CHECK: usize = 100;
 /// How long a host's firewall updates must keep failing before the webhook is notified. The updates
 /// are retried every 2 s.
-const FAILING_FOR: Duration = Duration::from_secs(10);
+const MIN_FIREWALL_FAILURE_DURATION: Duration = Duration::from_secs(10);
 
 pub(crate) struct MailTask {
     worker: OutboxWorker,
@@ -43,12 +43,12 @@ impl BackgroundTask for MailTask {
         let host = &self.worker.notifier.host;
         let now = host.clocks.now().monotonic;
         if host.is_leader() && self.next_look <= now && host.views().mail.server.is_some() {
-            self.next_look = now + CALENDAR_EVERY;
+            self.next_look = now + DUE_MAIL_CHECK_INTERVAL;
             let due = {
                 let views = host.views();
                 views.mail.due(&views.accounts, host.clocks.system())
             };
-            for topic in due.into_iter().take(MAX_QUEUED) {
+            for topic in due.into_iter().take(MAX_MAILS_QUEUED_PER_CHECK) {
                 self.worker.queue(topic).await;
             }
         }
@@ -67,7 +67,7 @@ impl BackgroundTask for WebhookTask {
     const NAME: &'static str = "webhook";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let failures = self.lasting_failures();
+        let failures = self.persistent_firewall_failures();
         if let Some(ran) = self.backlog.run(&failures).await {
             return ran;
         }
@@ -85,7 +85,7 @@ impl WebhookTask {
     }
 
     /// The failing firewalls that the leader has to report.
-    fn lasting_failures(&mut self) -> Vec<Topic> {
+    fn persistent_firewall_failures(&mut self) -> Vec<Topic> {
         let host = &self.worker.notifier.host;
         let before = std::mem::take(&mut self.failing);
         if !host.is_leader() || host.views().settings.current().webhook.is_empty() {
@@ -99,7 +99,9 @@ impl WebhookTask {
             };
             let key = (seen.id, status.enforced);
             let since = *self.failing.entry(key).or_insert_with(|| before.get(&key).copied().unwrap_or(now));
-            if since + FAILING_FOR <= now && host.views().mail.is_new_failure(seen.id, status.enforced) {
+            if since + MIN_FIREWALL_FAILURE_DURATION <= now
+                && host.views().mail.is_new_failure(seen.id, status.enforced)
+            {
                 let reason = Text::new(status.firewall.reason.as_bytes());
                 lasting.push(Topic::FirewallFailing { host: seen.id, enforced: status.enforced, reason });
             }

@@ -3,7 +3,7 @@
 use log_format::event;
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, members};
+use super::{ComputeView, HostName, hosts_for_servers};
 
 /// An IP range from which virtual servers get their addresses.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct MissingBridge {
 
 impl ComputeView<'_> {
     pub(crate) fn network(self, network: &event::VpsNetwork) -> VpsNetwork {
-        let lacking = members(self.views).filter_map(|host| {
+        let lacking = hosts_for_servers(self.views).filter_map(|host| {
             let trouble = self.compute.bridge_trouble(network, host)?;
             let detail = format!("host {} {trouble}", self.host_name(host));
             Some(MissingBridge { host: self.host(host), detail })

@@ -4,7 +4,7 @@ use log_format::event::{self, SnapshotPurpose};
 use projections::decide::{CLOCK_TOLERANCE, Exposure, Vps};
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, Time, VpsName, VpsProblem, visible};
+use super::{ComputeView, HostName, Time, VpsName, VpsProblem, escape_for_display};
 
 /// A recovery point or a backup.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -80,7 +80,7 @@ impl ComputeView<'_> {
             age_seconds: self.now.since(point.taken_at).as_secs(),
             age_unknown: self.is_in_the_future(point),
             size_bytes: self.compute.facts(point).and_then(|facts| facts.bytes),
-            check: self.check(point),
+            check: self.point_check(point),
         }
     }
 
@@ -90,7 +90,7 @@ impl ComputeView<'_> {
     }
 
     /// The state of a point's last test boot; `None` if the point was never checked.
-    pub(super) fn check(self, point: &event::Point) -> Option<PointCheck> {
+    pub(super) fn point_check(self, point: &event::Point) -> Option<PointCheck> {
         let last = self.compute.check_of(point);
         let state = match last {
             _ if self.compute.is_being_checked(point.id)
@@ -137,7 +137,7 @@ impl ComputeView<'_> {
                 format!(
                     "its {what} {:.8} failed its check: {}",
                     point.id.to_string(),
-                    visible(&problem.detail)
+                    escape_for_display(&problem.detail)
                 )
             }
         };

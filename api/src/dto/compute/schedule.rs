@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsTask};
 
 /// How far into the future a job's upcoming runs are listed.
-const AHEAD: Duration = Duration::from_secs(86_400);
+const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 /// A replication job or a backup job.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -152,8 +152,12 @@ impl ComputeView<'_> {
         let mut servers: Vec<_> = self.compute.servers().filter(|vps| plan.selects(vps)).collect();
         servers.sort_by_key(|vps| &vps.profile.name);
         let skips = plan.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning));
-        let took = plan.runs.iter().rfind(|run| run.state() == RunState::Completed).map(|run| self.took(run));
-        let slots = self.slots(plan, took).map(|(at, overlaps)| Slot { at: at.into(), overlaps });
+        let took = plan
+            .runs
+            .iter()
+            .rfind(|run| run.state() == RunState::Completed)
+            .map(|run| self.run_duration(run));
+        let slots = self.upcoming_runs(plan, took).map(|(at, overlaps)| Slot { at: at.into(), overlaps });
         Schedule {
             name: schedule.name.clone(),
             kind: if plan.is_replication() { "replication" } else { "backup" }.to_owned(),
@@ -181,7 +185,7 @@ impl ComputeView<'_> {
 
     /// A job's start times in the next 24 hours, each with the other jobs expected to overlap that
     /// run. Jobs with an interval under 30 minutes are left out, since they overlap everything.
-    fn slots(
+    fn upcoming_runs(
         self,
         plan: &ScheduleState,
         took: Option<Duration>,
@@ -196,16 +200,16 @@ impl ComputeView<'_> {
         let others: Vec<_> = others
             .map(|other| {
                 let last = other.runs.iter().rfind(|run| run.state() == RunState::Completed);
-                let took = length(last.map(|run| self.took(run)));
+                let took = length(last.map(|run| self.run_duration(run)));
                 let slots = other.slots_after(self.now.before(took));
                 (
                     other.schedule.name.clone(),
                     took,
-                    Vec::from_iter(slots.take_while(|at| *at <= self.now.after(AHEAD))),
+                    Vec::from_iter(slots.take_while(|at| *at <= self.now.after(UPCOMING_RUNS_WINDOW))),
                 )
             })
             .collect();
-        own.take_while(move |at| *at <= self.now.after(AHEAD)).map(move |at| {
+        own.take_while(move |at| *at <= self.now.after(UPCOMING_RUNS_WINDOW)).map(move |at| {
             let meets = |other: &&(String, Duration, Vec<_>)| {
                 other
                     .2
@@ -216,7 +220,7 @@ impl ComputeView<'_> {
         })
     }
 
-    fn took(self, run: &decide::Run) -> Duration {
+    fn run_duration(self, run: &decide::Run) -> Duration {
         run.ended_at.unwrap_or(self.now).since(run.started_at)
     }
 
@@ -234,7 +238,7 @@ impl ComputeView<'_> {
             skipped_because: run.skip.map(|skip| skip.name().to_owned()),
             started_at: run.started_at.into(),
             ended_at: run.ended_at.map(Time::from),
-            duration_ms: millis(self.took(run)),
+            duration_ms: millis(self.run_duration(run)),
             bytes,
             rate: live.map(|(_, rate)| rate).or(run.tally.rate).map(TransferRate::from),
             completed: run.tally.completed,

@@ -5,7 +5,7 @@ use log_format::event::{self, HostCapabilities, MissingPrerequisite, Virtualizat
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, Time, members, visible};
+use super::{ComputeView, HostName, Time, escape_for_display, hosts_for_servers};
 
 /// A host's support for virtual servers: its engines, kinds of storage and pools.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -95,9 +95,9 @@ impl ComputeView<'_> {
         let pools = survey.into_iter().flat_map(|survey| &survey.pools).map(|pool| {
             let space = spaces.iter().find(|space| space.pool == pool.name);
             Pool {
-                name: visible(&pool.name),
+                name: escape_for_display(&pool.name),
                 kind: pool.kind.name().to_owned(),
-                location: visible(&pool.location),
+                location: escape_for_display(&pool.location),
                 total_bytes: space.map(|space| space.total_bytes),
                 free_bytes: space.map(|space| space.free_bytes),
                 missing: pool.lack.as_ref().map(Lack::from),
@@ -113,7 +113,7 @@ impl ComputeView<'_> {
             host: self.host(host),
             active: self.is_active(host),
             missing: self.compute.lack_of(host).as_ref().map(Lack::from),
-            virtualization: survey.map(|survey| visible(&survey.virtualization.to_string())),
+            virtualization: survey.map(|survey| escape_for_display(&survey.virtualization.to_string())),
             virtualization_warning: survey.and_then(|survey| self.virtualization_warning(host, survey)),
             engines: engines.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
             stores: stores.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
@@ -124,7 +124,7 @@ impl ComputeView<'_> {
 
     fn virtualization_warning(self, host: HostId, survey: &HostCapabilities) -> Option<String> {
         (survey.virtualization != Virtualization::Active).then(|| {
-            let (name, reason) = (self.host_name(host), visible(&survey.virtualization.to_string()));
+            let (name, reason) = (self.host_name(host), escape_for_display(&survey.virtualization.to_string()));
             format!(
                 "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is disabled \
                  for VPSs on this host."
@@ -134,12 +134,12 @@ impl ComputeView<'_> {
 
     /// Lists the templates of all hosts. `this` is the host that handles the request.
     pub(crate) fn templates(self, this: HostId) -> TemplateList {
-        let surveys = members(self.views).filter_map(|host| self.compute.survey_of(host).ok());
+        let surveys = hosts_for_servers(self.views).filter_map(|host| self.compute.survey_of(host).ok());
         let mut all: Vec<_> = surveys.flat_map(|survey| &survey.templates).collect();
         // Report a missing prerequisite only if no host can use the template.
         all.sort_by_key(|template| (&template.name, template.engine, template.lack.is_some()));
         all.dedup_by_key(|template| (template.name.clone(), template.engine));
-        let is_ready = members(self.views).any(|host| self.compute.lack_of(host).is_none());
+        let is_ready = hosts_for_servers(self.views).any(|host| self.compute.lack_of(host).is_none());
         TemplateList {
             total: all.len(),
             items: all.into_iter().map(Template::from).collect(),
@@ -153,9 +153,9 @@ impl ComputeView<'_> {
 impl From<&event::Template> for Template {
     fn from(template: &event::Template) -> Self {
         Self {
-            name: visible(&template.name),
+            name: escape_for_display(&template.name),
             engine: template.engine.name().to_owned(),
-            about: visible(&template.about),
+            about: escape_for_display(&template.about),
             missing: template.lack.as_ref().map(Lack::from),
         }
     }
@@ -163,6 +163,6 @@ impl From<&event::Template> for Template {
 
 impl From<&MissingPrerequisite> for Lack {
     fn from(lack: &MissingPrerequisite) -> Self {
-        Self { what: visible(&lack.what), remedy: visible(&lack.remedy) }
+        Self { what: escape_for_display(&lack.what), remedy: escape_for_display(&lack.remedy) }
     }
 }

@@ -7,12 +7,12 @@ use projections::decide::{Job, LOW_MBPS, blame, link_mbps, mbps};
 use projections::plan::servers::lapse;
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, PointCheck, Time, VpsName, VpsProblem, VpsStop, visible};
+use super::{ComputeView, HostName, PointCheck, Time, VpsName, VpsProblem, VpsStop, escape_for_display};
 
 /// The warning shown for a transfer whose rate is low.
-const LOW_RATE: &str = "Replication transfer rate low.";
+const LOW_RATE_WARNING: &str = "Replication transfer rate low.";
 /// Transfers shorter than this get no low-rate warning, since they delay nothing.
-const SHORTEST_JUDGED_MILLIS: u64 = 2_000;
+const MIN_MILLIS_FOR_RATE_WARNING: u64 = 2_000;
 
 /// A task that makes, copies, moves or deletes a virtual server, or makes a pool.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -107,8 +107,9 @@ impl From<Rate> for TransferRate {
     fn from(rate: Rate) -> Self {
         let average = mbps(rate.bytes, rate.millis);
         // A backup within one pool transfers no bytes, so it gets no warning.
-        let is_judged =
-            0 < rate.bytes && SHORTEST_JUDGED_MILLIS <= rate.millis && rate.limiter != Limiter::TooLittleData;
+        let is_judged = 0 < rate.bytes
+            && MIN_MILLIS_FOR_RATE_WARNING <= rate.millis
+            && rate.limiter != Limiter::TooLittleData;
         let is_low = is_judged && average < LOW_MBPS;
         Self {
             bytes: rate.bytes,
@@ -116,7 +117,7 @@ impl From<Rate> for TransferRate {
             mbps: average,
             link_mbps: link_mbps(&rate),
             limiter: rate.limiter.name().to_owned(),
-            warning: is_low.then(|| LOW_RATE.to_owned()),
+            warning: is_low.then(|| LOW_RATE_WARNING.to_owned()),
             cause: is_low.then(|| blame(&rate)),
         }
     }
@@ -133,7 +134,7 @@ impl ComputeView<'_> {
             None => (job.problem.as_ref(), None),
             Some((_, JobOutcome::Completed)) => (None, None),
             Some((_, JobOutcome::Failed(problem))) => (Some(problem), None),
-            Some((_, JobOutcome::Cancelled(by))) => (None, Some(name(by))),
+            Some((_, JobOutcome::Cancelled(by))) => (None, Some(actor_name(by))),
         };
         let addresses =
             || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
@@ -144,11 +145,11 @@ impl ComputeView<'_> {
             state: job.end.as_ref().map_or("running", |(_, ending)| ending.name()).to_owned(),
             cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
             can_cancel: can_cancel(job),
-            vps: self.subject(job),
+            vps: self.task_server(job),
             address: addresses().next(),
             addresses: addresses().collect(),
             memory_bytes: profile.map(|profile| profile.memory_bytes),
-            template: profile.map(|profile| visible(&profile.origin)),
+            template: profile.map(|profile| escape_for_display(&profile.origin)),
             host: self.host(job.at.host),
             pool: job.at.pool.clone(),
             to: job.work.target().map(|place| self.host(place.host)),
@@ -156,19 +157,20 @@ impl ComputeView<'_> {
             steps: job.steps().iter().map(|step| step.name().to_owned()).collect(),
             steps_done: job.done.len(),
             attempt: u16::from(job.failures) + 1,
-            waits_for: self.waits_for(job),
+            waits_for: self.waiting_reason(job),
             done_bytes: progress.map(|progress| progress.done_bytes),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
             sync: sent.map(|(is_incremental, _)| if is_incremental { "incremental" } else { "full" }.into()),
             rate: sent.map(|(_, rate)| rate.into()),
-            fallback_reason: transfer.and_then(|transfer| transfer.fallback.as_deref().map(visible)),
+            fallback_reason: transfer
+                .and_then(|transfer| transfer.fallback.as_deref().map(escape_for_display)),
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
-            stop: job.done.iter().find_map(|done| stop(&done.output)),
+            stop: job.done.iter().find_map(|done| stop_result(&done.output)),
             answers_sip: job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
-            check: made.and_then(|point| self.check(point)),
+            check: made.and_then(|point| self.point_check(point)),
             mac_held_by: job.mac_held_by.clone(),
             problem: failure.map(VpsProblem::from),
-            by: name(&job.by),
+            by: actor_name(&job.by),
             cancelled_by,
             started_at: job.started_at.into(),
             ended_at: job.end.as_ref().map(|(at, _)| Time::from(*at)),
@@ -177,14 +179,14 @@ impl ComputeView<'_> {
     }
 
     /// The server that a task works on, under its current name if the server still exists.
-    fn subject(self, job: &Job) -> Option<VpsName> {
+    fn task_server(self, job: &Job) -> Option<VpsName> {
         let subject = job.subject.as_ref()?;
         let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
         Some(VpsName::new(subject.id, name))
     }
 
     /// Why a running task makes no progress, if the cluster's state shows a reason.
-    fn waits_for(self, job: &Job) -> Option<String> {
+    fn waiting_reason(self, job: &Job) -> Option<String> {
         let (step, host) = (job.step()?, self.host_name(job.host()));
         if let Some(host) = self.compute.awaited_by(job) {
             return Some(format!("host {} removes an older copy first", self.host_name(host)));
@@ -209,11 +211,11 @@ fn can_cancel(job: &Job) -> bool {
         && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. })
 }
 
-fn stop(output: &Output) -> Option<VpsStop> {
+fn stop_result(output: &Output) -> Option<VpsStop> {
     if let Output::Stopped(stop) = output { Some(VpsStop::from(*stop)) } else { None }
 }
 
-fn name(actor: &Actor) -> String {
+fn actor_name(actor: &Actor) -> String {
     match actor {
         Actor::System => "system".to_owned(),
         Actor::Administrator(name) => name.visible(),

@@ -8,7 +8,7 @@ use projections::decide::{self, VpsState};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{ComputeView, HostName, Time, VpsExposure, VpsProblem, visible};
+use super::{ComputeView, HostName, Time, VpsExposure, VpsProblem, escape_for_display};
 
 /// A virtual server (a container or a virtual machine), with its settings and its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -202,7 +202,7 @@ impl ComputeView<'_> {
             epoch: vps.epoch.get(),
             pool: vps.place.pool.clone(),
             engine: profile.engine.name().to_owned(),
-            template: visible(&profile.origin),
+            template: escape_for_display(&profile.origin),
             memory_bytes: profile.memory_bytes,
             cpus: VpsOption::cpus(&profile.options).map(|cpus| cpus.number()),
             allow_emulation: profile.may_emulate,
@@ -216,9 +216,9 @@ impl ComputeView<'_> {
             rules: modes.map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect(),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().to_owned(),
-            replication_jobs: self.jobs(vps, decide::ScheduleState::is_replication),
-            backup_jobs: self.jobs(vps, |plan| !plan.is_replication()),
-            recovery: self.recovery(vps),
+            replication_jobs: self.job_names(vps, decide::ScheduleState::is_replication),
+            backup_jobs: self.job_names(vps, |plan| !plan.is_replication()),
+            recovery: self.recovery_status(vps),
             exposure: self.exposure(vps),
             drilled_at: vps.drilled_at.map(Time::from),
             task: task.map(|job| job.id.to_string()),
@@ -241,13 +241,13 @@ impl ComputeView<'_> {
     }
 
     /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
-    fn jobs(self, vps: &decide::Vps, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
+    fn job_names(self, vps: &decide::Vps, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
         let own = self.compute.plans().filter(|plan| is_of_kind(plan) && plan.selects(vps));
         own.map(|plan| plan.schedule.name.clone()).collect()
     }
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
-    fn recovery(self, vps: &decide::Vps) -> Option<VpsRecovery> {
+    fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans = self.compute.plans().filter(|plan| plan.is_replication() && plan.copies(vps));
         let (goal, newest) =
             (plans.map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
@@ -270,13 +270,13 @@ impl ComputeView<'_> {
             referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),
             exclusive_bytes: usage.and_then(|usage| usage.exclusive_bytes),
         };
-        VpsWithUsage { vps: self.vps(vps), storage, load: usage.map(|usage| self.load(usage)) }
+        VpsWithUsage { vps: self.vps(vps), storage, load: usage.map(|usage| self.resource_usage(usage)) }
     }
 
-    fn load(self, usage: &Usage) -> VpsLoad {
+    fn resource_usage(self, usage: &Usage) -> VpsLoad {
         let processes = usage.processes.iter().map(|process| VpsProcess {
             id: process.id,
-            name: visible(&process.name),
+            name: escape_for_display(&process.name),
             cpu_percent: f64::from(process.cpu_permille) / 10.0,
             memory_bytes: process.memory_bytes,
         });

@@ -8,16 +8,18 @@ use projections::decide::ComputeCommand;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::parsed;
-use super::vps::card;
+use super::parse_field;
+use super::vps::parse_nic_request;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/addresses", |call| Box::pin(add(call))).may(Privilege::VpsEdit),
-    Route::put("/vps/{vps}/addresses/{address}", |call| Box::pin(change(call))).may(Privilege::VpsEdit),
-    Route::delete("/vps/{vps}/addresses/{address}", |call| Box::pin(remove(call))).may(Privilege::VpsEdit),
+    Route::post("/vps/{vps}/addresses", |call| Box::pin(add_address(call))).may(Privilege::VpsEdit),
+    Route::put("/vps/{vps}/addresses/{address}", |call| Box::pin(change_address(call)))
+        .may(Privilege::VpsEdit),
+    Route::delete("/vps/{vps}/addresses/{address}", |call| Box::pin(remove_address(call)))
+        .may(Privilege::VpsEdit),
 ];
 
 #[derive(Deserialize)]
@@ -32,10 +34,10 @@ pub(super) struct PostVpsAddress {
     mac: Option<String>,
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
+async fn add_address(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostVpsAddress { network, address, mac } = call.json().await?;
-    let request = card(network, address.as_deref(), mac.as_deref())?;
+    let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     call.submit_compute(StatusCode::OK, ComputeCommand::AddAddress(vps, request)).await
 }
 
@@ -49,18 +51,18 @@ pub(super) struct PutVpsAddress {
     address: Option<String>,
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let (vps, old) = (call.vps().await?, in_path(&call)?);
+async fn change_address(mut call: Call) -> Result<Response, ApiError> {
+    let (vps, old) = (call.vps().await?, address_from_path(&call)?);
     let PutVpsAddress { network, address } = call.json().await?;
-    let request = card(network, address.as_deref(), None)?;
+    let request = parse_nic_request(network, address.as_deref(), None)?;
     call.submit_compute(StatusCode::OK, ComputeCommand::ChangeAddress(vps, old, request)).await
 }
 
-async fn remove(mut call: Call) -> Result<Response, ApiError> {
-    let (vps, address) = (call.vps().await?, in_path(&call)?);
+async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
+    let (vps, address) = (call.vps().await?, address_from_path(&call)?);
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(vps, address)).await
 }
 
-fn in_path(call: &Call) -> Result<IpAddr, ApiError> {
-    parsed("address", call.path_value("address"), "an address such as 10.1.0.5")
+fn address_from_path(call: &Call) -> Result<IpAddr, ApiError> {
+    parse_field("address", call.path_value("address"), "an address such as 10.1.0.5")
 }

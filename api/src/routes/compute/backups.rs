@@ -9,8 +9,8 @@ use projections::decide::ComputeCommand;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::vps::card;
-use super::{find_point, host_or_this, listed};
+use super::vps::parse_nic_request;
+use super::{find_point, named_or_local_host, paginate};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
@@ -19,19 +19,20 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/datasets", |call| Box::pin(datasets(call))).may(Privilege::HostRead),
-    Route::post("/datasets", |call| Box::pin(add(call))).may(Privilege::ReplicationEdit),
-    Route::delete("/datasets/{dataset}", |call| Box::pin(remove(call))).may(Privilege::ReplicationEdit),
-    Route::get("/backups", |call| Box::pin(backups(call))).may(Privilege::VpsRead),
-    Route::post("/points/{point}/restore", |call| Box::pin(restore(call))).may(Privilege::VpsEdit),
-    Route::post("/points/{point}/check", |call| Box::pin(check(call))).may(Privilege::VpsEdit),
+    Route::get("/datasets", |call| Box::pin(list_datasets(call))).may(Privilege::HostRead),
+    Route::post("/datasets", |call| Box::pin(add_dataset(call))).may(Privilege::ReplicationEdit),
+    Route::delete("/datasets/{dataset}", |call| Box::pin(remove_dataset(call)))
+        .may(Privilege::ReplicationEdit),
+    Route::get("/backups", |call| Box::pin(list_backups(call))).may(Privilege::VpsRead),
+    Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call))).may(Privilege::VpsEdit),
+    Route::post("/points/{point}/check", |call| Box::pin(check_point(call))).may(Privilege::VpsEdit),
     Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
 ];
 
 /// How many backups of each server a dataset keeps if the request gives no number.
-const USUAL_KEEP: u16 = 7;
+const DEFAULT_BACKUPS_KEPT: u16 = 7;
 
-async fn datasets(mut call: Call) -> Result<Response, ApiError> {
+async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -56,10 +57,10 @@ pub(super) struct PostDataset {
     check: bool,
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
+async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     let form: PostDataset = call.json().await?;
-    call.catch_up().await;
-    let host = host_or_this(&call.app, form.host.as_deref())?;
+    call.catch_up_with_log().await;
+    let host = named_or_local_host(&call.app, form.host.as_deref())?;
     let first = call
         .app
         .ports
@@ -70,7 +71,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         .and_then(|known| Some(known.survey.pools.first()?.name.clone()));
     let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
     let [last, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
-    let last = if counts == [None; 4] { USUAL_KEEP } else { last };
+    let last = if counts == [None; 4] { DEFAULT_BACKUPS_KEPT } else { last };
     let (place, retention) = (
         PoolRef { host, pool: form.pool.or(first).unwrap_or_default() },
         Retention { last, daily, weekly, monthly },
@@ -84,29 +85,29 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Removal {
+struct RemoveDatasetQuery {
     #[serde(default)]
     with_backups: bool,
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
-    let Removal { with_backups } = call.query()?;
+async fn remove_dataset(call: Call) -> Result<Response, ApiError> {
+    let RemoveDatasetQuery { with_backups } = call.query()?;
     let name = call.path_value("dataset").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveDataset(name, with_backups)).await
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Query {
+struct BackupListQuery {
     dataset: Option<String>,
     vps: Option<String>,
     page: Option<usize>,
     per: Option<usize>,
 }
 
-async fn backups(mut call: Call) -> Result<Response, ApiError> {
+async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let Query { dataset, vps, page, per } = call.query()?;
+    let BackupListQuery { dataset, vps, page, per } = call.query()?;
     let (page, rights, now) = (page::parse(page, per)?, call.rights()?, context.now());
     context.json(&context.view(|views| {
         if let Some(name) = dataset.as_deref().filter(|name| views.compute.dataset(name).is_none()) {
@@ -125,12 +126,12 @@ async fn backups(mut call: Call) -> Result<Response, ApiError> {
         all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_key(|point| Reverse(views.compute.facts(point).map(|facts| facts.order)));
         let shown = ComputeView::new(views, now);
-        Ok(listed(shown, all, page, |point| shown.point(point)))
+        Ok(paginate(shown, all, page, |point| shown.point(point)))
     })?)
 }
 
-async fn point(call: &mut Call) -> Result<PointId, ApiError> {
-    call.catch_up().await;
+async fn point_from_path(call: &mut Call) -> Result<PointId, ApiError> {
+    call.catch_up_with_log().await;
     find_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("point"))
 }
 
@@ -146,22 +147,22 @@ pub(super) struct PostRestore {
     isolated: bool,
 }
 
-async fn restore(mut call: Call) -> Result<Response, ApiError> {
-    let point = point(&mut call).await?;
+async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
+    let point = point_from_path(&mut call).await?;
     let PostRestore { name, network, address, isolated } = call.json().await?;
     if isolated && (network.is_some() || address.is_some()) {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
-    let card = Some(card(network, address.as_deref(), None)?).filter(|_| !isolated);
-    call.start(ComputeCommand::Restore { point, name, card }).await
+    let card = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
+    call.submit_task(ComputeCommand::Restore { point, name, card }).await
 }
 
-async fn check(mut call: Call) -> Result<Response, ApiError> {
-    let point = point(&mut call).await?;
-    call.start(ComputeCommand::Check(point)).await
+async fn check_point(mut call: Call) -> Result<Response, ApiError> {
+    let point = point_from_path(&mut call).await?;
+    call.submit_task(ComputeCommand::Check(point)).await
 }
 
 async fn remove_point(mut call: Call) -> Result<Response, ApiError> {
-    let point = point(&mut call).await?;
+    let point = point_from_path(&mut call).await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::RemovePoint(point)).await
 }

@@ -7,27 +7,27 @@ use projections::decide::{ComputeCommand, SYSTEM};
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{ask_for_bridges, listed, page_of, parsed};
-use crate::dto::compute::{ComputeView, members};
+use super::{paginate, parse_field, request_bridge_reports, requested_page};
+use crate::dto::compute::{ComputeView, hosts_for_servers};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/networks", |call| Box::pin(list(call))).may(Privilege::VpsRead),
-    Route::post("/networks", |call| Box::pin(add(call))).may(Privilege::StorageEdit),
-    Route::patch("/networks/{name}", |call| Box::pin(change(call))).may(Privilege::StorageEdit),
-    Route::delete("/networks/{name}", |call| Box::pin(remove(call))).may(Privilege::StorageEdit),
+    Route::get("/networks", |call| Box::pin(list_networks(call))).may(Privilege::VpsRead),
+    Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
+    Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
+    Route::delete("/networks/{name}", |call| Box::pin(remove_network(call))).may(Privilege::StorageEdit),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, page, now) = (call.rights()?, page_of(&call)?, context.now());
+    let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let own = views.compute.networks().filter(|network| rights.reaches(&network.partition));
         let shown = ComputeView::new(views, now);
-        listed(shown, own.collect(), page, |network| shown.network(network))
+        paginate(shown, own.collect(), page, |network| shown.network(network))
     }))
 }
 
@@ -44,11 +44,11 @@ pub(super) struct PostNetwork {
     decoys: bool,
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
+async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let PostNetwork { name, range, bridge, gateway, partition, decoys } = call.json().await?;
-    let range: IpNet = parsed("range", &range, "a range such as 10.1.0.0/24")?;
+    let range: IpNet = parse_field("range", &range, "a range such as 10.1.0.0/24")?;
     let gateway =
-        gateway.map(|typed| parsed("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
+        gateway.map(|typed| parse_field("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
     let first = range.hosts().find(|address| *address != range.network());
     let network = VpsNetwork {
         bridge: bridge.unwrap_or_else(|| VpsNetwork::default_bridge(&name)),
@@ -62,8 +62,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let added = call.submit_compute(StatusCode::CREATED, ComputeCommand::AddNetwork(network)).await?;
     // Have the hosts report now: their existing bridges and routes decide whether they create the
     // network's bridge themselves.
-    let hosts = Vec::from_iter(members(&app.ports.reads.views()));
-    ask_for_bridges(&app, hosts).await;
+    let hosts = Vec::from_iter(hosts_for_servers(&app.ports.reads.views()));
+    request_bridge_reports(&app, hosts).await;
     app.ports.reads.confirm().await;
     Ok(added)
 }
@@ -75,13 +75,13 @@ pub(super) struct PatchNetwork {
     decoys: bool,
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
+async fn change_network(mut call: Call) -> Result<Response, ApiError> {
     let PatchNetwork { decoys } = call.json().await?;
     let name = call.path_value("name").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::SetDecoys(name, decoys)).await
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove_network(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("name").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveNetwork(name)).await
 }

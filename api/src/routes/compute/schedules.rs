@@ -13,7 +13,7 @@ use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
-use super::{find_by_prefix, find_host, find_vps, listed, page_of, progress, quoted};
+use super::{fetch_task_progress, find_by_prefix, find_host, find_vps, paginate, quoted, requested_page};
 use crate::dto::compute::{ComputeView, LinkMeasured, RunStarted, RunWithTasks};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -23,66 +23,68 @@ use crate::routes::route::{Audit, Route};
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/schedules", |call| Box::pin(list(call))).may(Privilege::HostRead),
-    Route::post("/schedules", |call| Box::pin(add(call))).may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::patch("/schedules/{schedule}", |call| Box::pin(change(call))).may(Privilege::ReplicationEdit),
-    Route::delete("/schedules/{schedule}", |call| Box::pin(remove(call))).may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs", |call| Box::pin(runs(call))).may(Privilege::HostRead),
+    Route::get("/schedules", |call| Box::pin(list_schedules(call))).may(Privilege::HostRead),
+    Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}", |call| Box::pin(show_schedule(call))).may(Privilege::HostRead),
+    Route::patch("/schedules/{schedule}", |call| Box::pin(change_schedule(call)))
+        .may(Privilege::ReplicationEdit),
+    Route::delete("/schedules/{schedule}", |call| Box::pin(remove_schedule(call)))
+        .may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call))).may(Privilege::HostRead),
     Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call))).may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs/{run}", |call| Box::pin(run(call))).may(Privilege::HostRead),
-    Route::post("/links/measure", |call| Box::pin(measure(call)))
+    Route::get("/schedules/{schedule}/runs/{run}", |call| Box::pin(show_run(call))).may(Privilege::HostRead),
+    Route::post("/links/measure", |call| Box::pin(measure_link(call)))
         .may(Privilege::ReplicationEdit)
         .audited(Audit::HostLog),
 ];
 
 /// How many recovery points of each server a job keeps if the request gives no number.
-const USUAL_KEEP: u16 = 2;
+const DEFAULT_RECOVERY_POINTS_KEPT: u16 = 2;
 /// The most servers whose size is fetched for an estimate. The rest are assumed to be average.
-const MAX_SIZED: usize = 32;
+const MAX_SERVERS_SAMPLED_FOR_SIZE: usize = 32;
 
-fn find<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, ApiError> {
+fn find_schedule<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, ApiError> {
     let name = call.path_value("schedule");
     Ok(views.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
 }
 
 /// Fetches the progress of all running copies, then responds with the JSON that `read` builds.
-async fn with_progress<T: Serialize>(
+async fn respond_with_progress<T: Serialize>(
     mut call: Call,
     read: fn(ComputeView<'_>, &Call) -> Result<T, ApiError>,
 ) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let app = call.app.clone();
-    let (progress, now) = (progress(&app, |job| job.run().is_some()).await, context.now());
+    let (progress, now) = (fetch_task_progress(&app, |job| job.run().is_some()).await, context.now());
     context.json(
         &context
             .view(|views| read(ComputeView { progress: &progress, ..ComputeView::new(views, now) }, &call))?,
     )
 }
 
-async fn list(call: Call) -> Result<Response, ApiError> {
-    with_progress(call, |shown, _| {
+async fn list_schedules(call: Call) -> Result<Response, ApiError> {
+    respond_with_progress(call, |shown, _| {
         let items = shown.compute.plans().map(|plan| shown.schedule(plan));
         Ok(List::whole(items.collect(), shown.views.applied(), shown.now))
     })
     .await
 }
 
-async fn show(call: Call) -> Result<Response, ApiError> {
-    with_progress(call, |shown, call| Ok(shown.schedule(find(shown.views, call)?))).await
+async fn show_schedule(call: Call) -> Result<Response, ApiError> {
+    respond_with_progress(call, |shown, call| Ok(shown.schedule(find_schedule(shown.views, call)?))).await
 }
 
-async fn runs(call: Call) -> Result<Response, ApiError> {
-    with_progress(call, |shown, call| {
-        let runs = find(shown.views, call)?.runs.iter().rev().collect();
-        Ok(listed(shown, runs, page_of(call)?, |run| shown.run(run)))
+async fn list_runs(call: Call) -> Result<Response, ApiError> {
+    respond_with_progress(call, |shown, call| {
+        let runs = find_schedule(shown.views, call)?.runs.iter().rev().collect();
+        Ok(paginate(shown, runs, requested_page(call)?, |run| shown.run(run)))
     })
     .await
 }
 
-async fn run(call: Call) -> Result<Response, ApiError> {
-    with_progress(call, |shown, call| {
-        let (runs, rights) = (&find(shown.views, call)?.runs, call.rights()?);
+async fn show_run(call: Call) -> Result<Response, ApiError> {
+    respond_with_progress(call, |shown, call| {
+        let (runs, rights) = (&find_schedule(shown.views, call)?.runs, call.rights()?);
         let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
         let run =
             runs.iter().find(|run| run.id == id).ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
@@ -97,7 +99,7 @@ async fn run(call: Call) -> Result<Response, ApiError> {
 /// The request body that adds or changes a job. In a change, omitted fields keep their values.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Form {
+struct ScheduleBody {
     name: Option<String>,
     to: Option<String>,
     dataset: Option<String>,
@@ -111,9 +113,10 @@ struct Form {
     limit_mbps: Option<u32>,
 }
 
-impl Form {
+impl ScheduleBody {
     fn apply(self, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
-        schedule.selection = selection(call, self.vps, self.partition)?.unwrap_or(schedule.selection);
+        schedule.selection =
+            parse_server_selection(call, self.vps, self.partition)?.unwrap_or(schedule.selection);
         schedule.is_enabled = self.enabled.unwrap_or(schedule.is_enabled);
         schedule.cycle_minutes = self.every_minutes.unwrap_or(schedule.cycle_minutes);
         schedule.time_zone = self.time_zone.unwrap_or(schedule.time_zone);
@@ -150,7 +153,7 @@ impl Form {
 }
 
 /// Parses which servers a job copies. An empty `vps` list means all servers.
-fn selection(
+fn parse_server_selection(
     call: &Call,
     vps: Option<Vec<String>>,
     partition: Option<String>,
@@ -171,11 +174,13 @@ fn selection(
     })
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let mut form: Form = call.json().await?;
-    call.catch_up().await;
+async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
+    let mut form: ScheduleBody = call.json().await?;
+    call.catch_up_with_log().await;
     let destination = match (form.to.take(), form.dataset.take()) {
-        (Some(host), None) => Destination::Host(find_host(&call.app, "to", &host)?, USUAL_KEEP),
+        (Some(host), None) => {
+            Destination::Host(find_host(&call.app, "to", &host)?, DEFAULT_RECOVERY_POINTS_KEPT)
+        }
         (None, Some(dataset)) => Destination::Dataset(dataset),
         _ => {
             return Err(ApiError::invalid_field(
@@ -199,7 +204,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         time_zone: zone.name().to_owned(),
         limit_mbps: None,
     };
-    let is_timed = form.at.is_some() && knows_first_runs(&call);
+    let is_timed = form.at.is_some() && cluster_supports_first_run_time(&call);
     let schedule = form.apply(&call, schedule)?;
     let command = if is_timed {
         ComputeCommand::StartScheduleAt { schedule, is_new: true }
@@ -209,10 +214,10 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::CREATED, command).await
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let form: Form = call.json().await?;
-    call.catch_up().await;
-    let before = find(&call.app.ports.reads.views(), &call)?.schedule.clone();
+async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
+    let form: ScheduleBody = call.json().await?;
+    call.catch_up_with_log().await;
+    let before = find_schedule(&call.app.ports.reads.views(), &call)?.schedule.clone();
     let fixed = [("name", &form.name), ("to", &form.to), ("dataset", &form.dataset)];
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
         return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
@@ -221,7 +226,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     // next run.
     let old_start = before.start_minute;
     let schedule = form.apply(&call, before)?;
-    let is_timed = schedule.start_minute != old_start && knows_first_runs(&call);
+    let is_timed = schedule.start_minute != old_start && cluster_supports_first_run_time(&call);
     let command = if is_timed {
         ComputeCommand::StartScheduleAt { schedule, is_new: false }
     } else {
@@ -232,11 +237,11 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 
 /// Whether all hosts are new enough to read the event that sets a job's first run. Until then, the
 /// start time only aligns the times of the runs.
-fn knows_first_runs(call: &Call) -> bool {
+fn cluster_supports_first_run_time(call: &Call) -> bool {
     call.app.ports.reads.views().compute.has_level_5()
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove_schedule(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("schedule").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSchedule(name)).await
 }
@@ -265,10 +270,11 @@ pub(super) struct PostMeasure {
 
 /// Measures the transfer rate from the host that has most of the selected servers to the target,
 /// and estimates the size and duration of their first full copy.
-async fn measure(mut call: Call) -> Result<Response, ApiError> {
+async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
     let PostMeasure { to, vps, partition } = call.json().await?;
     call.confirm_caller().await?;
-    let (app, selection) = (call.app.clone(), selection(&call, vps, partition)?.unwrap_or(Selection::All));
+    let (app, selection) =
+        (call.app.clone(), parse_server_selection(&call, vps, partition)?.unwrap_or(Selection::All));
     let to = find_host(&app, "to", &to)?;
     let servers: Vec<(HostId, VpsId)> = {
         let views = app.ports.reads.views();
@@ -290,9 +296,13 @@ async fn measure(mut call: Call) -> Result<Response, ApiError> {
     let measured = app.ports.engines.measure(from, to).await;
     let measured = measured
         .map_err(|why| ApiError::new(Code::Refused, format!("the link cannot be measured: {why}")))?;
-    let sizes =
-        join_all(servers.iter().take(MAX_SIZED).map(|(host, vps)| app.ports.engines.usage(*host, *vps)))
-            .await;
+    let sizes = join_all(
+        servers
+            .iter()
+            .take(MAX_SERVERS_SAMPLED_FOR_SIZE)
+            .map(|(host, vps)| app.ports.engines.usage(*host, *vps)),
+    )
+    .await;
     let sizes: Vec<u64> = sizes.into_iter().filter_map(|usage| usage?.referenced_bytes).collect();
     let average =
         sizes.iter().fold(0_u64, |sum, size| sum.saturating_add(*size)).checked_div(sizes.len() as u64);

@@ -7,8 +7,8 @@ use projections::decide::ComputeCommand;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{chosen, host_or_this};
-use crate::dto::compute::{ComputeView, members};
+use super::{named_or_local_host, parse_choice};
+use crate::dto::compute::{ComputeView, hosts_for_servers};
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -16,26 +16,26 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/storage", |call| Box::pin(list(call))).may(Privilege::HostRead),
+    Route::get("/storage", |call| Box::pin(list_storage(call))).may(Privilege::HostRead),
     Route::post("/storage/pools", |call| Box::pin(make_pool(call))).may(Privilege::StorageEdit),
-    Route::get("/templates", |call| Box::pin(templates(call))).may(Privilege::VpsRead),
+    Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::VpsRead),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (now, app) = (context.now(), call.app.clone());
     let asked: Vec<HostId> = context.view(|views| {
         let answers = |host: &HostId| {
             ComputeView::new(views, now).is_active(*host) && views.compute.survey_of(*host).is_ok()
         };
-        members(views).filter(answers).collect()
+        hosts_for_servers(views).filter(answers).collect()
     });
     let spaces = join_all(asked.iter().map(|host| app.ports.engines.space(*host))).await;
     context.json(&context.view(|views| {
         let space = |host| {
             asked.iter().zip(&spaces).find(|(asked, _)| **asked == host).map(|(_, space)| space.as_slice())
         };
-        let rows = members(views)
+        let rows = hosts_for_servers(views)
             .map(|host| ComputeView::new(views, now).storage(host, space(host).unwrap_or_default()));
         List::whole(rows.collect(), views.applied(), now)
     }))
@@ -57,8 +57,9 @@ pub(super) struct PostPool {
 
 async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostPool { host, name, kind, loop_bytes, path } = call.json().await?;
-    let kind =
-        kind.map_or(Ok(StoreKind::Btrfs), |typed| chosen("kind", &typed, &StoreKind::ALL, StoreKind::name))?;
+    let kind = kind.map_or(Ok(StoreKind::Btrfs), |typed| {
+        parse_choice("kind", &typed, &StoreKind::ALL, StoreKind::name)
+    })?;
     let site = match (loop_bytes, path) {
         (None, None) => PoolSite::Default,
         (Some(bytes), None) => PoolSite::Loop(bytes),
@@ -68,9 +69,9 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     let app = call.app.clone();
-    let host = host_or_this(&app, host.as_deref())?;
+    let host = named_or_local_host(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
-    call.start(ComputeCommand::MakePool {
+    call.submit_task(ComputeCommand::MakePool {
         host,
         name: name.unwrap_or_else(|| kind.name().to_owned()),
         kind,
@@ -79,7 +80,7 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn templates(mut call: Call) -> Result<Response, ApiError> {
+async fn list_templates(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (now, this) = (context.now(), context.cluster().this);
     context.json(&context.view(|views| ComputeView::new(views, now).templates(this)))

@@ -5,7 +5,7 @@ use projections::decide::ComputeCommand;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_host, find_point, find_vps, listed, page_of};
+use super::{find_host, find_point, find_vps, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -13,21 +13,22 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/points", |call| Box::pin(points(call))).may(Privilege::VpsRead),
-    Route::post("/vps/{vps}/move", |call| Box::pin(move_to(call))).may(Privilege::VpsTakeover),
+    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).may(Privilege::VpsRead),
+    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::VpsTakeover),
     Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
     Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
-    Route::post("/vps/{vps}/drill", |call| Box::pin(drill(call))).may(Privilege::VpsTakeover),
+    Route::post("/vps/{vps}/drill", |call| Box::pin(test_boot_recovery_point(call)))
+        .may(Privilege::VpsTakeover),
 ];
 
-async fn points(mut call: Call) -> Result<Response, ApiError> {
+async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (page, now) = (page_of(&call)?, context.now());
+    let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let (shown, vps) =
             (ComputeView::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
         let points = views.compute.points_of(vps).iter().rev().collect();
-        Ok::<_, ApiError>(listed(shown, points, page, |point| shown.point(point)))
+        Ok::<_, ApiError>(paginate(shown, points, page, |point| shown.point(point)))
     })?)
 }
 
@@ -39,16 +40,16 @@ pub(super) struct PostTarget {
     to: String,
 }
 
-async fn move_to(mut call: Call) -> Result<Response, ApiError> {
+async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.start(ComputeCommand::Move(vps, Some(to))).await
+    call.submit_task(ComputeCommand::Move(vps, Some(to))).await
 }
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.start(ComputeCommand::Move(vps, None)).await
+    call.submit_task(ComputeCommand::Move(vps, None)).await
 }
 
 #[derive(Deserialize)]
@@ -73,12 +74,12 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let to = find_host(&call.app, "to", &to)?;
     let point =
         point.map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
-    call.start(ComputeCommand::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
+    call.submit_task(ComputeCommand::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
 }
 
-async fn drill(mut call: Call) -> Result<Response, ApiError> {
+async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.start(ComputeCommand::Drill(vps, to)).await
+    call.submit_task(ComputeCommand::Drill(vps, to)).await
 }

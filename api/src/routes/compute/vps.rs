@@ -10,7 +10,7 @@ use projections::decide::{ComputeCommand, NewVps, NicRequest, Refused, VpsChange
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{chosen, find_host, find_vps, host_or_this, listed, page_of, parsed};
+use super::{find_host, find_vps, named_or_local_host, paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::ports::ROOT_PASSWORD;
@@ -19,42 +19,42 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps", |call| Box::pin(list(call))).may(Privilege::VpsRead),
-    Route::post("/vps", |call| Box::pin(create(call))).may(Privilege::VpsEdit),
-    Route::get("/vps/{vps}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
-    Route::patch("/vps/{vps}", |call| Box::pin(change(call))).may(Privilege::VpsEdit),
-    Route::delete("/vps/{vps}", |call| Box::pin(delete(call))).may(Privilege::VpsEdit),
-    Route::post("/vps/{vps}/start", |call| Box::pin(start(call))).may(Privilege::VpsOperate),
-    Route::post("/vps/{vps}/stop", |call| Box::pin(stop(call))).may(Privilege::VpsOperate),
-    Route::post("/vps/{vps}/clone", |call| Box::pin(clone(call))).may(Privilege::VpsEdit),
+    Route::get("/vps", |call| Box::pin(list_vps(call))).may(Privilege::VpsRead),
+    Route::post("/vps", |call| Box::pin(create_vps(call))).may(Privilege::VpsEdit),
+    Route::get("/vps/{vps}", |call| Box::pin(show_vps(call))).may(Privilege::VpsRead),
+    Route::patch("/vps/{vps}", |call| Box::pin(change_vps(call))).may(Privilege::VpsEdit),
+    Route::delete("/vps/{vps}", |call| Box::pin(delete_vps(call))).may(Privilege::VpsEdit),
+    Route::post("/vps/{vps}/start", |call| Box::pin(start_vps(call))).may(Privilege::VpsOperate),
+    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_vps(call))).may(Privilege::VpsOperate),
+    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_vps(call))).may(Privilege::VpsEdit),
     Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
 ];
 
 /// The template for a new server if the request names neither a template nor an image.
-const USUAL_TEMPLATE: &str = "busybox";
+const DEFAULT_TEMPLATE: &str = "busybox";
 /// The minimum and maximum length of the root password in bytes. `crypt` sets the maximum.
-const PASSWORD_BYTES: (usize, usize) = (8, 256);
+const ROOT_PASSWORD_LENGTH_RANGE: (usize, usize) = (8, 256);
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, page) = (call.rights()?, page_of(&call)?);
+    let (rights, page) = (call.rights()?, requested_page(&call)?);
     let now = context.now();
     context.json(&context.view(|views| {
         let shown = ComputeView::new(views, now);
         let mut own: Vec<_> =
             views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
         own.sort_by_key(|vps| &vps.profile.name);
-        listed(shown, own, page, |vps| shown.vps(vps))
+        paginate(shown, own, page, |vps| shown.vps(vps))
     }))
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Query {
+struct ShowVpsQuery {
     usage: Option<bool>,
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (now, app) = (context.now(), call.app.clone());
     let (id, host) = context.view(|views| {
@@ -62,7 +62,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let host = views.compute.vps(id).map(|vps| vps.place.host);
         Ok::<_, ApiError>((id, host.filter(|host| ComputeView::new(views, now).is_active(*host))))
     })?;
-    let Query { usage: wants_usage } = call.query()?;
+    let ShowVpsQuery { usage: wants_usage } = call.query()?;
     let usage = match host.filter(|_| wants_usage != Some(false)) {
         Some(host) => app.ports.engines.usage(host, id).await,
         None => None,
@@ -109,20 +109,21 @@ pub(super) struct PostVps {
     start: Option<bool>,
 }
 
-pub(super) fn card(
+pub(super) fn parse_nic_request(
     network: Option<String>,
     address: Option<&str>,
     mac: Option<&str>,
 ) -> Result<NicRequest, ApiError> {
-    let address = address.map(|typed| parsed("address", typed, "an address such as 10.1.0.5")).transpose()?;
-    Ok(NicRequest { network, address, mac: mac.map(read_mac).transpose()? })
+    let address =
+        address.map(|typed| parse_field("address", typed, "an address such as 10.1.0.5")).transpose()?;
+    Ok(NicRequest { network, address, mac: mac.map(parse_mac).transpose()? })
 }
 
-fn read_mac(typed: &str) -> Result<Mac, ApiError> {
-    parsed("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
+fn parse_mac(typed: &str) -> Result<Mac, ApiError> {
+    parse_field("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
 }
 
-fn read_cpus(number: Option<f64>) -> Result<Option<VpsOption>, ApiError> {
+fn parse_cpu_limit(number: Option<f64>) -> Result<Option<VpsOption>, ApiError> {
     let read = |typed: String| {
         typed
             .parse()
@@ -131,40 +132,40 @@ fn read_cpus(number: Option<f64>) -> Result<Option<VpsOption>, ApiError> {
     number.map(|number| read(number.to_string()).map(VpsOption::Cpus)).transpose()
 }
 
-fn read_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>, ApiError> {
+fn parse_backup_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>, ApiError> {
     typed
-        .map(|typed| chosen("exclude_from_backup", typed, &BackupExclusion::ALL, BackupExclusion::name))
+        .map(|typed| parse_choice("exclude_from_backup", typed, &BackupExclusion::ALL, BackupExclusion::name))
         .transpose()
 }
 
-async fn create(mut call: Call) -> Result<Response, ApiError> {
+async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     let form: PostVps = call.json().await?;
     let source = match (form.template, form.image) {
-        (template, None) => Source::Template(template.unwrap_or_else(|| USUAL_TEMPLATE.to_owned())),
+        (template, None) => Source::Template(template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned())),
         (None, Some(path)) => Source::Image(path),
         (Some(_), Some(_)) => {
             return Err(ApiError::invalid_field("image", "give a template or an image, not both"));
         }
     };
-    let options = Vec::from_iter(read_cpus(form.cpus)?);
+    let options = Vec::from_iter(parse_cpu_limit(form.cpus)?);
     let new = NewVps {
         partition: form.partition,
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
         engine: form
             .engine
-            .map(|typed| chosen("engine", &typed, &EngineKind::ALL, EngineKind::name))
+            .map(|typed| parse_choice("engine", &typed, &EngineKind::ALL, EngineKind::name))
             .transpose()?,
         memory_bytes: form.memory_bytes,
         grace_seconds: form.grace_seconds,
         may_emulate: form.allow_emulation,
-        card: card(form.network, form.address.as_deref(), form.mac.as_deref())?,
+        card: parse_nic_request(form.network, form.address.as_deref(), form.mac.as_deref())?,
         is_on: form.start.unwrap_or(true),
         ..NewVps::named(&form.name, source)
     };
     let (app, mut password) = (call.app.clone(), None);
     if let Some(typed) = form.root_password {
-        let (least, most) = PASSWORD_BYTES;
+        let (least, most) = ROOT_PASSWORD_LENGTH_RANGE;
         if !(least..=most).contains(&typed.len()) || typed.contains(char::is_control) {
             return Err(ApiError::invalid_field(
                 "root_password",
@@ -175,11 +176,11 @@ async fn create(mut call: Call) -> Result<Response, ApiError> {
         password = Some(app.ports.secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?);
     }
     // Check the host again: a missing prerequisite may have been installed a moment ago.
-    let host = host_or_this(&app, form.host.as_deref())?;
+    let host = named_or_local_host(&app, form.host.as_deref())?;
     if app.ports.reads.views().compute.lack_of(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
-    call.start(ComputeCommand::create(NewVps { password, ..new }, options)).await
+    call.submit_task(ComputeCommand::create(NewVps { password, ..new }, options)).await
 }
 
 #[derive(Deserialize)]
@@ -215,8 +216,8 @@ impl Protection {
     fn read(self) -> Result<OwnRules, ApiError> {
         let mode = |(rule, mode): (String, String)| {
             Ok((
-                chosen("rules", &rule, &Rule::ALL, Rule::name)?,
-                chosen("rules", &mode, &RuleMode::ALL, RuleMode::name)?,
+                parse_choice("rules", &rule, &Rule::ALL, Rule::name)?,
+                parse_choice("rules", &mode, &RuleMode::ALL, RuleMode::name)?,
             ))
         };
         let modes = self.rules.into_iter().map(mode).collect::<Result<_, ApiError>>()?;
@@ -224,14 +225,16 @@ impl Protection {
     }
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
+async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PatchVps { name, memory_bytes, cpus, grace_seconds, exclude_from_backup, protection } =
         call.json().await?;
-    let (exclusion, rules) =
-        (read_exclusion(exclude_from_backup.as_deref())?, protection.map(Protection::read).transpose()?);
+    let (exclusion, rules) = (
+        parse_backup_exclusion(exclude_from_backup.as_deref())?,
+        protection.map(Protection::read).transpose()?,
+    );
     let change = VpsChange { name, memory_bytes, grace_seconds, exclusion, rules, ..VpsChange::default() };
-    let options = Vec::from_iter(read_cpus(cpus)?);
+    let options = Vec::from_iter(parse_cpu_limit(cpus)?);
     call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await
 }
 
@@ -248,16 +251,16 @@ pub(super) struct PutMac {
 async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PutMac { mac, live } = call.json().await?;
-    let change = VpsChange { mac: Some(read_mac(&mac)?), is_live: live, ..VpsChange::default() };
+    let change = VpsChange { mac: Some(parse_mac(&mac)?), is_live: live, ..VpsChange::default() };
     call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
 }
 
-async fn delete(mut call: Call) -> Result<Response, ApiError> {
+async fn delete_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.start(ComputeCommand::Delete(vps)).await
+    call.submit_task(ComputeCommand::Delete(vps)).await
 }
 
-async fn start(mut call: Call) -> Result<Response, ApiError> {
+async fn start_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::Start(vps)).await
 }
@@ -270,7 +273,7 @@ pub(super) struct PostStop {
     grace_seconds: Option<u32>,
 }
 
-async fn stop(mut call: Call) -> Result<Response, ApiError> {
+async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostStop { grace_seconds } = call.json().await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::Stop(vps, grace_seconds)).await
@@ -292,10 +295,10 @@ pub(super) struct PostClone {
     exclude_from_backup: Option<String>,
 }
 
-async fn clone(mut call: Call) -> Result<Response, ApiError> {
+async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
     let original = call.vps().await?;
     let PostClone { name, network, address, mac, replicate, exclude_from_backup } = call.json().await?;
-    let card = card(network, address.as_deref(), mac.as_deref())?;
-    let exclusion = read_exclusion(exclude_from_backup.as_deref())?.unwrap_or_default();
-    call.start(ComputeCommand::Clone { original, name, card, replicate, exclusion }).await
+    let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
+    let exclusion = parse_backup_exclusion(exclude_from_backup.as_deref())?.unwrap_or_default();
+    call.submit_task(ComputeCommand::Clone { original, name, card, replicate, exclusion }).await
 }
