@@ -98,7 +98,7 @@ pub fn run(
     announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
-    let company = compute::tasks::start_service(&config.engines);
+    let company = compute::tasks::start_engine_service(&config.engines);
     confinement::prepare()?;
     sensing::sensor::check(config)?;
     let workers = Workers::launch(config).context("start the launcher of workers")?;

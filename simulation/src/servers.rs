@@ -174,7 +174,7 @@ impl Site {
                 self.kill_service(*host, around.now + down);
             }
             // The start that follows a crash races with the stop of a move or a takeover.
-            let is_critical = state.open_jobs().any(|job| job.is_switching() && job.at.host == *host);
+            let is_critical = state.open_jobs().any(|job| job.changes_host() && job.at.host == *host);
             if self.prng.chance(if is_critical { 150 } else { 10 }) {
                 self.engines.entry(*host).and_modify(|engine| _ = engine.guests.pop_first());
             }

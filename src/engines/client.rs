@@ -15,7 +15,7 @@ use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
 const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
 
 /// The start of the error text with which a service of any version refuses an unknown request.
-pub const UNREADABLE: &str = "the engine service cannot read the order";
+pub const UNKNOWN_REQUEST: &str = "the engine service cannot read the order";
 const RESTART: &str = "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
 
 /// Sends requests to the engine service of this host.
@@ -71,10 +71,10 @@ impl Client {
             return Err(Problem::new(ProblemCode::Missing, detail));
         }
         self.send_request(order, report).await.map_err(|problem| {
-            match problem.detail.starts_with(UNREADABLE) {
+            match problem.detail.starts_with(UNKNOWN_REQUEST) {
                 true => Problem::new(
                     problem.code,
-                    format!("{UNREADABLE}, so it may be older than this host; {RESTART}"),
+                    format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"),
                 ),
                 false => problem,
             }
@@ -85,7 +85,7 @@ impl Client {
     pub async fn version(&self) -> Result<u32, Problem> {
         match self.send_request(EngineRequest::Version, |_| {}).await {
             Ok(EngineResponse::Version(version)) => Ok(version),
-            Err(problem) if !problem.detail.starts_with(UNREADABLE) => Err(problem),
+            Err(problem) if !problem.detail.starts_with(UNKNOWN_REQUEST) => Err(problem),
             Ok(_) | Err(_) => Ok(1),
         }
     }

@@ -24,8 +24,8 @@ mod user;
 pub mod virtualization;
 mod wire;
 
-pub use client::{Client, UNREADABLE};
-pub use network::bridges::{BridgeView, Interface, look_for_bridge};
+pub use client::{Client, UNKNOWN_REQUEST};
+pub use network::bridges::{BridgeView, Interface, inspect_bridge};
 pub use service::{Lifetime, serve, stop_servers};
 pub use spawn::{spawn, spawn_child};
 pub use user::User;

@@ -195,7 +195,7 @@ impl Guest for Container {
     }
 
     fn has_live_changes(&self, definition: &RunConfig) -> bool {
-        self.differs_from(definition)
+        self.needs_reconfiguration(definition)
     }
 
     fn reconfigure(&self, definition: &RunConfig) -> Result<(), Problem> {

@@ -8,7 +8,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::{RenderedMail, Writer, visible};
-use crate::decide::{LOW_MBPS, link_mbps};
+use crate::decide::{SLOW_LINK_MBPS, link_mbps};
 
 impl Writer<'_> {
     /// The mail that a copy has failed for this reason or, without a reason, that it works again.
@@ -98,7 +98,7 @@ impl Writer<'_> {
                 "Replication Transfer Rate Low",
                 at,
                 format!(
-                    "{link} carries less than {LOW_MBPS} Mbps, so copies take long and may miss their cycle."
+                    "{link} carries less than {SLOW_LINK_MBPS} Mbps, so copies take long and may miss their cycle."
                 ),
             ),
             false => self.new_mail(

@@ -167,7 +167,7 @@ pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
 }
 
 /// How long a takeover must wait until an unreachable host has certainly stopped the server.
-pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
+pub fn takeover_wait(compute: &Compute, vps: &Vps) -> Duration {
     // The server's host has confirmed the stop, and needs a majority to start it again.
     if !vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_)) {
         return Duration::ZERO;
@@ -178,7 +178,8 @@ pub fn lapse(compute: &Compute, vps: &Vps) -> Duration {
 
 /// The snapshot transfer that a job's current step needs. A target host accepts no other.
 pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest> {
-    let (vps, to) = (job.vps()?, job.work.target().filter(|_| compute.awaited_by(job).is_none())?);
+    let (vps, to) =
+        (job.vps()?, job.work.target().filter(|_| compute.host_with_blocking_leftover(job).is_none())?);
     let (point, expected_base) = if job.step()? == Step::LastSend {
         let is_third = job.output_of(Step::SecondSend).is_some();
         (job.last_point(), Some(if is_third { job.second_point() } else { job.point() }))
@@ -202,13 +203,14 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
 }
 
 fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
-    let step = job.step().filter(|_| compute.awaited_by(job).is_none())?;
+    let step = job.step().filter(|_| compute.host_with_blocking_leftover(job).is_none())?;
     let name = ActionKey::Step(job.id, step, job.failures);
     if let JobKind::Takeover { to, is_forced, .. } = &job.work
         && (step, to.host, job.failures) == (Step::Stop, host, 0)
         && (*is_forced || compute.has_leases(job.at.host))
     {
-        let after = if *is_forced { Duration::ZERO } else { lapse(compute, compute.vps(job.vps()?)?) };
+        let after =
+            if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.vps(job.vps()?)?) };
         #[cfg(bug = "lease_not_awaited")]
         let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };

@@ -178,7 +178,7 @@ impl Cluster {
     }
 
     fn exposure(&self, name: &str) -> Option<&str> {
-        self.state().exposure(self.vps(name)).map(Exposure::name)
+        self.state().protection_gap(self.vps(name)).map(ProtectionGap::name)
     }
 
     /// Starts a takeover by the second host, which passes its check.

@@ -90,7 +90,7 @@ impl Checks {
         }
         let state = self.model.compute();
         self.forced.retain(|(vps, host)| {
-            state.open_jobs().any(|job| job.vps() == Some(*vps) && job.is_switching())
+            state.open_jobs().any(|job| job.vps() == Some(*vps) && job.changes_host())
                 || state.leftovers().any(|(left, _)| (left.vps, left.place.host) == (*vps, *host))
         });
         check_pruned(&before, state, &events)?;
@@ -123,7 +123,7 @@ impl Checks {
     /// has every write and the former one does not run it.
     fn check_switch(&self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
         let state = self.model.compute();
-        let job = state.jobs().find(|job| job.vps() == Some(id) && job.is_switching());
+        let job = state.jobs().find(|job| job.vps() == Some(id) && job.changes_host());
         let (Some(Kind::Move { .. }), Some(vps)) = (job.map(|job| &job.work), state.vps(id)) else {
             return Ok(());
         };
@@ -228,7 +228,8 @@ fn check_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
         holds(is_there, || format!("lost: {point:?}"))?;
     }
     for vps in state.servers() {
-        let excuses = |job: &Job| job.vps() == Some(vps.id) && (job.is_making() || job.work == Kind::Delete);
+        let excuses =
+            |job: &Job| job.vps() == Some(vps.id) && (job.creates_server() || job.work == Kind::Delete);
         let volume = engines.get(&vps.place.host).and_then(|engine| engine.volumes.get(&vps.id));
         let is_there = volume.is_some_and(|volume| volume.pool == vps.place.pool);
         holds(is_there || state.open_jobs().any(excuses), || format!("no volume: {vps:?}"))?;

@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use anyhow::{Context, ensure};
 use engines::Client;
-use projections::decide::LOW_MBPS;
+use projections::decide::SLOW_LINK_MBPS;
 use serde_json::Value;
 use traffic::namespaces::Place;
 
@@ -102,7 +102,7 @@ pub(super) fn progress(hosts: &Hosts<'_>, phones: u32) -> Option<String> {
     };
     // Later runs are too small to show it, so the job's own mark counts, which only the link sets.
     let slow = match at(&job, "/slow_link") == true {
-        true => format!("; replication transfer rate low: the link carries less than {LOW_MBPS} Mbps"),
+        true => format!("; replication transfer rate low: the link carries less than {SLOW_LINK_MBPS} Mbps"),
         false => String::new(),
     };
     Some(format!(

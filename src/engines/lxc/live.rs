@@ -35,7 +35,7 @@ impl Container {
         self.last_change().is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
     }
 
-    pub(super) fn differs_from(&self, definition: &RunConfig) -> bool {
+    pub(super) fn needs_reconfiguration(&self, definition: &RunConfig) -> bool {
         self.is_outdated()
             || self.last_change().is_some_and(|changed| !changed.is_done)
             || self.current_settings().is_some_and(|given| given != LiveSettings::from_definition(definition))

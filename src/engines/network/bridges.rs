@@ -49,7 +49,7 @@ pub struct BridgeView {
 }
 
 /// Reads the state of a network's bridge and routes on this host. It needs no privileges.
-pub fn look_for_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<BridgeView> {
+pub fn inspect_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<BridgeView> {
     let site = HostNetwork::read(bridge, range, gateway)?;
     Ok(BridgeView {
         interface: site.interface(),

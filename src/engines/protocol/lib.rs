@@ -275,7 +275,7 @@ impl EngineRequest {
     }
 
     /// The virtual server whose snapshots this request reads or adds to, if any.
-    pub const fn concerns_points_of(&self) -> Option<VpsId> {
+    pub const fn snapshot_owner(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })
         | Self::Snapshot(Fence { vps, .. }, _)
         | Self::MakeVolume { contents: Contents::Point { of: vps, .. }, .. } = self

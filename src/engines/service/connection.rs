@@ -12,7 +12,7 @@ use log_format::event::{Problem, ProblemCode};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;
-use crate::client::UNREADABLE;
+use crate::client::UNKNOWN_REQUEST;
 use crate::problem::{failed, invalid};
 use crate::records::held;
 use crate::stores::CallContext;
@@ -44,7 +44,7 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
             // The client sends nothing before it has an answer, so no buffered bytes are lost.
             return streams::serve(reader.into_inner(), (side, &transfer), &service.pools, &check_epoch);
         }
-        Err(error) => Err(invalid(format!("{UNREADABLE}: {error}"))),
+        Err(error) => Err(invalid(format!("{UNKNOWN_REQUEST}: {error}"))),
     };
     let _gone = send(reader.get_ref(), &Reply::Result(result));
 }

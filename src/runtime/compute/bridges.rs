@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engines::{Interface, look_for_bridge};
+use engines::{Interface, inspect_bridge};
 use log_format::event::{BridgeState, VpsNetwork};
 use projections::decide::{Compute, Report};
 
@@ -62,7 +62,7 @@ impl EngineHost {
 }
 
 fn inspect_bridge(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
-    let view = look_for_bridge(&network.bridge, network.range, network.gateway)
+    let view = inspect_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {
         Interface::Missing if view.is_range_reached => BridgeState::RangeReached,

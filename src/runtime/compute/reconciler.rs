@@ -193,7 +193,7 @@ async fn send_engine_request(
         let opened = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         *password = Some(Password(String::from_utf8_lossy(&opened).into_owned()));
     }
-    if let Some(vps) = order.concerns_points_of() {
+    if let Some(vps) = order.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
         engines.report_lost_snapshots(vps).await;
     }
@@ -216,7 +216,7 @@ async fn send_engine_request(
         Ok(_) => {}
         // An engine service that was not restarted after an upgrade cannot parse the check. Skip
         // it, so that a takeover still works.
-        Err(problem) if is_check && problem.detail.starts_with(engines::UNREADABLE) => {
+        Err(problem) if is_check && problem.detail.starts_with(engines::UNKNOWN_REQUEST) => {
             return Ok(EngineResponse::Done);
         }
         Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}

@@ -31,7 +31,7 @@ const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 ///
 /// A service started this way exits when idle, and reading the log at startup may take long. The
 /// returned future keeps the service alive with a request every few seconds.
-pub(crate) fn start_service(folder: &Path) -> Option<impl Future<Output = ()> + use<>> {
+pub(crate) fn start_engine_service(folder: &Path) -> Option<impl Future<Output = ()> + use<>> {
     let client = Client::at(folder.to_owned());
     if !rustix::process::geteuid().is_root() || !client.directory().exists() {
         return None;

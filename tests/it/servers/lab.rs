@@ -48,7 +48,7 @@ impl Lab {
     pub(crate) fn start(test: &str) -> Option<Self> {
         let mut lab = Self::bare(test)?;
         for place in READY {
-            lab.start_service(place, false);
+            lab.start_engine_service(place, false);
             lab.run_at(place, "storage init --loop 1G");
         }
         lab.run("network add LAN 10.77.0.0/24 --bridge br0");
@@ -60,7 +60,7 @@ impl Lab {
     }
 
     /// Starts a host's engine service, as its unit would.
-    pub(super) fn start_service(&mut self, place: Place, with_zfs: bool) {
+    pub(super) fn start_engine_service(&mut self, place: Place, with_zfs: bool) {
         let directory = self.directory(place);
         let log = File::options().create(true).append(true).open(directory.with_extension("log")).unwrap();
         let mut command =
@@ -90,7 +90,7 @@ impl Lab {
 
     /// Starts the host and its engine service again.
     pub(super) fn revive(&mut self, place: Place) {
-        self.start_service(place, false);
+        self.start_engine_service(place, false);
         self.cluster.restart(place);
     }
 

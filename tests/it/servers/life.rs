@@ -33,10 +33,10 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
 fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else { return };
     lab.refused("vps create pbx1", 3, "does not run; run `sudo palisade storage init --loop 8G`");
-    lab.start_service(Host1, false);
+    lab.start_engine_service(Host1, false);
     lab.refused("vps create pbx1", 3, "it has no pool of btrfs; run `sudo palisade storage init --loop 8G`");
     lab.run("storage init --loop 1G");
-    lab.start_service(Host2, true);
+    lab.start_engine_service(Host2, true);
     lab.run_at(Host2, "storage init --loop 1G --kind zfs");
     lab.run("network add LAN 10.77.0.0/24 --bridge br0");
     let pools = lab.run_at(Host3, "storage list");

@@ -76,7 +76,7 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     let Some(mut lab) = Lab::bare_with_lease(test, (60 * patience()).min(3_600)) else { return };
     let store = Store::chosen();
     for place in Place::HOSTS {
-        lab.start_service(place, store.needs_zfs_fuse);
+        lab.start_engine_service(place, store.needs_zfs_fuse);
         lab.run_at(place, &format!("storage init {}", store.pool));
     }
     lab.run("network add LAN 10.77.0.0/24 --bridge br0");

@@ -1,7 +1,7 @@
 //! API responses about recovery points and backups, and warnings about servers that lack them.
 
 use log_format::event::{self, SnapshotPurpose};
-use projections::decide::{CLOCK_TOLERANCE, Exposure, Vps};
+use projections::decide::{CLOCK_TOLERANCE, ProtectionGap, Vps};
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, Time, VpsName, VpsProblem, escape_for_display};
@@ -110,25 +110,27 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn exposure(self, vps: &Vps) -> Option<VpsExposure> {
-        let exposure = self.compute.exposure(vps)?;
+        let exposure = self.compute.protection_gap(vps)?;
         let detail = match exposure {
-            Exposure::NoJob => {
+            ProtectionGap::NoJob => {
                 "no job copies it any more; add it to one, or set --exclude-from-backup always".to_owned()
             }
-            Exposure::OnTarget(job) => {
+            ProtectionGap::OnTarget(job) => {
                 format!(
                     "it runs on the target of the job {job}, so it is not replicated; move it, or add a job to another host"
                 )
             }
-            Exposure::NoRecoveryPoint(job) => format!("it has no recovery point until the job {job} runs"),
-            Exposure::NoBackup(job) => format!("it has no backup until the job {job} runs"),
-            Exposure::NoBridge(host, bridge) => {
+            ProtectionGap::NoRecoveryPoint(job) => {
+                format!("it has no recovery point until the job {job} runs")
+            }
+            ProtectionGap::NoBackup(job) => format!("it has no backup until the job {job} runs"),
+            ProtectionGap::NoBridge(host, bridge) => {
                 format!(
                     "host {} has its recovery points but not the bridge {bridge}, so it cannot take over",
                     self.host_name(host)
                 )
             }
-            Exposure::CheckFailed(point, problem) => {
+            ProtectionGap::CheckFailed(point, problem) => {
                 let what = if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
                     "backup"
                 } else {

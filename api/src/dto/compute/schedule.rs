@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{self, Destination, JobKind, Selection, Skip, SnapshotPurpose};
 use log_format::time::Timestamp;
-use projections::decide::{self, Job, RunState, SHORTEST_WITH_START, ScheduleState};
+use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, RunState, ScheduleState};
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsTask};
@@ -169,7 +169,7 @@ impl ComputeView<'_> {
             vps: servers.iter().map(|vps| VpsName::new(vps.id, &vps.profile.name)).collect(),
             enabled: schedule.is_enabled,
             every_minutes: schedule.cycle_minutes,
-            at: (SHORTEST_WITH_START <= schedule.cycle_minutes)
+            at: (MIN_CYCLE_WITH_START_TIME <= schedule.cycle_minutes)
                 .then(|| format!("{:02}:{:02}", schedule.start_minute / 60, schedule.start_minute % 60)),
             time_zone: schedule.time_zone.clone(),
             limit_mbps: schedule.limit_mbps,

@@ -112,7 +112,7 @@ impl ComputeView<'_> {
         HostStorage {
             host: self.host(host),
             active: self.is_active(host),
-            missing: self.compute.lack_of(host).as_ref().map(Lack::from),
+            missing: self.compute.missing_for_containers(host).as_ref().map(Lack::from),
             virtualization: survey.map(|survey| escape_for_display(&survey.virtualization.to_string())),
             virtualization_warning: survey.and_then(|survey| self.virtualization_warning(host, survey)),
             engines: engines.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
@@ -139,13 +139,14 @@ impl ComputeView<'_> {
         // Report a missing prerequisite only if no host can use the template.
         all.sort_by_key(|template| (&template.name, template.engine, template.lack.is_some()));
         all.dedup_by_key(|template| (template.name.clone(), template.engine));
-        let is_ready = hosts_for_servers(self.views).any(|host| self.compute.lack_of(host).is_none());
+        let is_ready =
+            hosts_for_servers(self.views).any(|host| self.compute.missing_for_containers(host).is_none());
         TemplateList {
             total: all.len(),
             items: all.into_iter().map(Template::from).collect(),
             as_of: self.views.applied().get(),
             now: self.now.into(),
-            missing: self.compute.lack_of(this).filter(|_| !is_ready).as_ref().map(Lack::from),
+            missing: self.compute.missing_for_containers(this).filter(|_| !is_ready).as_ref().map(Lack::from),
         }
     }
 }

@@ -3,8 +3,8 @@
 #[cfg(test)]
 use log_format::event;
 use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
-use projections::decide::{Job, LOW_MBPS, blame, link_mbps, mbps};
-use projections::plan::servers::lapse;
+use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
+use projections::plan::servers::takeover_wait;
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, PointCheck, Time, VpsName, VpsProblem, VpsStop, escape_for_display};
@@ -110,7 +110,7 @@ impl From<Rate> for TransferRate {
         let is_judged = 0 < rate.bytes
             && MIN_MILLIS_FOR_RATE_WARNING <= rate.millis
             && rate.limiter != Limiter::TooLittleData;
-        let is_low = is_judged && average < LOW_MBPS;
+        let is_low = is_judged && average < SLOW_LINK_MBPS;
         Self {
             bytes: rate.bytes,
             duration_ms: rate.millis,
@@ -118,7 +118,7 @@ impl From<Rate> for TransferRate {
             link_mbps: link_mbps(&rate),
             limiter: rate.limiter.name().to_owned(),
             warning: is_low.then(|| LOW_RATE_WARNING.to_owned()),
-            cause: is_low.then(|| blame(&rate)),
+            cause: is_low.then(|| describe_bottleneck(&rate)),
         }
     }
 }
@@ -188,14 +188,16 @@ impl ComputeView<'_> {
     /// Why a running task makes no progress, if the cluster's state shows a reason.
     fn waiting_reason(self, job: &Job) -> Option<String> {
         let (step, host) = (job.step()?, self.host_name(job.host()));
-        if let Some(host) = self.compute.awaited_by(job) {
+        if let Some(host) = self.compute.host_with_blocking_leftover(job) {
             return Some(format!("host {} removes an older copy first", self.host_name(host)));
         }
         let is_lapsing = step == Step::Stop
             && matches!(job.work, JobKind::Takeover { is_forced: false, .. })
             && self.compute.has_leases(job.at.host);
-        let lapse =
-            job.vps().and_then(|id| self.compute.vps(id)).map(|vps| lapse(self.compute, vps).as_secs());
+        let lapse = job
+            .vps()
+            .and_then(|id| self.compute.vps(id))
+            .map(|vps| takeover_wait(self.compute, vps).as_secs());
         (!self.is_active(job.host())).then(|| match lapse.filter(|_| is_lapsing) {
             Some(seconds) => {
                 format!("host {host} does not answer; after {seconds} s it has surely stopped the server")

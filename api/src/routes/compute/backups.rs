@@ -119,7 +119,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         let living = vps.as_deref().and_then(|typed| views.compute.vps(super::find_vps(views, rights, typed).ok()?));
         let is_meant = |point: &Point, typed: &String| match living {
             Some(living) => views.compute.belongs_to(point, living),
-            None => views.compute.was_called(point, typed) || VpsId::parse(typed) == Some(point.vps),
+            None => views.compute.is_of_deleted_server_named(point, typed) || VpsId::parse(typed) == Some(point.vps),
         };
         let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
         all.retain(|point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));

@@ -7,7 +7,7 @@ use http::StatusCode;
 use log_format::event::{Destination, Privilege, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, Job, Refused, SHORTEST_WITH_START, ScheduleState, link_mbps,
+    Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleState, link_mbps,
 };
 use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
@@ -130,7 +130,7 @@ impl ScheduleBody {
             (_, None) => {}
         }
         if let Some(typed) = self.at {
-            if schedule.cycle_minutes < SHORTEST_WITH_START {
+            if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
                 let reason = "a start time needs a cycle of two hours or more";
                 return Err(ApiError::invalid_field("at", reason)
                     .with("rejection", "initial_replication_not_allowed"));

@@ -177,7 +177,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     }
     // Check the host again: a missing prerequisite may have been installed a moment ago.
     let host = named_or_local_host(&app, form.host.as_deref())?;
-    if app.ports.reads.views().compute.lack_of(host).is_some() {
+    if app.ports.reads.views().compute.missing_for_containers(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
     call.submit_task(ComputeCommand::create(NewVps { password, ..new }, options)).await

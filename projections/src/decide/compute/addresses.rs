@@ -56,7 +56,7 @@ impl<'a> Rules<'a> {
     /// deletes it, since a job checks its target against the addresses only at its start.
     fn vps_free_for_address_change(&self, id: VpsId) -> Result<&'a Vps, Refused> {
         let vps = self.vps(id, Privilege::VpsEdit)?;
-        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.is_switching()).map(|()| vps)
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.changes_host()).map(|()| vps)
     }
 
     /// The network in which a request wants an address, if the server's host has its bridge. A

@@ -188,7 +188,7 @@ impl Rules<'_> {
                 events.extend(job.has_switched().then(|| vps_moved_event(vps, &job.at)));
                 // While the target still has an older volume to remove, this job has created no
                 // volume there.
-                if self.compute.awaited_by(job).is_none() {
+                if self.compute.host_with_blocking_leftover(job).is_none() {
                     leftovers.push(leftover_in(to, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
             }

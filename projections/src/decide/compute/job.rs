@@ -158,19 +158,19 @@ impl Job {
     }
 
     /// Whether the job creates its virtual server: a create, a clone or a restore.
-    pub const fn is_making(&self) -> bool {
+    pub const fn creates_server(&self) -> bool {
         matches!(self.work, JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. })
     }
 
     /// Whether the job is a move or a takeover, which give the server another host.
-    pub const fn is_switching(&self) -> bool {
+    pub const fn changes_host(&self) -> bool {
         matches!(self.work, JobKind::Move { .. } | JobKind::Takeover { .. })
     }
 
     /// Whether only this job may start or stop its virtual server now.
     pub fn controls_start_and_stop(&self) -> bool {
         let is_before_stop = matches!(self.work, JobKind::Move { .. }) && self.is_before(Step::Stop);
-        self.is_making() || self.work == JobKind::Delete || (self.is_switching() && !is_before_stop)
+        self.creates_server() || self.work == JobKind::Delete || (self.changes_host() && !is_before_stop)
     }
 
     /// The job's completed transfers.

@@ -76,7 +76,7 @@ impl Compute {
     }
 
     /// What a host lacks to run a container.
-    pub fn lack_of(&self, host: HostId) -> Option<MissingPrerequisite> {
+    pub fn missing_for_containers(&self, host: HostId) -> Option<MissingPrerequisite> {
         let needs = Needs {
             engine: EngineKind::Lxc,
             may_emulate: false,

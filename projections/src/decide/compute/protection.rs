@@ -44,7 +44,7 @@ pub(super) struct Deleted {
 
 /// A gap in the replication or the backups of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Exposure<'a> {
+pub enum ProtectionGap<'a> {
     /// No schedule copies the server any more.
     NoJob,
     /// The server runs on the target host of the named job, and no other job replicates it.
@@ -60,7 +60,7 @@ pub enum Exposure<'a> {
     CheckFailed(&'a Point, &'a Problem),
 }
 
-impl Exposure<'_> {
+impl ProtectionGap<'_> {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
@@ -76,7 +76,7 @@ impl Exposure<'_> {
 
 impl Compute {
     /// The worst gap in a server's replication or backups. Never having had a schedule is no gap.
-    pub fn exposure<'a>(&'a self, vps: &'a Vps) -> Option<Exposure<'a>> {
+    pub fn protection_gap<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
         let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
@@ -86,32 +86,32 @@ impl Compute {
         let has_backup =
             self.points_of(vps.id).iter().any(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
-            Some(job) => self.replicas(vps).next().is_none().then_some(Exposure::NoRecoveryPoint(job)),
-            None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(Exposure::OnTarget),
+            Some(job) => self.replicas(vps).next().is_none().then_some(ProtectionGap::NoRecoveryPoint(job)),
+            None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(ProtectionGap::OnTarget),
         };
         let backups = match backing_up {
-            Some(job) => (had.had_backup && !has_backup).then_some(Exposure::NoBackup(job)),
-            None => (had.had_job && replicating.is_none()).then_some(Exposure::NoJob),
+            Some(job) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(job)),
+            None => (had.had_job && replicating.is_none()).then_some(ProtectionGap::NoJob),
         };
         let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
         lost.or_else(|| self.failed_check(vps)).or_else(|| self.missing_bridge(vps))
     }
 
-    fn missing_bridge<'a>(&'a self, vps: &'a Vps) -> Option<Exposure<'a>> {
+    fn missing_bridge<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
         let newest = self.replicas(vps).next_back()?.place.host;
         let lacked_by = |host| {
             self.networks_of(&vps.profile).find(|network| self.bridge_trouble(network, host).is_some())
         };
         let network = lacked_by(newest)?;
         let is_lacking = self.replicas(vps).all(|point| lacked_by(point.place.host).is_some());
-        is_lacking.then_some(Exposure::NoBridge(newest, &network.bridge))
+        is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
     }
 
-    fn failed_check(&self, vps: &Vps) -> Option<Exposure<'_>> {
+    fn failed_check(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
         self.points_of(vps.id).iter().rev().find_map(|point| {
             let problem = self.check_of(point)?.problem.as_ref()?;
             let newest = self.peers_of(point).find(|peer| self.check_of(peer).is_some())?;
-            (newest.id == point.id).then_some(Exposure::CheckFailed(point, problem))
+            (newest.id == point.id).then_some(ProtectionGap::CheckFailed(point, problem))
         })
     }
 
@@ -137,7 +137,7 @@ impl Compute {
     }
 
     /// Whether a snapshot's server is deleted, and had this name at deletion or in the snapshot.
-    pub fn was_called(&self, point: &Point, name: &str) -> bool {
+    pub fn is_of_deleted_server_named(&self, point: &Point, name: &str) -> bool {
         self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
     }
 

@@ -4,8 +4,8 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{Limiter, Rate};
 
 /// A transfer below this rate, in Mbit/s, gets a warning.
-pub const LOW_MBPS: f64 = 25.0;
-/// Above this rate a slow link counts as recovered. The gap to [`LOW_MBPS`] prevents a mail at
+pub const SLOW_LINK_MBPS: f64 = 25.0;
+/// Above this rate a slow link counts as recovered. The gap to [`SLOW_LINK_MBPS`] prevents a mail at
 /// every small change.
 pub(super) const RECOVERED_LINK_MBPS: f64 = 27.5;
 
@@ -20,7 +20,7 @@ pub fn link_mbps(rate: &Rate) -> f64 {
 }
 
 /// The cause of a low rate, as a sentence.
-pub fn blame(rate: &Rate) -> String {
+pub fn describe_bottleneck(rate: &Rate) -> String {
     match rate.limiter {
         Limiter::Link => format!("The link carries {:.1} Mbps.", link_mbps(rate)),
         Limiter::Source => "The source reads slowly; the link waits for it.".to_owned(),

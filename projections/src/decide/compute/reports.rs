@@ -159,7 +159,7 @@ impl Rules<'_> {
             None => (self.removed_target(job), Some(job.host())),
         };
         let is_long_ago = |since| INACTIVE_HOST_TIMEOUT <= self.now.log.since(since);
-        let awaited = self.compute.awaited_by(job);
+        let awaited = self.compute.host_with_blocking_leftover(job);
         let mut needed = [to, doer, awaited].into_iter().flatten();
         if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
             return Some(self.host_inactive_problem(lost));

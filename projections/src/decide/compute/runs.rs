@@ -11,7 +11,7 @@ use log_format::ids::RunId;
 use log_format::time::Timestamp;
 
 use super::job::{Job, Run};
-use super::rate::{LOW_MBPS, RECOVERED_LINK_MBPS, link_mbps, mbps};
+use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
 use super::rules::{Decided, Rules};
 use super::slots::Slots;
 use super::state::{Compute, ScheduleState, Vps};
@@ -132,7 +132,7 @@ impl Rules<'_> {
     /// Starts the copy of the first waiting server that no other job changes or copies.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
-            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.is_switching();
+            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.changes_host();
         let is_free =
             |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
         let waiting = run.is_idle().then_some(&run.waiting)?;
@@ -198,7 +198,7 @@ impl Rules<'_> {
             _ => Vec::new(),
         };
         if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
-            let is_slow = rate.limiter == Limiter::Link && link_mbps(&rate) < LOW_MBPS;
+            let is_slow = rate.limiter == Limiter::Link && link_mbps(&rate) < SLOW_LINK_MBPS;
             let is_news = match plan.is_slow {
                 true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
                 false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),

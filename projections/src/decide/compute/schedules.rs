@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use super::endings::snapshot;
 use super::rules::{Decided, Rules};
-use super::slots::{CYCLES, SHORTEST_WITH_START, Slots};
+use super::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
 use super::state::ScheduleState;
 use super::values::{check_name, check_range};
 use crate::decide::{Calendar, Refused};
@@ -54,7 +54,7 @@ impl<'a> Rules<'a> {
     /// The events that give a schedule these settings.
     pub(super) fn schedule_defined_events(&self, schedule: Schedule, first: Option<Timestamp>) -> Vec<Event> {
         // A schedule with a short interval has no start time, so it runs at its next regular time.
-        let first = first.or((schedule.cycle_minutes < SHORTEST_WITH_START).then_some(self.now.clock));
+        let first = first.or((schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME).then_some(self.now.clock));
         let reset = self.reset_slots(&schedule.name, first);
         [ScheduleDefined { schedule }.into()].into_iter().chain(reset).collect()
     }

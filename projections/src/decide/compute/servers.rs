@@ -88,7 +88,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let original = self.vps(original, Privilege::VpsEdit)?;
         self.check_new_name(&name)?;
-        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.is_switching())?;
+        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.changes_host())?;
         let profile = VpsSpec {
             name,
             exclusion,

@@ -291,10 +291,10 @@ impl Compute {
     /// The state of a virtual server, as its host last reported it.
     pub fn state_of(&self, vps: &Vps) -> VpsState {
         let mut own = self.open_jobs().filter(|job| job.vps() == Some(vps.id));
-        let job = own.rfind(|job| job.controls_start_and_stop() || job.is_switching());
+        let job = own.rfind(|job| job.controls_start_and_stop() || job.changes_host());
         match (job, &vps.condition.0) {
-            (Some(job), _) if job.is_making() => VpsState::Creating,
-            (Some(job), _) if job.is_switching() => VpsState::Moving,
+            (Some(job), _) if job.creates_server() => VpsState::Creating,
+            (Some(job), _) if job.changes_host() => VpsState::Moving,
             (Some(_), _) => VpsState::Deleting,
             (None, Condition::Failed(_)) if vps.is_reconciled => VpsState::Failed,
             (None, Condition::Running(_)) if vps.is_on => VpsState::Running,
@@ -325,7 +325,7 @@ impl Compute {
     }
 
     /// The host that has to remove an old volume of a job's server before the job can go on.
-    pub fn awaited_by(&self, job: &Job) -> Option<HostId> {
+    pub fn host_with_blocking_leftover(&self, job: &Job) -> Option<HostId> {
         let (vps, to) = (job.vps()?, job.work.target()?.host);
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.vps, leftover.place.host) == (vps, to)

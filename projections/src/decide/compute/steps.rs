@@ -1,6 +1,6 @@
 //! The steps of each kind of job.
 //!
-//! To change the steps of a job, edit [`current`] only. The rules then write them into the
+//! To change the steps of a job, edit [`current_steps`] only. The rules then write them into the
 //! log as `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next
 //! step.
 
@@ -27,7 +27,7 @@ pub(super) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
 }
 
 /// The steps of a job that starts now. A step occurs once in a job.
-fn current(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
     match work {
         JobKind::Move { .. } => &[
             Step::CheckTarget,
@@ -58,7 +58,7 @@ impl Rules<'_> {
     /// any host cannot read that event, the job keeps the default steps, so an upgrade delays no
     /// job.
     pub(super) fn job_planned_event(&self, JobStarted { job, work, at, .. }: &JobStarted) -> Option<Event> {
-        let steps = current(work, at);
+        let steps = current_steps(work, at);
         let planned = Event::from(JobPlanned { job: *job, steps: steps.to_vec(), cause: None });
         (steps != default_steps(work, at) && planned.level() <= self.model.level()).then_some(planned)
     }

@@ -184,7 +184,7 @@ fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service()
     let mut cluster = Cluster::new();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.grant(ComputeCommand::Move(cluster.pbx, None));
-    assert_eq!(cluster.state().awaited_by(&cluster.job()), Some(ONE));
+    assert_eq!(cluster.state().host_with_blocking_leftover(&cluster.job()), Some(ONE));
     cluster.world.pass(31);
     assert_eq!(cluster.due(), []);
     cluster.report(ONE, Report::Survey(None, 20));

@@ -119,7 +119,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
     need_root!();
     let host = host_with(StoreKind::Btrfs, 1);
     let look = |bridge, range: &str, gateway: &str| {
-        let look = || engines::look_for_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
+        let look = || engines::inspect_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
         let BridgeView { interface, is_range_reached } = host.as_user(look).unwrap();
         (interface, is_range_reached)
     };

@@ -91,14 +91,14 @@ impl Host {
         let mut host =
             Self { client: Client::beside(&closed.join("data")), kind, service: None, keeper, scratch };
         wait_until("the namespaces exist", || fs::read_to_string(&name).unwrap() == "cat\n");
-        host.start_service(&[]);
+        host.start_engine_service(&[]);
         let site = if kind == StoreKind::Qcow2 { PoolSite::Default } else { PoolSite::Loop(1 << 30) };
         host.ok(EngineRequest::MakePool { name: POOL.to_owned(), kind, site });
         host
     }
 
     /// Starts a service in a new mount namespace, and waits until the earlier one has ended.
-    pub(crate) fn start_service(&mut self, flags: &[&str]) {
+    pub(crate) fn start_engine_service(&mut self, flags: &[&str]) {
         let mut command = self.command("unshare");
         command.args(["--mount", "--propagation", "slave", "setpriv", "--pdeathsig", "KILL"]);
         if self.kind == StoreKind::Btrfs {
@@ -305,7 +305,7 @@ impl Drop for Host {
     fn drop(&mut self) {
         let _ = fs::remove_file(self.scratch.0.join("gate"));
         if self.has_service_ended() {
-            self.start_service(&[]);
+            self.start_engine_service(&[]);
         }
         for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
             let vps = VpsId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();

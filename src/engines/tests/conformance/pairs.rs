@@ -73,7 +73,7 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
 
     // The server outlives the service, and the next one goes on with it.
     host.kill_service();
-    host.start_service(&[]);
+    host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
     let first = Contents::Point { of: vps(1), point: point(1) };
     host.ok(make(fence(2), first.clone(), None));

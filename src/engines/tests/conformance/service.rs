@@ -141,7 +141,7 @@ fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence_in(1, 5), "busybox"));
     host.ok(EngineRequest::Wipe(fence_in(2, 5)));
-    host.start_service(&[]);
+    host.start_engine_service(&[]);
     for (fence, words) in [(fence_in(1, 4), "(epoch 4 < 5)"), (fence_in(2, 5), "was removed")] {
         let late = [
             make_template(fence, "busybox"),
@@ -173,7 +173,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.ok(lease(0, 1, 600));
     // This one ignores its signal, and its lease runs out under the next service.
     host.ok(lease(500, 2, 1));
-    host.start_service(&[]);
+    host.start_engine_service(&[]);
     wait_until("both are stopped", || host.running() == [running(3)]);
     for number in [1, 2] {
         host.refuses(
@@ -203,7 +203,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     let ends = host.client.directory().join("lease-ends.json");
     fs::write(&ends, fs::read_to_string(&ends).unwrap().replace(r#""boot":""#, r#""boot":"earlier"#))
         .unwrap();
-    host.start_service(&[]);
+    host.start_engine_service(&[]);
     wait_until("only the server without a lease runs", || host.running() == [running(2)]);
 }
 
@@ -283,14 +283,14 @@ fn an_idle_service_ends_unless_a_leased_server_runs() {
     need_root!();
     let [mut leased, mut free] = [(); 2].map(|()| {
         let mut host = Host::new(StoreKind::Btrfs);
-        host.start_service(&["--until-idle"]);
+        host.start_engine_service(&["--until-idle"]);
         host.make_script(1, COUNTER, "");
         host.start(1);
         host
     });
     leased.ok(lease(HOUR, 1, 60));
     wait_until_it_counts(&leased, 1);
-    free.start_service(&["--until-idle"]);
+    free.start_engine_service(&["--until-idle"]);
     wait_until("the service without leases ends", || free.has_service_ended());
     wait_until_it_counts(&free, 1);
     assert!(!leased.has_service_ended());
@@ -299,7 +299,7 @@ fn an_idle_service_ends_unless_a_leased_server_runs() {
     output_of(
         leased.command(PROGRAM).arg("--stop-servers").arg("--directory").arg(leased.client.directory()),
     );
-    leased.start_service(&[]);
+    leased.start_engine_service(&[]);
     assert_eq!(leased.running(), []);
     leased.start(1);
     assert_eq!(leased.read(1, "last"), "stopped\n");

@@ -274,7 +274,7 @@ impl Compute {
             vps.epoch = job.epoch;
         }
         if let Some(job) =
-            self.jobs.get(&id).filter(|job| job.is_switching() && job.controls_start_and_stop())
+            self.jobs.get(&id).filter(|job| job.changes_host() && job.controls_start_and_stop())
             && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
         {
             vps.epoch = job.epoch;
@@ -308,7 +308,7 @@ impl Compute {
             mac_held_by: None,
             end: None,
         };
-        if job.is_switching() { Job { epoch: job.epoch.next(), ..job } } else { job }
+        if job.changes_host() { Job { epoch: job.epoch.next(), ..job } } else { job }
     }
 
     fn apply_job_ended(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
@@ -321,7 +321,7 @@ impl Compute {
             self.jobs.remove(&forgotten);
         }
         let Some(vps) = job.vps() else { return };
-        if job.is_switching() {
+        if job.changes_host() {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
