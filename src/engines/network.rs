@@ -11,13 +11,11 @@ use std::thread;
 use std::time::Duration;
 
 use engine_protocol::NicConfig;
-use log_format::event::{Mac, Problem, VpsSpec};
+use log_format::event::{Mac, Nic, Problem, VpsSpec};
 
 use crate::problem::IoContext;
 use crate::stores::{CallContext, program};
 
-/// The prefix of a network card's name inside a server, as in `eth0`.
-const CARD: &str = "eth";
 /// How many times an address is announced, since a single packet can be lost.
 const ANNOUNCEMENTS: usize = 3;
 const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(50);
@@ -38,10 +36,11 @@ pub(crate) fn add_gateway_address(interface: &str, card: &NicConfig) -> Result<(
 /// over netlink, since the container could fake its own /sys.
 pub(crate) fn cards() -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().doing("read the card's MAC address")?;
-    let card = |link: &netlink::Link| Some((link.name.strip_prefix(CARD)?.parse::<u8>().ok()?, link.mac?));
+    let card =
+        |link: &netlink::Link| Some((link.name.strip_prefix(Nic::PREFIX)?.parse::<u8>().ok()?, link.mac?));
     let mut cards: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(card).collect();
     cards.sort_by_key(|(number, _)| *number);
-    let named = |(number, mac)| (format!("{CARD}{number}"), mac);
+    let named = |(number, mac)| (Nic::name_of(number), mac);
     Ok(cards.into_iter().take(VpsSpec::MAX_NICS).map(named).collect())
 }
 

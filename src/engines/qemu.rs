@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{Mac, MissingPrerequisite, Problem, Virtualization, VpsOption, VpsSpec};
+use log_format::event::{Mac, MissingPrerequisite, Nic, Problem, Virtualization, VpsOption, VpsSpec};
 use log_format::ids::PointId;
 use serde_json::{Value, json};
 
@@ -211,7 +211,7 @@ fn drop_root_arguments() -> Result<[String; 2], Problem> {
 /// The kernel command line for a direct boot. `ip=` has the kernel's format, which initramfs-tools
 /// and dracut read too, and can hold only the primary address.
 fn kernel_command_line(definition: &RunConfig) -> String {
-    let (name, card) = (&definition.name, "eth0");
+    let (name, card) = (&definition.name, Nic::name_of(0));
     let address = definition.card.as_ref().map(|NicConfig { address, gateway, .. }| match address {
         IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{card}:off", own.addr(), own.netmask()),
         IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{card}:off", own.addr(), own.prefix_len()),

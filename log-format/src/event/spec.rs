@@ -29,9 +29,17 @@ pub struct Nic {
 }
 
 impl Nic {
+    /// What stands before the number in a card's name.
+    pub const PREFIX: &str = "eth";
+
+    /// The name that a container sees for the card with this number, such as `eth0`.
+    pub fn name_of(number: u8) -> String {
+        format!("{}{number}", Self::PREFIX)
+    }
+
     /// The interface name inside a container, such as `eth0`.
     pub fn name(&self) -> String {
-        format!("eth{}", self.number)
+        Self::name_of(self.number)
     }
 }
 

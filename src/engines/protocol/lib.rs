@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{EngineKind, HostCapabilities, Mac, PoolSite, Rate, Stop, StoreKind, VpsOption};
+use log_format::event::{EngineKind, HostCapabilities, Mac, Nic, PoolSite, Rate, Stop, StoreKind, VpsOption};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -80,7 +80,7 @@ pub struct NicConfig {
 impl NicConfig {
     /// The card's name inside a container.
     pub fn card_name(&self) -> String {
-        format!("eth{}", self.number)
+        Nic::name_of(self.number)
     }
 }
 
