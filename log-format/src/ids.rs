@@ -160,6 +160,18 @@ bytes16!(
     PointId
 );
 bytes16!(
+    /// The identity of an image that was added to the cluster.
+    ImageId
+);
+
+impl ImageId {
+    /// The server id and snapshot name under which a pool keeps the unpacked image.
+    pub const fn snapshot(self) -> (VpsId, PointId) {
+        (VpsId::new(self.get()), PointId::new(self.get()))
+    }
+}
+
+bytes16!(
     /// The identity of one run of a schedule.
     RunId
 );

@@ -9,7 +9,7 @@ use log_format::event::{Problem, ProblemCode};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::wire::{self, MAX_LINE, Reply, Request, ShortPath};
+use crate::wire::{self, MAX_LINE, Reply, Request, SOCKET_BYTES, ShortPath};
 
 /// The state directory of a host that was installed from the Debian package.
 const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
@@ -70,15 +70,7 @@ impl Client {
             );
             return Err(Problem::new(ProblemCode::Missing, detail));
         }
-        self.send_request(order, report).await.map_err(|problem| {
-            match problem.detail.starts_with(UNKNOWN_REQUEST) {
-                true => Problem::new(
-                    problem.code,
-                    format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"),
-                ),
-                false => problem,
-            }
-        })
+        self.send_request(order, report).await.map_err(advise_restart)
     }
 
     /// The version of the protocol that the service speaks.
@@ -101,7 +93,26 @@ impl Client {
         })
     }
 
-    pub(crate) async fn connect(&self) -> io::Result<UnixStream> {
+    /// Sends a request after which the connection carries frames. The inner error is the service's
+    /// refusal.
+    pub(crate) async fn open_stream(&self, request: &Request) -> io::Result<Result<UnixStream, Problem>> {
+        let mut stream = self.connect().await?;
+        rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;
+        let mut line = serde_json::to_vec(request)?;
+        line.push(b'\n');
+        stream.write_all(&line).await?;
+        line.clear();
+        // The reply is read byte by byte, so that none of the frames after it is consumed.
+        while line.last() != Some(&b'\n') && (line.len() as u64) < MAX_LINE {
+            line.push(stream.read_u8().await?);
+        }
+        match serde_json::from_slice(&line)? {
+            Reply::Result(result) => Ok(result.map(|_| stream)),
+            Reply::Progress(_) => Err(io::ErrorKind::InvalidData.into()),
+        }
+    }
+
+    async fn connect(&self) -> io::Result<UnixStream> {
         let socket = ShortPath::to(&wire::socket(&self.directory))?;
         UnixStream::connect(&socket).await
     }
@@ -126,4 +137,12 @@ impl Client {
             }
         }
     }
+}
+
+/// Adds the remedy to a service's refusal of a request that it does not know.
+pub(crate) fn advise_restart(problem: Problem) -> Problem {
+    if !problem.detail.starts_with(UNKNOWN_REQUEST) {
+        return problem;
+    }
+    Problem::new(problem.code, format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"))
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Contents, NicConfig, Password, RunConfig};
+use engine_protocol::{Contents, GuestSetup, NicConfig, Password, RunConfig};
 use log_format::event::{Mac, MissingPrerequisite, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
 
@@ -38,6 +38,8 @@ pub(crate) struct VolumeSource<'a> {
     /// The template, image or snapshot. The store has already copied a snapshot into the draft.
     pub(crate) contents: &'a Contents,
     pub(crate) password: Option<&'a Password>,
+    #[expect(dead_code, reason = "not read yet")]
+    pub(crate) setup: &'a GuestSetup,
     /// An image is read with the rights of this user.
     pub(crate) reader: User,
     /// The folder that caches templates that take long to build.

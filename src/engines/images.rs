@@ -41,7 +41,7 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
             let root = Root::create(&rootfs)?;
             finish_volume(draft, &root, &oci::unpack(Path::new(path), source.reader, &root, context)?)?;
         }
-        Contents::Point { .. } => drop(Launch::read(draft)?),
+        Contents::Point { .. } | Contents::Added(_) => drop(Launch::read(draft)?),
     }
     let Some(password) = source.password else { return Ok(()) };
     let root = Root::open(&rootfs)?;

@@ -17,6 +17,7 @@ mod process;
 mod qemu;
 mod records;
 mod service;
+pub mod session;
 mod spawn;
 pub mod stores;
 pub mod streams;

@@ -7,13 +7,20 @@
 
 mod checks;
 mod connection;
+mod exec;
 mod fences;
+mod files;
 mod fitness;
 pub(crate) mod folder;
 mod health;
+mod images;
 mod leases;
 mod locks;
+mod output;
 mod requests;
+mod rollback;
+pub(crate) mod session;
+mod sip_reports;
 mod test_boot;
 mod usage;
 mod watchdog;

@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
+use engine_protocol::session::SessionRequest;
 use engine_protocol::{EngineRequest, EngineResponse, Progress, TransferRequest};
 use log_format::event::Problem;
 use rustix::fs::{Mode, OFlags};
@@ -14,6 +15,8 @@ use crate::streams::Side;
 
 /// Maximum bytes of a line: the leases of a full host fit several times.
 pub(crate) const MAX_LINE: u64 = 1 << 20;
+/// The buffer size of a socket between a host process and its service, if the system allows it.
+pub(crate) const SOCKET_BYTES: usize = 1 << 20;
 
 /// The path of the service's socket in its folder.
 pub(crate) fn socket(directory: &Path) -> PathBuf {
@@ -47,6 +50,8 @@ pub(crate) enum Request {
     /// Starts a transfer. After a successful reply, the connection carries the frames of
     /// [`crate::streams`].
     Stream(Side, TransferRequest),
+    /// After a result without a problem, the connection carries the frames of a session.
+    Session(SessionRequest),
 }
 
 /// A line that the service sends to its client.

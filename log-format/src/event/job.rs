@@ -5,9 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{
-    Actor, Fields, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop, StoreKind, Subject, Transfer,
+    Actor, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop, StoreKind, Subject,
+    Transfer,
 };
-use crate::ids::{Epoch, JobId, PointId, RunId, VpsId};
+use crate::ids::{Epoch, ImageId, JobId, PointId, RunId, VpsId};
 
 /// What a new virtual server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +17,8 @@ pub enum Source {
     Template(String),
     /// The image file at this path on the server's host.
     Image(String),
+    /// An image that was added to the cluster.
+    Added(ImageId),
 }
 
 /// The work of a job.
@@ -83,6 +86,31 @@ pub enum JobKind {
         /// The recovery point or backup.
         point: PointId,
     },
+    /// Unpack an image into a pool, and add it to the cluster. The image gets the job's id.
+    AddImage {
+        /// The image's name.
+        name: String,
+        /// A path on the pool's host, or a registry's address.
+        source: String,
+        /// The partitions that may make servers from the image.
+        offer: ImageOffer,
+    },
+    /// Take a snapshot of a virtual server, and keep it in the server's pool.
+    Snapshot {
+        /// The label under which the snapshot is kept.
+        label: String,
+    },
+    /// Put the data of a snapshot, a recovery point or a backup in place of a server's present data.
+    Rollback {
+        /// The snapshot, recovery point or backup.
+        point: PointId,
+        /// The pool that holds the point. If that is not the server's, the point is sent first.
+        from: PoolRef,
+        /// The label of the snapshot that keeps the replaced data.
+        label: String,
+    },
+    /// Stop a virtual server, so that its host starts it again.
+    Restart,
 }
 
 impl JobKind {
@@ -99,6 +127,10 @@ impl JobKind {
             Self::Move { .. } => "move",
             Self::Takeover { .. } => "takeover",
             Self::Drill { .. } => "drill",
+            Self::AddImage { .. } => "add_image",
+            Self::Snapshot { .. } => "snapshot",
+            Self::Rollback { .. } => "rollback",
+            Self::Restart => "restart",
         }
     }
 
@@ -145,6 +177,18 @@ impl JobStarted {
             out.word("forced", is_forced);
             out.string("reason", reason);
         }
+        if let JobKind::AddImage { name, source, offer } = work {
+            out.string("image", name);
+            out.string("source", source);
+            offer.list_fields(out);
+        }
+        if let JobKind::Rollback { point, from, .. } = work {
+            out.word("point", point);
+            out.word("from", from.host);
+        }
+        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = work {
+            out.string("label", label);
+        }
         out.actor(by);
     }
 }
@@ -183,6 +227,12 @@ named! {
         Start = "start",
         /// After a failed start, make sure that the server does not run on the target.
         StopAtTarget = "stop_at_target",
+        /// Unpack the image into the pool.
+        Unpack = "unpack",
+        /// Replace the volume of the stopped server by a copy of the chosen point.
+        ReplaceVolume = "replace_volume",
+        /// After a failed replacement, make the volume again from the snapshot of the stopped server.
+        RecoverVolume = "recover_volume",
     }
 }
 
@@ -221,6 +271,8 @@ pub enum Output {
     Lapsed,
     /// Whether the server answered SIP, in a test boot or in service just before its snapshot.
     Tried(bool),
+    /// The image is unpacked, and its files have so many bytes.
+    Unpacked(u64),
 }
 
 /// A step is done.
@@ -248,6 +300,7 @@ impl JobStepDone {
             Output::Stopped(stop) => stop.list_fields(out),
             Output::Lapsed => out.word("lapsed", true),
             Output::Tried(answers_sip) => out.word("answers_sip", answers_sip),
+            Output::Unpacked(bytes) => out.word("bytes", bytes),
         }
     }
 }

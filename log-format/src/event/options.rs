@@ -58,6 +58,8 @@ macro_rules! vps_options {
 vps_options! {
     /// The server's CPU limit, as a number of processors.
     Cpus(Cpus) = cpus, level 7;
+    /// The guest's time zone, such as `Europe/Berlin`.
+    TimeZone(String) = time_zone, level 8;
 }
 
 impl VpsSpec {

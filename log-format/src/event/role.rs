@@ -33,6 +33,8 @@ named! {
         VpsOperate = "vps.operate",
         /// Create, clone, restore, change and delete virtual servers.
         VpsEdit = "vps.edit",
+        /// Run commands in virtual servers, read their output, and copy files in and out.
+        VpsEnter = "vps.enter",
         /// Move virtual servers, take them over, and drill that.
         VpsTakeover = "vps.takeover",
         /// Take a virtual server over without waiting for its host.

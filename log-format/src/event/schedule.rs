@@ -17,6 +17,8 @@ pub enum SnapshotPurpose {
     Base(PoolRef),
     /// The snapshot saves what the former host wrote after the recovery point that a takeover used.
     Diverged,
+    /// A user or a rollback has taken the snapshot, under this label.
+    Labelled(String),
 }
 
 impl SnapshotPurpose {
@@ -27,6 +29,7 @@ impl SnapshotPurpose {
             Self::Backup(_) => "backup",
             Self::Base(_) => "base",
             Self::Diverged => "diverged",
+            Self::Labelled(_) => "snapshot",
         }
     }
 }

@@ -401,5 +401,17 @@ events! {
         0x0c1d PointChecked(PointChecked), schema 1, Control, level 5;
         /// A schedule goes on from a time on the leader's clock.
         0x0c1e SlotsReset(SlotsReset), schema 1, Control, level 5;
+        /// A user was let into a virtual server.
+        0x0c1f VpsEntered(VpsEntered), schema 1, Audit, level 8;
+        /// A new server gets SSH keys, variables or SIP accounts.
+        0x0c20 GuestSetupSealed(GuestSetupSealed), schema 1, Control, level 8;
+        /// The name servers or the NAT of a network changed.
+        0x0c21 NetworkServicesSet(NetworkServicesSet), schema 1, Audit, level 8;
+        /// An image was added, or is offered to other partitions.
+        0x0c22 ImageDefined(ImageDefined), schema 1, Audit, level 8;
+        /// A pool holds an unpacked image.
+        0x0c23 ImageUnpacked(ImageUnpacked), schema 1, Control, level 8;
+        /// An image was removed.
+        0x0c24 ImageRemoved(ImageRemoved), schema 1, Audit, level 8;
     }
 }

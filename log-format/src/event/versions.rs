@@ -2,14 +2,14 @@
 //! from the event's value. See docs/internals/versions.md.
 
 use super::spec_v1::SchemaOne;
-use super::{ComputeEvent, Event, Kind, MailEvent, Step, Topic, VpsSpec};
+use super::{ComputeEvent, Event, JobKind, Kind, MailEvent, SnapshotPurpose, Source, Step, Topic, VpsSpec};
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. A release with a new kind, schema or
 /// variant has the next level.
-pub const LEVEL: Level = Level::new(7);
+pub const LEVEL: Level = Level::new(8);
 
 /// The lowest level of a host with which this version shares a cluster.
 pub const OLDEST_LEVEL: Level = Level::new(2);
@@ -56,7 +56,12 @@ impl Event {
                 ComputeEvent::VpsChanged(changed) => {
                     of_options(&changed.before).max(of_options(&changed.after))
                 }
-                ComputeEvent::PointKept(kept) => of_options(&kept.point.profile),
+                ComputeEvent::PointKept(kept) => {
+                    of_options(&kept.point.profile).max(kept.point.keeper.level())
+                }
+                ComputeEvent::PointLost(lost) => lost.keeper.level(),
+                ComputeEvent::PointChecked(checked) => checked.keeper.level(),
+                ComputeEvent::JobStarted(started) => started.work.level(),
                 ComputeEvent::JobPlanned(planned) => planned.steps.iter().map(|step| step.level()).max(),
                 ComputeEvent::JobStepDone(done) => Some(done.step.level()),
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
@@ -93,6 +98,39 @@ impl Step {
             | Self::RecheckTarget
             | Self::Start
             | Self::StopAtTarget => 5,
+            Self::Unpack | Self::ReplaceVolume | Self::RecoverVolume => 8,
         })
+    }
+}
+
+impl SnapshotPurpose {
+    /// The level of a purpose that is younger than the events that carry it.
+    const fn level(&self) -> Option<Level> {
+        match self {
+            Self::Replica(_) | Self::Backup(_) | Self::Base(_) | Self::Diverged => None,
+            Self::Labelled(_) => Some(Level::new(8)),
+        }
+    }
+}
+
+impl JobKind {
+    /// The level of a kind of job that is younger than `JobStarted`.
+    const fn level(&self) -> Option<Level> {
+        match self {
+            Self::MakePool { .. }
+            | Self::Create { source: Source::Template(_) | Source::Image(_), .. }
+            | Self::Clone { .. }
+            | Self::Restore { .. }
+            | Self::Delete
+            | Self::Move { .. }
+            | Self::Takeover { .. }
+            | Self::Drill { .. } => None,
+            Self::Copy { keeper, .. } => keeper.level(),
+            Self::Create { source: Source::Added(_), .. }
+            | Self::AddImage { .. }
+            | Self::Snapshot { .. }
+            | Self::Rollback { .. }
+            | Self::Restart => Some(Level::new(8)),
+        }
     }
 }

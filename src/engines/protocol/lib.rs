@@ -4,12 +4,17 @@
 //! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
 //! omitted while it has its default value, so that an older service keeps working.
 
+pub mod session;
+mod setup;
+
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{EngineKind, HostCapabilities, Mac, Nic, PoolSite, Rate, Stop, StoreKind, VpsOption};
-use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
+
+pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
 /// and silently ignores unknown members.
@@ -42,6 +47,8 @@ pub enum Contents {
         /// The id of the snapshot to copy.
         point: PointId,
     },
+    /// An image that was added to the cluster. A pool that lacks it answers with `Missing`.
+    Added(ImageId),
 }
 
 /// A plain-text password. Its `Debug` output hides the text, so it never appears in logs.
@@ -75,6 +82,9 @@ pub struct NicConfig {
     /// The number in the card's name. All addresses of a card have the same bridge and MAC address.
     #[serde(default, skip_serializing_if = "is_default")]
     pub number: u8,
+    /// Whether the host gives what leaves this address's network its own source address.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_nat: bool,
 }
 
 impl NicConfig {
@@ -110,6 +120,9 @@ pub struct RunConfig {
     /// The server's options, such as its CPU limit.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Vec<VpsOption>,
+    /// The name servers of the server's networks; empty: the guest gets those of its host.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub name_servers: Vec<IpAddr>,
     /// Whether [`EngineRequest::TestBoot`] waits longer for SIP, since the server is known to
     /// answer it.
     #[serde(default)]
@@ -142,7 +155,8 @@ impl RunConfig {
     fn needs_version_2(&self) -> bool {
         !self.options.is_empty()
             || !self.more_addresses.is_empty()
-            || self.cards().any(|card| card.number != 0)
+            || !self.name_servers.is_empty()
+            || self.cards().any(|card| card.number != 0 || card.has_nat)
     }
 }
 
@@ -217,6 +231,30 @@ pub enum EngineRequest {
         /// The root password. For an OCI image it is required, and must differ from the image's
         /// own.
         password: Option<Password>,
+        /// What else the new guest is given.
+        #[serde(default, skip_serializing_if = "is_default")]
+        setup: GuestSetup,
+    },
+    /// Replaces the volume of a stopped server by a copy of one of its snapshots in the same pool.
+    /// A volume that was made in the fence's epoch stays, so that a late repetition of this request
+    /// cannot discard what the server has written since.
+    ReplaceVolume {
+        /// The virtual server, in an epoch that is later than that of its volume.
+        fence: Fence,
+        /// The pool of volume and snapshot.
+        pool: String,
+        /// The snapshot.
+        point: PointId,
+    },
+    /// Unpacks an image into a pool, which keeps it as the snapshot [`ImageId::snapshot`] until
+    /// [`EngineRequest::DropSnapshot`]. Answered by [`EngineResponse::Bytes`].
+    AddImage {
+        /// The image's identity.
+        image: ImageId,
+        /// The pool.
+        pool: String,
+        /// A path on this host, with `:TAG` if needed, or `docker://…`.
+        source: String,
     },
     /// Starts a virtual server with these settings. A server that already runs is reattached to its
     /// bridge and resumed if necessary. Then its addresses are announced on the network. Answered
@@ -272,12 +310,14 @@ impl EngineRequest {
             return config.needs_version_2();
         }
         matches!(self, Self::Reconfigure(..))
+            || matches!(self, Self::MakeVolume { setup, .. } if !is_default(setup))
     }
 
     /// The virtual server whose snapshots this request reads or adds to, if any.
     pub const fn snapshot_owner(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })
         | Self::Snapshot(Fence { vps, .. }, _)
+        | Self::ReplaceVolume { fence: Fence { vps, .. }, .. }
         | Self::MakeVolume { contents: Contents::Point { of: vps, .. }, .. } = self
         {
             Some(*vps)
@@ -393,6 +433,9 @@ pub struct TransferRequest {
     pub expected_base: Option<PointId>,
     /// The transfer's rate limit in Mbit/s, if any.
     pub limit_mbps: Option<u32>,
+    /// Whether the snapshot goes back for a rollback, to a pool that may have dropped it before.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_return: bool,
 }
 
 /// The progress of a long request or a transfer. It is never written to the log.

@@ -38,6 +38,9 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
             )));
         }
         Contents::Image(path) => import(Path::new(path), draft, source, context)?,
+        Contents::Added(_) => {
+            return Err(invalid("an added image is for containers; give the path of a disk"));
+        }
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;

@@ -44,6 +44,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Measure { .. }
         | EngineRequest::MakePool { .. }
         | EngineRequest::MakeVolume { .. }
+        | EngineRequest::ReplaceVolume { .. }
+        | EngineRequest::AddImage { .. }
         | EngineRequest::Wipe(_)
         | EngineRequest::Snapshot(..)
         | EngineRequest::DropSnapshot { .. } => Ok(()),

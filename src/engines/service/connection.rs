@@ -44,6 +44,7 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
             // The client sends nothing before it has an answer, so no buffered bytes are lost.
             return streams::serve(reader.into_inner(), (side, &transfer), &service.pools, &check_epoch);
         }
+        Ok(Request::Session(request)) => return super::session::serve(service, reader.into_inner(), request),
         Err(error) => Err(invalid(format!("{UNKNOWN_REQUEST}: {error}"))),
     };
     let _gone = send(reader.get_ref(), &Reply::Result(result));
@@ -85,11 +86,11 @@ fn execute_request(
     })
 }
 
-fn has_hung_up(stream: &UnixStream) -> bool {
+pub(super) fn has_hung_up(stream: &UnixStream) -> bool {
     poll(&mut [PollFd::new(stream, PollFlags::HUP)], Some(&Timespec::default())) == Ok(1)
 }
 
-fn send(mut stream: &UnixStream, reply: &Reply) -> io::Result<()> {
+pub(super) fn send(mut stream: &UnixStream, reply: &Reply) -> io::Result<()> {
     let mut line = serde_json::to_vec(reply)?;
     line.push(b'\n');
     stream.write_all(&line)

@@ -43,15 +43,22 @@ impl Service {
             EngineRequest::MakePool { name, kind, site } => {
                 self.pools.make(&name, kind, &site, context).map(|()| EngineResponse::Survey(self.survey()))
             }
-            EngineRequest::MakeVolume { fence, pool, contents, password } => {
+            EngineRequest::MakeVolume { fence, pool, contents, password, setup } => {
                 let cache = self.places.directory.join(folder::CACHE);
                 let source = VolumeSource {
                     contents: &contents,
                     password: password.as_ref(),
+                    setup: &setup,
                     reader: self.user,
                     cache: &cache,
                 };
                 self.make_volume(fence, &pool, &source, context).map(done)
+            }
+            EngineRequest::ReplaceVolume { fence, pool, point } => {
+                self.replace_volume(fence, &pool, point, context).map(done)
+            }
+            EngineRequest::AddImage { image, pool, source } => {
+                self.add_image(image, &pool, &source, context).map(EngineResponse::Bytes)
             }
             EngineRequest::Start(fence, definition) => {
                 self.start(fence, &definition, context).map(EngineResponse::Started)
@@ -125,6 +132,7 @@ impl Service {
         self.fences.record_volume(fence, Some(pool))?;
         let from = match source.contents {
             Contents::Point { of, point } => Some((*of, *point)),
+            Contents::Added(image) => Some(image.snapshot()),
             Contents::Template(_) | Contents::Image(_) => None,
         };
         let draft = store.draft(vps, from, context);

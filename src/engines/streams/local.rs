@@ -5,16 +5,12 @@ use std::time::Duration;
 
 use engine_protocol::TransferRequest;
 use log_format::event::{Problem, ProblemCode};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::sync::Notify;
 
 use super::{Side, timed_out};
 use crate::Client;
-use crate::wire::{MAX_LINE, Reply, Request};
-
-/// The buffer size of a socket between a host process and its service, if the system allows it.
-pub(super) const SOCKET_BYTES: usize = 1 << 20;
+use crate::wire::Request;
 
 pub(super) fn unreachable(error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
@@ -49,23 +45,7 @@ pub(super) async fn open(
     side: Side,
     request: &TransferRequest,
 ) -> Result<UnixStream, Problem> {
-    let opening = async {
-        let mut stream = client.connect().await?;
-        rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;
-        let mut line = serde_json::to_vec(&Request::Stream(side, request.clone()))?;
-        line.push(b'\n');
-        stream.write_all(&line).await?;
-        line.clear();
-        // The reply is read byte by byte, so that none of the frames after it is consumed.
-        while line.last() != Some(&b'\n') && (line.len() as u64) < MAX_LINE {
-            line.push(stream.read_u8().await?);
-        }
-        match serde_json::from_slice(&line)? {
-            Reply::Result(result) => result.map(|_| stream).map_err(io::Error::other),
-            Reply::Progress(_) => Err(io::ErrorKind::InvalidData.into()),
-        }
-    };
-    opening.await.map_err(unreachable)
+    client.open_stream(&Request::Stream(side, request.clone())).await.map_err(unreachable)?
 }
 
 /// Notices a transfer that has stalled.

@@ -12,10 +12,10 @@ use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};
-use super::local::SOCKET_BYTES;
 use super::{Side, source, target};
 use crate::stores::{CallContext, Pools, VolumeStore, failed};
 use crate::wire::Reply;
+use crate::wire::SOCKET_BYTES;
 
 /// How often a side that works without sending data sends `Busy`.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-use engine_protocol::{EngineRequest, EngineResponse, RunConfig, Running};
+use engine_protocol::{EngineRequest, EngineResponse, GuestSetup, RunConfig, Running};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::fitness::check;
@@ -40,7 +40,13 @@ fn host_with_small_pool() -> (Host, RunConfig) {
     let (pool, site) = (SMALL.to_owned(), PoolSite::Loop(256 << 20));
     host.ok(EngineRequest::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
     let contents = image(&disk(&host, &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])]));
-    host.ok(EngineRequest::MakeVolume { fence: fence(1), pool: pool.clone(), contents, password: None });
+    host.ok(EngineRequest::MakeVolume {
+        fence: fence(1),
+        pool: pool.clone(),
+        contents,
+        password: None,
+        setup: GuestSetup::default(),
+    });
     let definition = RunConfig { pool, ..host.definition(1) };
     (host, definition)
 }

@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Fence, NicConfig, Password, RunConfig, Running, Usage,
+    Contents, EngineRequest, EngineResponse, Fence, GuestSetup, NicConfig, Password, RunConfig, Running,
+    Usage,
 };
 use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
@@ -228,7 +229,9 @@ impl Host {
             expects_sip: false,
             more_addresses: Vec::new(),
             options: Vec::new(),
+            name_servers: Vec::new(),
             card: Some(NicConfig {
+                has_nat: false,
                 awaits_bridge: false,
                 bridge: Some("br9".to_owned()),
                 address: format!("10.9.0.{number}/24").parse().unwrap(),
@@ -343,7 +346,13 @@ pub(crate) fn running(number: u8) -> Running {
 
 pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> EngineRequest {
     let password = password.map(|text| Password(text.to_owned()));
-    EngineRequest::MakeVolume { fence, pool: POOL.to_owned(), contents, password }
+    EngineRequest::MakeVolume {
+        fence,
+        pool: POOL.to_owned(),
+        contents,
+        password,
+        setup: GuestSetup::default(),
+    }
 }
 
 pub(crate) fn make_template(fence: Fence, name: &str) -> EngineRequest {

@@ -28,6 +28,7 @@ pub(crate) fn point(number: u16) -> PointId {
 
 pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferRequest {
     TransferRequest {
+        is_return: false,
         job: JobId::default(),
         fence: Fence { vps: VPS, epoch: Epoch::new(1) },
         point: point(number),

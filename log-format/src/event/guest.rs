@@ -1,0 +1,122 @@
+//! The inside of a virtual server: what its guest is given, and who has entered it.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Fields, Sealed, Subject};
+use crate::ids::{JobId, PointId};
+
+/// What a user does inside a virtual server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GuestAccess {
+    /// Runs a command. Its arguments are not recorded, since they may hold passwords.
+    Command {
+        /// The command's first word.
+        program: String,
+        /// The guest's user who runs the command.
+        user: String,
+    },
+    /// Opens the shell of one of the guest's users.
+    Shell {
+        /// The guest's user.
+        user: String,
+    },
+    /// Reads what the guest has printed.
+    Output,
+    /// Copies a file or a folder out of the guest.
+    Download {
+        /// The path inside the guest.
+        path: String,
+        /// The snapshot, recovery point or backup that is read; `None`: the server as it is now.
+        point: Option<PointId>,
+    },
+    /// Copies a file or a folder into the guest.
+    Upload {
+        /// The path inside the guest.
+        path: String,
+    },
+}
+
+impl GuestAccess {
+    /// The name in the audit log.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Command { .. } => "command",
+            Self::Shell { .. } => "shell",
+            Self::Output => "output",
+            Self::Download { .. } => "download",
+            Self::Upload { .. } => "upload",
+        }
+    }
+}
+
+/// A user was let into a virtual server. The access begins only after this event is committed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VpsEntered {
+    /// The virtual server.
+    pub subject: Subject,
+    /// What the user does there.
+    pub access: GuestAccess,
+}
+
+impl VpsEntered {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("access", self.access.name());
+        match &self.access {
+            GuestAccess::Command { program, user } => {
+                out.string("program", program);
+                out.string("guest_user", user);
+            }
+            GuestAccess::Shell { user } => out.string("guest_user", user),
+            GuestAccess::Output => {}
+            GuestAccess::Download { path, point } => {
+                out.string("path", path);
+                point.iter().for_each(|point| out.word("point", point));
+            }
+            GuestAccess::Upload { path } => out.string("path", path),
+        }
+    }
+}
+
+/// A job that makes a virtual server also gives it SSH keys, variables or SIP accounts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GuestSetupSealed {
+    /// The job, which starts in the same entry.
+    pub job: JobId,
+    /// The keys, variables and accounts, encrypted. Their key is deleted when the job ends.
+    pub setup: Sealed,
+}
+
+impl GuestSetupSealed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("job", self.job);
+    }
+}
+
+/// What a network gives its servers beside their addresses.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct NetworkServices {
+    /// The name servers of the network's guests; empty: those of their host.
+    pub name_servers: Vec<IpAddr>,
+    /// Whether the guests reach other networks under their host's address.
+    pub has_nat: bool,
+}
+
+/// The name servers of a network changed, or its NAT was switched on or off.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkServicesSet {
+    /// The network's name.
+    pub name: String,
+    /// The name servers and the NAT from now on.
+    pub services: NetworkServices,
+}
+
+impl NetworkServicesSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.name);
+        out.list("dns", self.services.name_servers.iter());
+        out.word("nat", self.services.has_nat);
+    }
+}

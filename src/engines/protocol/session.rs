@@ -1,0 +1,165 @@
+//! Sessions: connections to the engine service that carry a command's input and output, files, or
+//! an image. Once the service has accepted a [`SessionRequest`], both sides send [`Frame`]s.
+//!
+//! ```text
+//! kind, 1 byte │ length of the body, 4 bytes, big-endian │ body
+//! ```
+//! The service's last frame is [`Frame::Exit`] or [`Frame::Failed`]. A connection that closes
+//! before that frame was cut, and the service then ends the session's programs and keeps nothing.
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{ImageId, PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+/// The bytes of a frame before its body.
+pub const HEAD_BYTES: usize = 5;
+/// The most bytes in the body of a frame.
+pub const MAX_BODY: usize = 256 << 10;
+
+/// The size of a terminal, in characters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TerminalSize {
+    /// The width.
+    pub columns: u16,
+    /// The height.
+    pub rows: u16,
+}
+
+/// A command to be run in a container. Its words may hold secrets, so a trace shows none of them.
+#[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Exec {
+    /// The program and its arguments; empty: the user's login shell.
+    pub command: Vec<String>,
+    /// A name or a number from the guest's `/etc/passwd`; `None`: root.
+    pub user: Option<String>,
+    /// Further variables, each as `NAME=value`.
+    pub env: Vec<String>,
+    /// The size of the command's terminal; `None`: the command gets three pipes.
+    pub terminal: Option<TerminalSize>,
+}
+
+impl std::fmt::Debug for Exec {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("Exec").field("user", &self.user).finish_non_exhaustive()
+    }
+}
+
+/// A file or a folder in a container.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GuestPath {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// The path, which is resolved inside the guest.
+    pub path: String,
+    /// Whether the data is a tar archive with one entry at its top, which may be a folder.
+    /// Otherwise the data is the contents of one plain file.
+    pub is_archive: bool,
+}
+
+/// What a session is for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum SessionRequest {
+    /// Runs a command in a running container. The session ends with the command's exit code.
+    Exec(VpsId, Exec),
+    /// Sends what a container has printed, also before its last restarts.
+    Output {
+        /// The virtual server.
+        vps: VpsId,
+        /// Whether the session goes on to send what the container prints from now on.
+        follows: bool,
+    },
+    /// Sends a file or a folder of a container: as it is now, or from this pool and snapshot.
+    Download(GuestPath, Option<(String, PointId)>),
+    /// Receives a file or a folder. Nothing changes in the container before [`Frame::End`].
+    Upload(GuestPath),
+    /// Sends the image in this pool, in the form that [`Self::ImportImage`] reads.
+    ExportImage(ImageId, String),
+    /// Receives an image for this pool, and keeps it once [`Frame::End`] has come.
+    ImportImage(ImageId, String),
+    /// Sends the SIP messages that the host's containers report, one HEP datagram in each frame.
+    SipReports,
+}
+
+impl SessionRequest {
+    /// The virtual server that the session enters.
+    pub const fn vps(&self) -> Option<VpsId> {
+        match self {
+            Self::Exec(vps, _)
+            | Self::Output { vps, .. }
+            | Self::Download(GuestPath { vps, .. }, _)
+            | Self::Upload(GuestPath { vps, .. }) => Some(*vps),
+            Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports => None,
+        }
+    }
+}
+
+/// One message of a session.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Frame {
+    /// Input for the service, or output of the service.
+    Data(Vec<u8>),
+    /// What a command without a terminal writes to its standard error.
+    Errors(Vec<u8>),
+    /// The client has sent all its input.
+    End,
+    /// The client's terminal has a new size.
+    Resize(TerminalSize),
+    /// The session is done. The number is the exit code of its command, and otherwise 0.
+    Exit(u8),
+    /// The session has failed.
+    Failed(Problem),
+}
+
+impl Frame {
+    /// The frame's kind and body.
+    pub fn into_parts(self) -> (u8, Vec<u8>) {
+        match self {
+            Self::Data(bytes) => (0, bytes),
+            Self::Errors(bytes) => (1, bytes),
+            Self::End => (2, Vec::new()),
+            Self::Resize(size) => (3, [size.columns.to_be_bytes(), size.rows.to_be_bytes()].concat()),
+            Self::Exit(code) => (4, vec![code]),
+            Self::Failed(Problem { code, detail }) => (5, format!("{} {detail}", code.name()).into()),
+        }
+    }
+
+    /// The frame with this kind and body; `None`: there is no such frame.
+    pub fn from_parts(kind: u8, body: Vec<u8>) -> Option<Self> {
+        Some(match (kind, body.as_slice()) {
+            _ if MAX_BODY < body.len() => return None,
+            (0, _) => Self::Data(body),
+            (1, _) => Self::Errors(body),
+            (2, []) => Self::End,
+            (3, &[a, b, c, d]) => Self::Resize(TerminalSize {
+                columns: u16::from_be_bytes([a, b]),
+                rows: u16::from_be_bytes([c, d]),
+            }),
+            (4, &[code]) => Self::Exit(code),
+            (5, text) => {
+                let (code, detail) = str::from_utf8(text).ok()?.split_once(' ')?;
+                Self::Failed(Problem::new(
+                    ProblemCode::from_name(code).unwrap_or(ProblemCode::EngineFailed),
+                    detail,
+                ))
+            }
+            _ => return None,
+        })
+    }
+
+    /// The frame's bytes on a connection.
+    pub fn encode(self) -> Vec<u8> {
+        let (kind, body) = self.into_parts();
+        let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
+        [&[kind][..], &length.to_be_bytes(), &body].concat()
+    }
+
+    /// The kind of a frame and the length of its body; `None`: the body is too long.
+    pub fn read_head([kind, length @ ..]: [u8; HEAD_BYTES]) -> Option<(u8, usize)> {
+        let length = usize::try_from(u32::from_be_bytes(length)).ok()?;
+        (length <= MAX_BODY).then_some((kind, length))
+    }
+}

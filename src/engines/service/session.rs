@@ -1,0 +1,124 @@
+//! The service's end of a session: its frames, and who serves each request.
+
+#![expect(dead_code, reason = "not used yet")]
+
+use std::io::{self, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::sync::{Arc, Mutex};
+
+use engine_protocol::EngineResponse;
+use engine_protocol::session::{Frame, HEAD_BYTES, MAX_BODY, SessionRequest};
+use log_format::event::Problem;
+
+use super::{Service, connection};
+use crate::problem::IoContext;
+use crate::records::held;
+use crate::wire::Reply;
+
+/// The connection of one session. One thread may read while others send.
+pub(crate) struct Session {
+    socket: UnixStream,
+    /// Whether the client was told that its request is accepted. It is locked while a frame is
+    /// sent, so that the frames of two threads do not mix.
+    is_accepted: Mutex<bool>,
+}
+
+/// The data that the client sends. It ends at [`Frame::End`]; a cut connection is an error.
+pub(crate) struct Input<'a> {
+    session: &'a Session,
+    unread: io::Cursor<Vec<u8>>,
+    has_ended: bool,
+}
+
+pub(super) fn serve(service: &Arc<Service>, socket: UnixStream, request: SessionRequest) {
+    let session = Session { socket, is_accepted: Mutex::new(false) };
+    let done = |()| 0;
+    let result = match request {
+        SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, &session),
+        SessionRequest::Output { vps, follows } => service.send_output(vps, follows, &session).map(done),
+        SessionRequest::Download(file, from) => service.download(&file, from, &session).map(done),
+        SessionRequest::Upload(file) => service.upload(&file, &session).map(done),
+        SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, &session).map(done),
+        SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, &session).map(done),
+        SessionRequest::SipReports => service.relay_sip_reports(&session).map(done),
+    };
+    session.end(result);
+}
+
+impl Session {
+    /// Tells the client that frames follow. A problem before this call refuses the request.
+    pub(crate) fn accept(&self) -> Result<(), Problem> {
+        let mut is_accepted = held(&self.is_accepted);
+        if !std::mem::replace(&mut *is_accepted, true) {
+            connection::send(&self.socket, &Reply::Result(Ok(EngineResponse::Done)))
+                // A user may type nothing, or read nothing, for hours.
+                .and_then(|()| self.socket.set_read_timeout(None))
+                .and_then(|()| self.socket.set_write_timeout(None))
+                .doing("accept the session")?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn send(&self, frame: Frame) -> io::Result<()> {
+        let _sending = held(&self.is_accepted);
+        (&self.socket).write_all(&frame.encode())
+    }
+
+    pub(crate) fn receive(&self) -> io::Result<Frame> {
+        let mut head = [0; HEAD_BYTES];
+        (&self.socket).read_exact(&mut head)?;
+        let (kind, length) = Frame::read_head(head).ok_or(io::ErrorKind::InvalidData)?;
+        let mut body = vec![0; length];
+        (&self.socket).read_exact(&mut body)?;
+        Ok(Frame::from_parts(kind, body).ok_or(io::ErrorKind::InvalidData)?)
+    }
+
+    pub(crate) fn input(&self) -> Input<'_> {
+        Input { session: self, unread: io::Cursor::default(), has_ended: false }
+    }
+
+    pub(crate) fn is_cut(&self) -> bool {
+        connection::has_hung_up(&self.socket)
+    }
+
+    fn end(&self, result: Result<u8, Problem>) {
+        let is_accepted = *held(&self.is_accepted);
+        let _gone = match result {
+            Err(problem) if !is_accepted => connection::send(&self.socket, &Reply::Result(Err(problem))),
+            Err(problem) => self.send(Frame::Failed(problem)),
+            Ok(code) => self.accept().map_err(io::Error::other).and_then(|()| self.send(Frame::Exit(code))),
+        };
+        let _gone = self.socket.shutdown(Shutdown::Both);
+    }
+}
+
+/// Each write is sent as one [`Frame::Data`].
+impl Write for &Session {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let part = bytes.get(..MAX_BODY).unwrap_or(bytes);
+        self.send(Frame::Data(part.to_vec())).map(|()| part.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Read for Input<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let count = self.unread.read(buffer)?;
+            if count != 0 || buffer.is_empty() || self.has_ended {
+                return Ok(count);
+            }
+            match self.session.receive() {
+                Ok(Frame::Data(bytes)) => self.unread = io::Cursor::new(bytes),
+                Ok(Frame::End) => self.has_ended = true,
+                Ok(_) | Err(_) => {
+                    return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the copy was interrupted"));
+                }
+            }
+        }
+    }
+}
