@@ -38,7 +38,6 @@ pub(crate) struct VolumeSource<'a> {
     /// The template, image or snapshot. The store has already copied a snapshot into the draft.
     pub(crate) contents: &'a Contents,
     pub(crate) password: Option<&'a Password>,
-    #[expect(dead_code, reason = "not read yet")]
     pub(crate) setup: &'a GuestSetup,
     /// An image is read with the rights of this user.
     pub(crate) reader: User,

@@ -5,7 +5,7 @@ mod layer;
 mod oci;
 mod password;
 mod programs;
-mod root;
+pub(crate) mod root;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -19,8 +19,8 @@ use crate::engine::VolumeSource;
 use crate::lxc::ROOTFS;
 use crate::lxc::launch::{self, Launch};
 use crate::problem::{IoContext, invalid};
-use crate::records;
 use crate::stores::CallContext;
+use crate::{guest, records};
 
 pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
     // No user of the host may reach the container's set-user-id programs.
@@ -43,8 +43,13 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         }
         Contents::Point { .. } | Contents::Added(_) => drop(Launch::read(draft)?),
     }
+    set_password(&rootfs, source, context)?;
+    guest::set_up(draft, source)
+}
+
+fn set_password(rootfs: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
     let Some(password) = source.password else { return Ok(()) };
-    let root = Root::open(&rootfs)?;
+    let root = Root::open(rootfs)?;
     if matches!(source.contents, Contents::Image(_)) && password::is_current(&root, password, context)? {
         return Err(invalid("this root password is the image's own, which is public; choose another one"));
     }

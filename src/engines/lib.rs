@@ -9,6 +9,7 @@
 
 mod client;
 mod engine;
+mod guest;
 mod images;
 mod lxc;
 mod network;

@@ -229,6 +229,7 @@ fn launch_from_config(config: Config, root: &Root) -> Result<Launch, Problem> {
         uid,
         gid,
         stop_signal: given(config.stop_signal).as_deref().map(parse_signal).transpose()?,
+        ..Launch::default()
     })
 }
 

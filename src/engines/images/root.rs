@@ -21,29 +21,29 @@ use crate::records;
 /// mounted during a lookup with `..`.
 const MAX_LOOKUPS: usize = 100;
 
-pub(super) struct Root(OwnedFd);
+pub(crate) struct Root(OwnedFd);
 
 /// A file's owner and mode, with the ids as the container sees them.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Access {
-    pub(super) uid: u32,
-    pub(super) gid: u32,
-    pub(super) mode: u32,
+pub(crate) struct Access {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    pub(crate) mode: u32,
 }
 
 /// A path through `/proc/self/fd` to an entry of a container's folder, which is kept open.
-pub(super) struct ResolvedPath {
+pub(crate) struct ResolvedPath {
     _folder: OwnedFd,
-    pub(super) path: PathBuf,
+    pub(crate) path: PathBuf,
 }
 
 impl Access {
-    pub(super) const fn root(mode: u32) -> Self {
+    pub(crate) const fn root(mode: u32) -> Self {
         Self { uid: 0, gid: 0, mode }
     }
 
     /// Sets this owner and mode on a file that was just made.
-    pub(super) fn apply(self, path: &Path) -> io::Result<()> {
+    pub(crate) fn apply(self, path: &Path) -> io::Result<()> {
         if self.uid.max(self.gid) >= IDS {
             return Err(io::Error::new(io::ErrorKind::InvalidData, format!("its owner is not below {IDS}")));
         }
@@ -56,17 +56,17 @@ impl Access {
 }
 
 impl Root {
-    pub(super) fn create(path: &Path) -> Result<Self, Problem> {
+    pub(crate) fn create(path: &Path) -> Result<Self, Problem> {
         fs::create_dir(path).and_then(|()| Access::root(0o755).apply(path)).doing("make the root folder")?;
         Self::open(path)
     }
 
-    pub(super) fn open(path: &Path) -> Result<Self, Problem> {
+    pub(crate) fn open(path: &Path) -> Result<Self, Problem> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         rustix::fs::open(path, flags, Mode::empty()).map(Self).doing("open the volume's root folder")
     }
 
-    pub(super) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
+    pub(crate) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
         let (path, flags) = (Path::new("./").join(path), flags | OFlags::PATH | OFlags::CLOEXEC);
         let inside = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
         let mut lookups = (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), inside));
@@ -74,7 +74,7 @@ impl Root {
     }
 
     /// Opens a folder, and first makes it and its parents if they are missing.
-    pub(super) fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
+    pub(crate) fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
         if let Ok(found) = self.find(path, OFlags::DIRECTORY) {
             return Ok(found);
         }
@@ -94,7 +94,7 @@ impl Root {
     }
 
     /// Resolves a path to a name in an open folder. The folder is made if needed.
-    pub(super) fn resolve(&self, path: &Path) -> io::Result<ResolvedPath> {
+    pub(crate) fn resolve(&self, path: &Path) -> io::Result<ResolvedPath> {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it names no file"));
         };
@@ -103,13 +103,13 @@ impl Root {
     }
 
     /// Like [`Self::resolve`], but removes what is at the path.
-    pub(super) fn resolve_and_remove(&self, path: &Path) -> io::Result<ResolvedPath> {
+    pub(crate) fn resolve_and_remove(&self, path: &Path) -> io::Result<ResolvedPath> {
         let spot = self.resolve(path)?;
         records::remove(&spot.path)?;
         Ok(spot)
     }
 
-    pub(super) fn write(&self, path: &Path, access: Access, mut contents: impl Read) -> io::Result<File> {
+    pub(crate) fn write(&self, path: &Path, access: Access, mut contents: impl Read) -> io::Result<File> {
         let spot = self.resolve_and_remove(path)?;
         let mut file = File::create_new(&spot.path)?;
         io::copy(&mut contents, &mut file)?;
@@ -117,19 +117,19 @@ impl Root {
         Ok(file)
     }
 
-    pub(super) fn link(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
+    pub(crate) fn link(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
         let spot = self.resolve_and_remove(path)?;
         symlink(target, &spot.path)?;
         access.apply(&spot.path)
     }
 
     /// Writes a text file whose contents come from the service, not from the image.
-    pub(super) fn write_text(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
+    pub(crate) fn write_text(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
         self.write(Path::new(path), access, text.as_bytes()).map(drop).doing(format_args!("write /{path}"))
     }
 
     /// Reads a small text file, with its owner and mode; `None`: there is no such file.
-    pub(super) fn read_text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
+    pub(crate) fn read_text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
         let read = || {
             let file = records::reopen_regular_file(&self.find(Path::new(path), OFlags::empty())?)?;
             let found = file.metadata()?;

@@ -61,6 +61,10 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         format!("environment = {PATH}"),
     ];
     lines.extend(launch.environment.iter().map(|variable| format!("environment = {variable}")));
+    if !launch.groups.is_empty() {
+        let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();
+        lines.push(format!("init.groups = {}", groups.join(",")));
+    }
     if machine.has_seccomp_profile {
         lines.push(format!("seccomp.profile = {SECCOMP}"));
     }

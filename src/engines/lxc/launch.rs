@@ -24,6 +24,8 @@ const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PI
                        STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
 /// Maximum bytes of command, environment and directory together.
 const MAX_BYTES: usize = 64 << 10;
+/// The most supplementary groups of the first process.
+pub(crate) const MAX_GROUPS: usize = 256;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Launch {
@@ -33,6 +35,12 @@ pub(crate) struct Launch {
     pub(crate) directory: Option<String>,
     pub(crate) uid: u32,
     pub(crate) gid: u32,
+    /// The supplementary groups of the first process.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) groups: Vec<u32>,
+    /// Whether the container's telephone system reports its SIP messages to the host.
+    #[serde(default)]
+    pub(crate) reports_sip: bool,
     /// The signal that stops the container; with `None`, [`usual_stop_signal`] chooses it.
     pub(crate) stop_signal: Option<i32>,
 }
@@ -78,6 +86,12 @@ impl Launch {
         }
         if self.uid.max(self.gid) >= IDS {
             return Err(invalid(format!("the image's user {}:{} is not below {IDS}", self.uid, self.gid)));
+        }
+        if self.groups.len() > MAX_GROUPS {
+            return Err(invalid(format!("the image's user is in more than {MAX_GROUPS} groups")));
+        }
+        if let Some(group) = self.groups.iter().find(|group| **group >= IDS) {
+            return Err(invalid(format!("the image's group {group} is not below {IDS}")));
         }
         match self.stop_signal {
             Some(number) if !(1..=SIGRTMAX).contains(&number) => Err(invalid_signal(&number.to_string())),
