@@ -21,6 +21,7 @@ mod requests;
 mod rollback;
 pub(crate) mod session;
 mod sip_reports;
+mod snapshot_folder;
 mod test_boot;
 mod usage;
 mod watchdog;
@@ -113,6 +114,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         meters: Meters::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
+    service.wipe_temporary_drafts();
     let listener = folder::listen(&directory, user)?;
     spawn_background(&service, Service::sweep)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");

@@ -17,5 +17,6 @@ mod machines;
 mod not_run;
 mod pairs;
 mod service;
+mod session;
 mod versions;
 mod virtualization;

@@ -1,0 +1,93 @@
+//! Gives a snapshot as a folder that can be read.
+//!
+//! Not every store can mount a snapshot, but every store can make a draft volume from one. So the
+//! folder is a draft under a random server id. The id is recorded before the draft is made, so that
+//! the next service can wipe the drafts of a killed one.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use log_format::event::Problem;
+use log_format::ids::{PointId, VpsId};
+
+use super::Service;
+use crate::problem::{IoContext, failed};
+use crate::records;
+use crate::stores::{CallContext, VolumeStore};
+
+/// The subfolder of the service's folder with one file `ID.json` for each temporary draft. The file
+/// holds the name of the draft's pool.
+const RECORDS: &str = "temporary-drafts";
+
+/// A temporary copy of a snapshot. Dropping this value wipes the copy.
+pub(crate) struct SnapshotFolder {
+    store: Arc<dyn VolumeStore>,
+    draft_id: VpsId,
+    record: PathBuf,
+    path: PathBuf,
+}
+
+impl Service {
+    /// Makes a temporary copy of a snapshot in this pool. The snapshot's server need not exist.
+    #[expect(dead_code, reason = "not used yet")]
+    pub(super) fn open_snapshot(
+        &self,
+        pool: &str,
+        snapshot: (VpsId, PointId),
+        context: &CallContext,
+    ) -> Result<SnapshotFolder, Problem> {
+        let store = self.pools.get(pool)?;
+        let mut random = [0; 16];
+        getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
+        let (draft_id, folder) = (VpsId::new(random), self.places.directory.join(RECORDS));
+        let record = folder.join(format!("{draft_id}.json"));
+        fs::create_dir_all(&folder).doing("make the folder for the records of temporary drafts")?;
+        records::write(&record, &pool)?;
+        // The guard exists before the draft, so that a half-made draft is wiped too.
+        let mut copy = SnapshotFolder { store, draft_id, record, path: PathBuf::new() };
+        copy.path = copy.store.draft(draft_id, Some(snapshot), context)?;
+        Ok(copy)
+    }
+
+    /// Wipes the temporary drafts that a killed service left. Call it before any request is served.
+    pub(super) fn wipe_temporary_drafts(&self) {
+        for entry in fs::read_dir(self.places.directory.join(RECORDS)).into_iter().flatten().flatten() {
+            let record = entry.path();
+            let draft_id =
+                entry.file_name().to_str().and_then(|name| VpsId::parse(name.strip_suffix(".json")?));
+            let Some(draft_id) = draft_id else {
+                // The service was killed while it wrote this record, so no draft exists.
+                let _removed = fs::remove_file(&record);
+                continue;
+            };
+            let pool = records::read::<String>(&record).map(Option::unwrap_or_default);
+            match pool.and_then(|pool| self.pools.get(&pool)) {
+                Ok(store) => wipe_draft(store.as_ref(), draft_id, &record),
+                Err(problem) => tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}"),
+            }
+        }
+    }
+}
+
+impl SnapshotFolder {
+    /// The top folder of the snapshot's volume. Its contents are untrusted, so follow no link in it.
+    #[expect(dead_code, reason = "not used yet")]
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+}
+
+impl Drop for SnapshotFolder {
+    fn drop(&mut self) {
+        wipe_draft(self.store.as_ref(), self.draft_id, &self.record);
+    }
+}
+
+/// Wipes a draft, and then removes its record. After a failure the next service tries again.
+fn wipe_draft(store: &dyn VolumeStore, draft_id: VpsId, record: &Path) {
+    if let Err(problem) = store.wipe(draft_id).and_then(|()| records::remove(record).doing("remove a record"))
+    {
+        tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}");
+    }
+}
