@@ -29,8 +29,14 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     let rootfs = draft.join(ROOTFS);
     match source.contents {
         Contents::Template(name) => {
+            catalogue::check_setup(name, source.setup)?;
             let root = Root::create(&rootfs)?;
-            finish_volume(draft, &root, &catalogue::build(name, &root, source.cache, context)?)?;
+            let launch = match catalogue::archive(name, source.cache, context)? {
+                Some(archive) => archive.unpack(&root, context)?,
+                None => catalogue::build(name, &root, source.cache, context)?,
+            };
+            catalogue::personalise(name, &root, source.setup)?;
+            finish_volume(draft, &root, &launch)?;
         }
         Contents::Image(path) => {
             if source.password.is_none() {

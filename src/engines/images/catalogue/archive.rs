@@ -1,0 +1,120 @@
+//! Builds a system's packages into a tar archive, and keeps the archive in the host's cache.
+
+use std::fs::{self, File};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::BufReader;
+use std::path::Path;
+use std::sync::{Mutex, TryLockError};
+use std::time::Duration;
+
+use log_format::event::Problem;
+
+use super::debian::{BASE_FILES, System};
+use super::units::MASKED_UNITS;
+use crate::images::layer;
+use crate::images::root::Root;
+use crate::lxc::launch::Launch;
+use crate::problem::IoContext;
+use crate::process::wait_for;
+use crate::records;
+use crate::stores::{CallContext, program};
+
+/// A cached archive that is older than this is rebuilt, to get security updates.
+const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
+/// A part of each archive's file name. Raise it when a list of packages or `bootstrap.sh` changes,
+/// so that no host uses an archive of an earlier version.
+const ARCHIVE_VERSION: u32 = 2;
+
+/// The open archive of a template. It stays readable when a newer one replaces it in the cache.
+pub(in crate::images) struct Archive {
+    system: &'static System,
+    file: File,
+}
+
+impl Archive {
+    /// Opens the system's archive, and first builds it if it is missing or old.
+    pub(super) fn provide(
+        system: &'static System,
+        cache: &Path,
+        context: &CallContext,
+    ) -> Result<Self, Problem> {
+        let path = cache.join(format!("{}-{}-v{ARCHIVE_VERSION}.tar", system.name, system.release()));
+        if !is_fresh(&path) {
+            match refresh(system, &path, cache, context) {
+                Err(problem) if path.exists() => {
+                    context.check()?;
+                    tracing::warn!("using an old archive of the template {}: {problem}", system.name);
+                }
+                other => other?,
+            }
+        }
+        Ok(Self { system, file: File::open(&path).doing("open the template's archive")? })
+    }
+
+    /// A number that changes whenever [`Self::unpack`] would write other files.
+    #[expect(dead_code, reason = "not used yet")]
+    pub(in crate::images) fn fingerprint(&self) -> Result<u64, Problem> {
+        let found = self.file.metadata().doing("examine the template's archive")?;
+        let mut hasher = DefaultHasher::new();
+        (found.len(), found.modified().ok(), env!("CARGO_PKG_VERSION")).hash(&mut hasher);
+        (self.system, BASE_FILES, MASKED_UNITS).hash(&mut hasher);
+        Ok(hasher.finish())
+    }
+
+    /// Writes all files that are the same for each server from the template.
+    pub(in crate::images) fn unpack(self, root: &Root, context: &CallContext) -> Result<Launch, Problem> {
+        layer::apply(BufReader::new(self.file), root, context)?;
+        self.system.configure(root)
+    }
+}
+
+fn is_fresh(archive: &Path) -> bool {
+    let age = fs::metadata(archive).and_then(|found| found.modified()).ok().and_then(|at| at.elapsed().ok());
+    age.is_some_and(|age| age <= CACHE_LIFETIME)
+}
+
+/// Builds the archive, unless another call has built it meanwhile. One build runs at a time.
+fn refresh(system: &System, archive: &Path, cache: &Path, context: &CallContext) -> Result<(), Problem> {
+    static BUILDING: Mutex<()> = Mutex::new(());
+    let mut lock = None;
+    wait_for(Duration::MAX, || {
+        lock = Some(BUILDING.try_lock()).filter(|lock| !matches!(lock, Err(TryLockError::WouldBlock)));
+        lock.is_some() || context.check().is_err()
+    });
+    context.check()?;
+    if is_fresh(archive) {
+        return Ok(());
+    }
+    bootstrap(system, archive, &cache.join("building"), context)?;
+    remove_earlier_archives(system, archive, cache).doing("remove the template's earlier archives")
+}
+
+fn bootstrap(system: &System, archive: &Path, scratch: &Path, context: &CallContext) -> Result<(), Problem> {
+    records::remove(scratch).and_then(|()| fs::create_dir(scratch)).doing("make room for the template")?;
+    let draft = scratch.join("draft.tar");
+    // The build has its own namespaces, so that its mounts and processes end with it.
+    let mut command = program::command("unshare");
+    command.args(["--mount", "--pid", "--mount-proc", "--kill-child"]).env("TMPDIR", scratch);
+    command.args(["sh", "-c", include_str!("bootstrap.sh"), "bootstrap.sh"]);
+    command.arg(system.release()).arg(system.package_list()).arg(&draft);
+    let built = program::run(&mut command, context).and_then(|_| {
+        let kept = File::open(&draft).and_then(|file| file.sync_all());
+        kept.and_then(|()| fs::rename(&draft, archive)).doing("keep the template's archive")
+    });
+    built.and(records::remove(scratch).doing("remove what built the template"))
+}
+
+/// Removes the system's archives of other releases and versions, such as `debian.tar`.
+fn remove_earlier_archives(system: &System, current: &Path, cache: &Path) -> std::io::Result<()> {
+    for entry in fs::read_dir(cache)? {
+        let path = entry?.path();
+        let template = path.file_stem().and_then(|stem| stem.to_str()?.split('-').next());
+        if template == Some(system.name)
+            && path.extension().is_some_and(|end| end == "tar")
+            && path != current
+        {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! What all templates from Debian's packages have in common.
+
+use std::fs;
+use std::path::Path;
+
+use engine_protocol::GuestSetup;
+use log_format::event::Problem;
+
+use super::mask_units;
+use super::units::UNIT_FOLDER;
+use crate::images::root::{Access, Root};
+use crate::lxc::launch::{Launch, SYSTEMD_HALT};
+use crate::problem::IoContext;
+
+/// The packages of every system, beside those that apt itself needs.
+const BASE_PACKAGES: &str = "systemd-sysv,dbus,iproute2,procps,ca-certificates,netbase,tzdata,nano,less,cron,logrotate,openssh-server";
+/// The link that makes systemd start sshd, relative to [`UNIT_FOLDER`].
+const SSHD_LINK: &str = "multi-user.target.wants/ssh.service";
+
+/// A configuration file: its path in the guest, its mode and its text.
+pub(super) type ConfigFile = (&'static str, u32, &'static str);
+
+/// The files that every system gets.
+pub(super) const BASE_FILES: [ConfigFile; 1] = [(
+    "etc/ssh/sshd_config.d/palisade.conf",
+    0o644,
+    "# Root signs in with a key, never with a password.\nPermitRootLogin prohibit-password\n",
+)];
+
+/// A Debian system: its packages and its configuration.
+#[derive(Hash)]
+pub(super) struct System {
+    /// The first part of its archive's file name.
+    pub(super) name: &'static str,
+    /// The code name of its Debian release; `None`: the host's release.
+    pub(super) release: Option<&'static str>,
+    /// Its packages beside [`BASE_PACKAGES`].
+    pub(super) packages: &'static [&'static str],
+    /// Its files beside [`BASE_FILES`].
+    pub(super) files: &'static [ConfigFile],
+}
+
+/// The template `debian`.
+pub(super) static PLAIN: System = System { name: "debian", release: None, packages: &[], files: &[] };
+
+impl System {
+    pub(super) fn release(&self) -> String {
+        self.release.map_or_else(host_release, str::to_owned)
+    }
+
+    /// All packages, separated by commas.
+    pub(super) fn package_list(&self) -> String {
+        [&[BASE_PACKAGES], self.packages].concat().join(",")
+    }
+
+    /// Turns the freshly unpacked packages into the template.
+    pub(super) fn configure(&self, root: &Root) -> Result<Launch, Problem> {
+        mask_units(root)?;
+        root.resolve_and_remove(&Path::new(UNIT_FOLDER).join(SSHD_LINK)).doing("disable sshd")?;
+        for (path, mode, text) in BASE_FILES.iter().chain(self.files) {
+            root.write_text(path, Access::root(*mode), text)?;
+        }
+        Ok(Launch::of_init(SYSTEMD_HALT))
+    }
+}
+
+/// Enables sshd if root has a key to sign in with.
+pub(super) fn personalise(root: &Root, setup: &GuestSetup) -> Result<(), Problem> {
+    if setup.ssh_keys.is_empty() {
+        return Ok(());
+    }
+    let unit = Path::new("/lib/systemd/system/ssh.service");
+    root.link(&Path::new(UNIT_FOLDER).join(SSHD_LINK), Access::root(0o777), unit).doing("enable sshd")
+}
+
+/// The host's own release if it runs Debian, since the host has that release's keys.
+fn host_release() -> String {
+    let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
+    let name = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));
+    name.filter(|_| release.lines().any(|line| line == "ID=debian")).unwrap_or("stable").to_owned()
+}
