@@ -32,7 +32,8 @@ const HOST: &[(&str, &str)] = &[("host", "host")];
 const USER: &[(&str, &str)] = &[("email", "user")];
 const FEED: &[(&str, &str)] = &[("feed", "feed")];
 const VPS: &[(&str, &str)] = &[("vps", "vps")];
-const TASK: &[(&str, &str)] = &[("vps", "vps"), ("job", "task")];
+const IMAGE: &[(&str, &str)] = &[("image", "image")];
+const TASK: &[(&str, &str)] = &[("vps", "vps"), ("image", "image"), ("job", "task")];
 const SCHEDULE: &[(&str, &str)] = &[("schedule", "schedule")];
 const ADDRESS: &[(&str, &str)] = &[("source", "address"), ("network", "address")];
 const TOKENS: &[(&str, &str)] = &[("token", "token"), ("tokens", "token"), ("email", "user")];
@@ -98,6 +99,10 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::MessagesRetried => ("outbox.retry", &[]),
         Kind::NetworkDefined => ("network.define", &[("name", "network")]),
         Kind::NetworkRemoved => ("network.remove", &[("name", "network")]),
+        Kind::NetworkServicesSet => ("network.set-services", &[("name", "network")]),
+        Kind::ImageDefined => ("image.define", IMAGE),
+        Kind::ImageRemoved => ("image.remove", IMAGE),
+        Kind::VpsEntered => ("vps.enter", VPS),
         Kind::VpsAdded => ("vps.add", VPS),
         Kind::VpsChanged => ("vps.change", VPS),
         Kind::VpsPowerSet => ("vps.start", VPS),
@@ -115,7 +120,9 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::HostSurveyed | Kind::VpsObserved | Kind::PointKept | Kind::LinkJudged => return None,
         Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
         Kind::JobPlanned | Kind::BridgeObserved | Kind::NetworkClassified | Kind::SlotsReset => return None,
-        Kind::PointMeasured | Kind::PointChecked => return None,
+        Kind::PointMeasured | Kind::PointChecked | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
+            return None;
+        }
         Kind::RequestNoted => ("request.run", &[]),
         Kind::ChangeRequested => ("request.no-change", &[]),
         Kind::AttackObserved | Kind::StrikesCounted | Kind::NoteObserved | Kind::StandingSeen => return None,
@@ -178,6 +185,7 @@ pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
         ComputeEvent::VpsPowerSet(set) => Some(&set.subject.partition),
         ComputeEvent::VpsMoved(moved) => Some(&moved.subject.partition),
         ComputeEvent::VpsRemoved(removed) => Some(&removed.subject.partition),
+        ComputeEvent::VpsEntered(entered) => Some(&entered.subject.partition),
         ComputeEvent::PointLost(lost) => Some(&lost.subject.partition),
         ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
         ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
@@ -195,6 +203,10 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             JobKind::Move { .. } => "vps.move",
             JobKind::Takeover { .. } => "vps.takeover",
             JobKind::Drill { .. } => "vps.drill",
+            JobKind::AddImage { .. } => "image.add",
+            JobKind::Snapshot { .. } => "vps.snapshot",
+            JobKind::Rollback { .. } => "vps.rollback",
+            JobKind::Restart => "vps.restart",
         });
     }
     matches!(event, ComputeEvent::VpsPowerSet(set) if !set.is_on).then_some("vps.stop")

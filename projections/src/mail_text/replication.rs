@@ -3,7 +3,8 @@
 use engine_protocol::bytes_in_words;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, Kind, LinkJudged, PointChecked, PointLost, SnapshotPurpose, Text,
+    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, PointChecked, PointLost, SnapshotPurpose,
+    Text,
 };
 use log_format::time::Timestamp;
 
@@ -28,7 +29,8 @@ impl Writer<'_> {
         mail.link("Open the console", self.url("/replication"))
     }
 
-    /// The mail about a slow network link, a test boot or a lost snapshot; `None` for other events.
+    /// The mail about a slow network link, a test boot, a lost snapshot or a failed rollback; `None`
+    /// for other events.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
@@ -44,6 +46,18 @@ impl Writer<'_> {
             ComputeEvent::LinkJudged(judged) => Some(self.link_speed_mail(judged, at)),
             ComputeEvent::PointChecked(checked) => Some(self.check_result_mail(checked, at)),
             ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
+            ComputeEvent::JobEnded(JobEnded {
+                subject: Some(subject),
+                ending: JobOutcome::Failed(problem),
+                ..
+            }) => {
+                let lead = format!(
+                    "The rollback of {} has failed after the server was stopped.",
+                    visible(&subject.name)
+                );
+                let mail = self.new_mail("Rollback Failed", at, lead).fact("Error", visible(&problem.detail));
+                Some(mail.link("Open the console", self.url("/vps")))
+            }
             _ => None,
         }
     }
@@ -116,6 +130,7 @@ impl Writer<'_> {
 const fn purpose_words_and_page(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
     match keeper {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
+        SnapshotPurpose::Labelled(_) => ("Snapshot", "snapshot", "/vps"),
         SnapshotPurpose::Replica(_) | SnapshotPurpose::Base(_) | SnapshotPurpose::Diverged => {
             ("Recovery Point", "recovery point", "/replication")
         }

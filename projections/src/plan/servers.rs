@@ -12,7 +12,8 @@ use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
 use crate::decide::{Compute, Job, Report, Run, ScheduleState, Vps};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Fence, Needs, NicConfig, RunConfig, Running, TransferRequest,
+    Contents, EngineRequest, EngineResponse, Fence, GuestSetup, Needs, NicConfig, RunConfig, Running,
+    TransferRequest,
 };
 
 /// Extra time that a takeover waits after lease and grace period, for killing the server and for
@@ -83,6 +84,8 @@ impl PlannedAction {
                     Output::Stopped(stop)
                 } else if let EngineResponse::Tried { answers_sip } = answer {
                     Output::Tried(answers_sip)
+                } else if let EngineResponse::Bytes(bytes) = answer {
+                    Output::Unpacked(bytes)
                 } else {
                     Output::Done
                 }
@@ -178,6 +181,9 @@ pub fn takeover_wait(compute: &Compute, vps: &Vps) -> Duration {
 
 /// The snapshot transfer that a job's current step needs. A target host accepts no other.
 pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest> {
+    if matches!(job.work, JobKind::Rollback { .. }) {
+        return returning_transfer(compute, job);
+    }
     let (vps, to) =
         (job.vps()?, job.work.target().filter(|_| compute.host_with_blocking_leftover(job).is_none())?);
     let (point, expected_base) = if job.step()? == Step::LastSend {
@@ -199,6 +205,25 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
         to_pool: to.pool.clone(),
         expected_base,
         limit_mbps: if let JobKind::Copy { limit_mbps, .. } = job.work { limit_mbps } else { None },
+        is_return: false,
+    })
+}
+
+/// The transfer that brings the point of a rollback from its pool to that of its server.
+fn returning_transfer(compute: &Compute, job: &Job) -> Option<TransferRequest> {
+    let (JobKind::Rollback { point, from, .. }, Some(Step::Send)) = (&job.work, job.step()) else {
+        return None;
+    };
+    Some(TransferRequest {
+        job: job.id,
+        fence: fence(compute, job.vps()?)?,
+        point: *point,
+        from_pool: from.pool.clone(),
+        to_host: job.at.host,
+        to_pool: job.at.pool.clone(),
+        expected_base: None,
+        limit_mbps: None,
+        is_return: true,
     })
 }
 
@@ -239,7 +264,9 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
                 EngineRequest::Probe(job.vps()?, run_config(compute, &vps()?.profile, &job.at.pool).card);
             return Some(Action::Probed(probe, EngineRequest::Snapshot(own()?, job.point())));
         }
-        (Step::Snapshot, _) => EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point()),
+        (Step::Snapshot, _) | (Step::LastSnapshot, JobKind::Rollback { .. }) => {
+            EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
+        }
         (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, job.second_point()),
         (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, job.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
@@ -268,7 +295,16 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
             EngineRequest::TestBoot(drill_copy_fence(job), definition)
         }
-        (Step::MakePool, _) => return None,
+        (Step::Unpack, JobKind::AddImage { source, .. }) => EngineRequest::AddImage {
+            image: job.added_image_id(),
+            pool: job.at.pool.clone(),
+            source: source.clone(),
+        },
+        (Step::ReplaceVolume | Step::RecoverVolume, _) => {
+            let point = if step == Step::ReplaceVolume { job.source_point()? } else { job.point() };
+            EngineRequest::ReplaceVolume { fence: own()?, pool: job.at.pool.clone(), point }
+        }
+        (Step::MakePool | Step::Unpack, _) => return None,
     };
     Some(Action::Request(order, None))
 }
@@ -303,20 +339,29 @@ fn make_volume(job: &Job) -> Option<Action> {
     let (fence, of) = (Fence { vps: job.vps()?, epoch: job.epoch }, job.reads()?);
     let from = |point: PointId| Contents::Point { of, point };
     let (fence, contents, secret) = match &job.work {
-        JobKind::Create { source: Source::Template(name), password, .. } => {
-            (fence, Contents::Template(name.clone()), password.clone())
-        }
-        JobKind::Create { source: Source::Image(path), password, .. } => {
-            (fence, Contents::Image(path.clone()), password.clone())
+        JobKind::Create { source, password, .. } => {
+            let contents = match source {
+                Source::Template(name) => Contents::Template(name.clone()),
+                Source::Image(path) => Contents::Image(path.clone()),
+                Source::Added(image) => Contents::Added(*image),
+            };
+            (fence, contents, password.clone())
         }
         JobKind::Clone { .. } => (fence, from(job.point()), None),
         JobKind::Move { .. } => (fence, from(job.last_point()), None),
         JobKind::Restore { point, .. } | JobKind::Takeover { point, .. } => (fence, from(*point), None),
         JobKind::Drill { point } => (drill_copy_fence(job), from(*point), None),
-        JobKind::MakePool { .. } | JobKind::Delete | JobKind::Copy { .. } => return None,
+        JobKind::MakePool { .. }
+        | JobKind::Delete
+        | JobKind::Copy { .. }
+        | JobKind::AddImage { .. }
+        | JobKind::Snapshot { .. }
+        | JobKind::Rollback { .. }
+        | JobKind::Restart => return None,
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
-    Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None }, secret))
+    let setup = GuestSetup { is_clone: matches!(job.work, JobKind::Clone { .. }), ..GuestSetup::default() };
+    Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup }, secret))
 }
 
 fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
@@ -331,6 +376,7 @@ fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
             gateway: network.gateway,
             mac: card.mac,
             number: card.number,
+            has_nat: compute.services_of(network).has_nat,
         })
     };
     let mut addresses =
@@ -344,6 +390,7 @@ fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
         card: addresses.next(),
         more_addresses: addresses.collect(),
         options: profile.options.clone(),
+        name_servers: compute.name_servers_of(profile),
         expects_sip: false,
     }
 }
@@ -394,11 +441,13 @@ fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<Plann
         LeftoverKind::Snapshot(point) => {
             // Keep the snapshot while a job may use it as a transfer's base or to create a volume.
             let uses = |job: &Job| {
-                job.reads() == Some(vps)
-                    && matches!(
-                        job.step(),
-                        Some(Step::Send | Step::SecondSend | Step::LastSend | Step::MakeVolume)
-                    )
+                let is_reading = matches!(
+                    job.step(),
+                    Some(Step::Send | Step::SecondSend | Step::LastSend | Step::MakeVolume)
+                );
+                let is_rolled_back_to =
+                    matches!(job.work, JobKind::Rollback { point: own, .. } if own == point);
+                job.reads() == Some(vps) && (is_reading || is_rolled_back_to)
             };
             if compute.open_jobs().any(uses) {
                 return None;

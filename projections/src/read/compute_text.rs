@@ -2,8 +2,8 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    BridgeState, ComputeEvent, Condition, JobEnded, JobKind, JobOutcome, JobStarted, RunClaimed, Stop,
-    Subject, VpsChanged,
+    BridgeState, ComputeEvent, Condition, GuestAccess, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted,
+    RunClaimed, Stop, Subject, VpsChanged, VpsEntered,
 };
 use log_format::ids::{HostId, JobId};
 
@@ -31,6 +31,30 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::NetworkRemoved(removed) => format!("The network {} was removed.", named(&removed.name)),
+        ComputeEvent::NetworkServicesSet(set) => {
+            let servers = counted(set.services.name_servers.len() as u64, "name server");
+            let nat = if set.services.has_nat { "NAT" } else { "no NAT" };
+            format!("The network {} has {servers} of its own, and {nat}.", named(&set.name))
+        }
+        ComputeEvent::ImageDefined(defined) => {
+            let offered = match &defined.image.offer {
+                ImageOffer::All => "all partitions".to_owned(),
+                ImageOffer::Partitions(names) => counted(names.len() as u64, "partition"),
+            };
+            format!("The image {} is offered to {offered}.", named(&defined.image.name))
+        }
+        ComputeEvent::ImageUnpacked(unpacked) => {
+            format!(
+                "An image is unpacked in the pool {} of {}.",
+                named(&unpacked.place.pool),
+                host(unpacked.place.host)
+            )
+        }
+        ComputeEvent::ImageRemoved(removed) => format!("The image {} was removed.", named(&removed.name)),
+        ComputeEvent::GuestSetupSealed(sealed) => {
+            format!("{} gives its server SSH keys, variables or SIP accounts.", task_phrase(sealed.job))
+        }
+        ComputeEvent::VpsEntered(entered) => describe_access(entered),
         ComputeEvent::BridgeObserved(observed) => {
             let has = match observed.state {
                 BridgeState::Own | BridgeState::Other => "has the bridge",
@@ -187,6 +211,22 @@ fn describe_change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
     format!("The virtual server {} {what}.", named(&before.name))
 }
 
+fn describe_access(VpsEntered { subject, access }: &VpsEntered) -> String {
+    let name = named(&subject.name);
+    match access {
+        GuestAccess::Command { program, user } => {
+            format!("The program {} was run in {name} as {}.", named(program), named(user))
+        }
+        GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", named(user)),
+        GuestAccess::Output => format!("The output of {name} was read."),
+        GuestAccess::Download { path, point: None } => format!("{} was copied out of {name}.", named(path)),
+        GuestAccess::Download { path, point: Some(point) } => {
+            format!("{} was copied out of the snapshot {:.8} of {name}.", named(path), point.to_string())
+        }
+        GuestAccess::Upload { path } => format!("A file or folder was copied to {} in {name}.", named(path)),
+    }
+}
+
 fn describe_condition(condition: &Condition) -> String {
     match condition {
         Condition::Running(Some(mac)) => format!("runs with the MAC address {mac}"),
@@ -216,6 +256,10 @@ fn describe_job_start(
         JobKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
         JobKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
         JobKind::Drill { .. } => format!("start a copy of {name} in isolation"),
+        JobKind::AddImage { name, .. } => format!("add the image {}", named(name)),
+        JobKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
+        JobKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
+        JobKind::Restart => format!("restart {name}"),
     };
     did(by, &format!("started {} to {what}", task_phrase(*job).to_lowercase()))
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use log_format::event::Privilege::{
     AuditEdit, AuditExport, AuditRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead, MailEdit,
     PartitionEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, StorageEdit,
-    TokenAdmin, UserEdit, UserRead, VpsEdit, VpsOperate, VpsRead, VpsTakeover, VpsTakeoverForce,
+    TokenAdmin, UserEdit, UserRead, VpsEdit, VpsEnter, VpsOperate, VpsRead, VpsTakeover, VpsTakeoverForce,
 };
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 
@@ -25,7 +25,8 @@ const MAX_ROLES: usize = 4_096;
 pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
     let (view, operate) =
         ([SipRead, HostRead, LogRead, VpsRead], [SipBlock, SipLists, HostOperate, VpsOperate]);
-    let (audit, manage) = ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, VpsEdit]);
+    let (audit, manage) =
+        ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, VpsEdit, VpsEnter]);
     let role = |name: &str, groups: &[&[Privilege]]| Role {
         name: name.to_owned(),
         partition: SYSTEM.to_owned(),
@@ -64,7 +65,7 @@ pub(super) const fn is_of_system(privilege: Privilege) -> bool {
         | LogRead | MailEdit | PartitionEdit | AuditEdit | VpsTakeover | VpsTakeoverForce | StorageEdit
         | ReplicationEdit => true,
         UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | VpsRead | VpsOperate
-        | VpsEdit => false,
+        | VpsEdit | VpsEnter => false,
     }
 }
 

@@ -2,8 +2,8 @@
 //! checks and lost snapshots.
 
 use log_format::event::{
-    ComputeEvent, Event, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem, ProblemCode,
-    SnapshotPurpose, Step, Topic,
+    ComputeEvent, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem,
+    ProblemCode, SnapshotPurpose, Step, Topic,
 };
 
 use super::job::Job;
@@ -86,13 +86,16 @@ impl Rules<'_> {
             .then(|| PointChecked { subject, point: point.id, host, keeper, problem }.into())
     }
 
-    /// Queues one mail if these events show that snapshots were lost, or that a server's checks
-    /// have begun to fail or pass again.
+    /// Queues one mail if these events show that snapshots were lost, that a rollback has failed to
+    /// replace a volume, or that a server's checks have begun to fail or pass again.
     pub(super) fn mail_about_checks_and_losses(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
             let Event::Compute(event) = event else { return false };
             if let ComputeEvent::PointChecked(checked) = &**event {
                 return checked.problem.is_some() != self.previous_check_failed(checked);
+            }
+            if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
+                return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
             }
             matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_)))
         };

@@ -5,8 +5,9 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    BackupExclusion, BridgeState, Condition, Dataset, EngineKind, HostCapabilities, Leftover, Mac, Output,
-    OwnRules, PoolSite, Problem, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
+    BackupExclusion, BridgeState, Condition, Dataset, EngineKind, GuestAccess, HostCapabilities, ImageOffer,
+    Leftover, Mac, NetworkServices, Output, OwnRules, PoolSite, Problem, Schedule, Sealed, Source, Step,
+    StoreKind, VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -88,6 +89,58 @@ pub struct VpsChange {
     pub exclusion: Option<BackupExclusion>,
     /// The server's overrides of the cluster's protection rules.
     pub rules: Option<OwnRules>,
+}
+
+/// What a new guest gets beside root's password.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedSetup {
+    /// The guest's SSH keys, variables and SIP accounts, encrypted.
+    pub sealed: Sealed,
+    /// Whether there is an SSH key among them, with which root can sign in.
+    pub has_ssh_key: bool,
+}
+
+/// A virtual server to be made as a copy of another one, on the same host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewClone {
+    /// The server that is copied.
+    pub original: VpsId,
+    /// The clone's name.
+    pub name: String,
+    /// The clone's first network card.
+    pub card: NicRequest,
+    /// The name of a replication job that is to include the clone.
+    pub replicate: Option<String>,
+    /// When backup jobs leave the clone out.
+    pub exclusion: BackupExclusion,
+    /// Whether the clone starts once it is made.
+    pub is_on: bool,
+}
+
+/// An image to be added to the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewImage {
+    /// The image's name.
+    pub name: String,
+    /// A path on the host, or a registry's address.
+    pub source: String,
+    /// The host that reads the image.
+    pub host: HostId,
+    /// The pool into which that host unpacks the image; `None`: its first one for containers.
+    pub pool: Option<String>,
+    /// The partitions that may make servers from the image.
+    pub offer: ImageOffer,
+}
+
+/// New settings of a network. Those that are `None` stay as they are.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct NetworkChange {
+    /// Whether the addresses that no server has are decoys.
+    pub has_decoys: Option<bool>,
+    /// The name servers of the network's guests.
+    pub name_servers: Option<Vec<IpAddr>>,
+    /// Whether the guests reach other networks under their host's address.
+    pub has_nat: Option<bool>,
 }
 
 /// A host's report about its own work. A late or duplicate report changes nothing.
@@ -246,14 +299,70 @@ pub enum ComputeCommand {
     RemoveAddress(VpsId, IpAddr),
     /// Replace one of a server's addresses.
     ChangeAddress(VpsId, IpAddr, NicRequest),
+    /// Make a virtual server with these options, and with SSH keys, variables or SIP accounts.
+    CreateWithSetup(NewVps, Vec<VpsOption>, SealedSetup),
+    /// Make a clone, which may stay stopped.
+    CloneWith(NewClone),
+    /// Record that the caller enters a virtual server, if the caller may.
+    Enter(VpsId, GuestAccess),
+    /// Stop a virtual server and start it again.
+    Restart(VpsId),
+    /// Take a snapshot of a virtual server, and keep it under this label.
+    Snapshot(VpsId, String),
+    /// Remove a virtual server's snapshot with this label.
+    RemoveSnapshot(VpsId, String),
+    /// Give the server of this snapshot, recovery point or backup the data that it had then.
+    Rollback(PointId),
+    /// Add an image.
+    AddImage(NewImage),
+    /// Choose the partitions that may use the image with this name.
+    OfferImage(String, ImageOffer),
+    /// Remove the image with this name from the cluster and from all pools.
+    RemoveImage(String),
+    /// Add a network with name servers or NAT.
+    AddNetworkWith(VpsNetwork, NetworkServices),
+    /// Change the network with this name.
+    ChangeNetwork(String, NetworkChange),
 }
 
 impl ComputeCommand {
     /// Builds `Create`, or `CreateWith` only if options are set, so that a leader of an older
     /// version can handle the plain case.
-    pub fn create(new: NewVps, mut options: Vec<VpsOption>) -> Self {
+    pub fn create(new: NewVps, mut options: Vec<VpsOption>, setup: Option<SealedSetup>) -> Self {
         options.retain(|option| !option.is_default());
-        if options.is_empty() { Self::Create(new) } else { Self::CreateWith(new, options) }
+        match setup {
+            Some(setup) => Self::CreateWithSetup(new, options, setup),
+            None if options.is_empty() => Self::Create(new),
+            None => Self::CreateWith(new, options),
+        }
+    }
+
+    /// The oldest command that makes this clone, so that a leader of an older version can read it.
+    pub fn create_clone(new: NewClone) -> Self {
+        match new {
+            NewClone { original, name, card, replicate, exclusion, is_on: true } => {
+                Self::Clone { original, name, card, replicate, exclusion }
+            }
+            stopped => Self::CloneWith(stopped),
+        }
+    }
+
+    /// The oldest command that adds this network, so that a leader of an older version can read it.
+    pub fn add_network(network: VpsNetwork, services: NetworkServices) -> Self {
+        match services == NetworkServices::default() {
+            true => Self::AddNetwork(network),
+            false => Self::AddNetworkWith(network, services),
+        }
+    }
+
+    /// The oldest command that changes a network so, so that an older leader can read it.
+    pub fn change_network(name: String, change: NetworkChange) -> Self {
+        match change {
+            NetworkChange { has_decoys: Some(has_decoys), name_servers: None, has_nat: None } => {
+                Self::SetDecoys(name, has_decoys)
+            }
+            change => Self::ChangeNetwork(name, change),
+        }
     }
 
     /// Builds `Change`, or `ChangeWith` only if options are set, so that a leader of an older
@@ -265,12 +374,35 @@ impl ComputeCommand {
     /// Whether the command adds a server. Such commands can wait while the leader's disk is nearly
     /// full.
     pub(crate) const fn makes_a_server(&self) -> bool {
-        matches!(self, Self::Create(_) | Self::CreateWith(..) | Self::Clone { .. })
+        matches!(
+            self,
+            Self::Create(_)
+                | Self::CreateWith(..)
+                | Self::CreateWithSetup(..)
+                | Self::Clone { .. }
+                | Self::CloneWith(_)
+        )
     }
 
     /// The log format level that all hosts need before this command is accepted.
     pub fn level(&self) -> Level {
         match self {
+            Self::CreateWithSetup(_, options, _)
+            | Self::CreateWith(NewVps { source: Source::Added(_), .. }, options) => {
+                options.iter().map(VpsOption::level).fold(Level::new(8), Level::max)
+            }
+            Self::Create(NewVps { source: Source::Added(_), .. })
+            | Self::CloneWith(_)
+            | Self::Enter(..)
+            | Self::Restart(_)
+            | Self::Snapshot(..)
+            | Self::RemoveSnapshot(..)
+            | Self::Rollback(_)
+            | Self::AddImage(_)
+            | Self::OfferImage(..)
+            | Self::RemoveImage(_)
+            | Self::AddNetworkWith(..)
+            | Self::ChangeNetwork(..) => Level::new(8),
             Self::Report(
                 Report::Survey(..)
                 | Report::Condition { .. }

@@ -15,6 +15,7 @@ use super::job::Job;
 use super::moves::vps_moved_event;
 use super::retention;
 use super::rules::{Decided, Rules};
+use super::snapshots::unkept_snapshots_of;
 use super::state::Vps;
 use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 
@@ -44,14 +45,20 @@ impl Rules<'_> {
             JobKind::Create { .. }
             | JobKind::Clone { .. }
             | JobKind::Restore { .. }
-            | JobKind::Drill { .. } => Privilege::VpsEdit,
-            JobKind::MakePool { .. } | JobKind::Delete => {
+            | JobKind::Drill { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. } => Privilege::VpsEdit,
+            JobKind::AddImage { .. } => Privilege::StorageEdit,
+            JobKind::MakePool { .. } | JobKind::Delete | JobKind::Restart => {
                 return refuse("cannot be undone; wait for its end");
             }
         })?;
         match &job.end {
             None if job.has_switched() => {
                 refuse("has given the server to its new host; move it back afterwards")
+            }
+            None if job.is_replacing_volume() => {
+                refuse("is replacing the data already; roll back again afterwards")
             }
             None => Ok(self.end(job, JobOutcome::Cancelled(self.actor()))),
             Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
@@ -68,10 +75,11 @@ impl Rules<'_> {
             match ending {
                 JobOutcome::Completed => self.add_completion_events(job, vps, &mut events, &mut leftovers),
                 JobOutcome::Failed(_) | JobOutcome::Cancelled(_) => {
-                    self.add_rollback_events(job, vps, &mut events, &mut leftovers)
+                    self.add_undo_events(job, vps, &mut events, &mut leftovers)
                 }
             }
         }
+        self.record_image_of(job, &ending, &mut events, &mut leftovers);
         self.record_check_result(job, &ending, &mut events, &mut leftovers);
         events.extend(self.mark_for_removal(Some(job.id), leftovers));
         self.add_mails_about_copy(job, &ending, &mut events);
@@ -87,7 +95,12 @@ impl Rules<'_> {
     ) {
         let points = self.compute.points_of(vps.id).iter();
         match &job.work {
-            JobKind::MakePool { .. } | JobKind::Drill { .. } => {}
+            JobKind::MakePool { .. }
+            | JobKind::Drill { .. }
+            | JobKind::AddImage { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Restart => {}
             JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_all_endpoints(&vps.profile)),
             JobKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&vps.profile));
@@ -161,15 +174,15 @@ impl Rules<'_> {
             .collect()
     }
 
-    fn add_rollback_events(
-        &self,
-        job: &Job,
-        vps: &Vps,
-        events: &mut Vec<Event>,
-        leftovers: &mut Vec<Leftover>,
-    ) {
+    fn add_undo_events(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
         match &job.work {
-            JobKind::MakePool { .. } | JobKind::Drill { .. } | JobKind::Delete => {}
+            JobKind::MakePool { .. }
+            | JobKind::Drill { .. }
+            | JobKind::Delete
+            | JobKind::AddImage { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Restart => {}
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
@@ -281,7 +294,10 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::Drill { .. } => {
             vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
+        JobKind::Snapshot { .. } | JobKind::Rollback { .. } => unkept_snapshots_of(job),
         JobKind::MakePool { .. }
+        | JobKind::AddImage { .. }
+        | JobKind::Restart
         | JobKind::Create { .. }
         | JobKind::Restore { .. }
         | JobKind::Delete

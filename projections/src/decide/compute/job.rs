@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PoolRef, Problem, Rate, Skip, Step, Subject,
-    Transfer, VpsSpec,
+    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PoolRef, Problem, Rate, Sealed, Skip, Source,
+    Step, Subject, Transfer, VpsSpec,
 };
-use log_format::ids::{CommandId, Epoch, HostId, JobId, PointId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,8 @@ pub struct Job {
     pub at: PoolRef,
     /// What the job does.
     pub work: JobKind,
+    /// The SSH keys, variables and SIP accounts of the server that the job creates, encrypted.
+    pub setup: Option<Sealed>,
     /// The user or component that requested the job.
     pub by: Actor,
     /// When the job started.
@@ -101,6 +103,9 @@ impl Job {
     /// The host that performs the current step.
     pub fn host(&self) -> HostId {
         use Step::{CheckTarget, MakeVolume, RecheckTarget, Start, StopAtTarget};
+        if let (JobKind::Rollback { from, .. }, Some(Step::Send)) = (&self.work, self.step()) {
+            return from.host;
+        }
         match (self.work.target(), self.step()) {
             (Some(to), Some(CheckTarget | RecheckTarget | MakeVolume | Start | StopAtTarget)) => to.host,
             _ => self.at.host,
@@ -123,8 +128,10 @@ impl Job {
 
     /// The recovery point or backup from which the job creates a volume.
     pub const fn source_point(&self) -> Option<PointId> {
-        if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::Drill { point } =
-            self.work
+        if let JobKind::Takeover { point, .. }
+        | JobKind::Restore { point, .. }
+        | JobKind::Drill { point }
+        | JobKind::Rollback { point, .. } = self.work
         {
             Some(point)
         } else {
@@ -169,8 +176,47 @@ impl Job {
 
     /// Whether only this job may start or stop its virtual server now.
     pub fn controls_start_and_stop(&self) -> bool {
-        let is_before_stop = matches!(self.work, JobKind::Move { .. }) && self.is_before(Step::Stop);
-        self.creates_server() || self.work == JobKind::Delete || (self.changes_host() && !is_before_stop)
+        let is_before_stop = matches!(self.work, JobKind::Move { .. } | JobKind::Rollback { .. })
+            && self.is_before(Step::Stop);
+        self.creates_server()
+            || matches!(self.work, JobKind::Delete | JobKind::Restart)
+            || (self.has_own_epoch() && !is_before_stop)
+    }
+
+    /// Whether the job gives its server another volume. Such a job stops the server in a new epoch,
+    /// so that no late request can start it on the former volume.
+    pub const fn has_own_epoch(&self) -> bool {
+        self.changes_host() || matches!(self.work, JobKind::Rollback { .. })
+    }
+
+    /// Whether the job is a rollback that may have removed its server's volume. Only its own steps
+    /// can then give the server one again, so the job is not cancelled.
+    pub fn is_replacing_volume(&self) -> bool {
+        matches!(self.step(), Some(Step::ReplaceVolume | Step::RecoverVolume))
+    }
+
+    /// The label under which the job keeps its snapshot.
+    pub fn label(&self) -> Option<&str> {
+        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = &self.work {
+            Some(label)
+        } else {
+            None
+        }
+    }
+
+    /// The name of the image that the job adds.
+    pub fn image_name(&self) -> Option<&str> {
+        if let JobKind::AddImage { name, .. } = &self.work { Some(name) } else { None }
+    }
+
+    /// The id that the job's image gets, if the job adds one.
+    pub const fn added_image_id(&self) -> ImageId {
+        ImageId::new(self.id.get())
+    }
+
+    /// The added image from which the job creates its server.
+    pub const fn source_image(&self) -> Option<ImageId> {
+        if let JobKind::Create { source: Source::Added(image), .. } = self.work { Some(image) } else { None }
     }
 
     /// The job's completed transfers.

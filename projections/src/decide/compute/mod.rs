@@ -6,6 +6,8 @@ mod bridges;
 mod checks;
 mod command;
 mod endings;
+mod guests;
+mod images;
 mod job;
 mod moves;
 mod networks;
@@ -21,12 +23,16 @@ mod runs;
 mod schedules;
 mod servers;
 mod slots;
+mod snapshots;
 mod state;
 mod steps;
 mod switch;
 mod values;
 
-pub use command::{ComputeCommand, NewVps, NicRequest, Report, VpsChange};
+pub use command::{
+    ComputeCommand, NetworkChange, NewClone, NewImage, NewVps, NicRequest, Report, SealedSetup, VpsChange,
+};
+pub use images::AddedImage;
 pub use job::{Job, Run, RunState, StepResult, Tally};
 pub use points::{Check, PointFacts};
 pub use protection::ProtectionGap;

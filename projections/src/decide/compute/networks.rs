@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{NetworkDefined, NetworkRemoved, Privilege, VpsNetwork, VpsSpec};
+use log_format::event::{
+    NetworkDefined, NetworkRemoved, NetworkServices, NetworkServicesSet, Privilege, VpsNetwork, VpsSpec,
+};
 
+use super::command::NetworkChange;
 use super::rules::{Decided, Rules};
 use super::state::Compute;
 use super::values::check_name;
@@ -16,8 +19,23 @@ use crate::decide::Refused;
 const MAX_NETWORKS: usize = 4_096;
 /// The longest name that Linux allows for a network device, in bytes.
 const MAX_BRIDGE_NAME_BYTES: usize = 15;
+/// The most name servers that the C library reads from `resolv.conf`.
+const MAX_NAME_SERVERS: usize = 3;
 
 impl Compute {
+    /// A network's name servers and NAT. A network on the administrator's bridge has no NAT, even
+    /// if that was asked for before the hosts had found the bridge.
+    pub fn services_of(&self, network: &VpsNetwork) -> NetworkServices {
+        let asked = self.services.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default();
+        NetworkServices { has_nat: asked.has_nat && self.is_own(network) != Some(false), ..asked }
+    }
+
+    /// The name servers of the first of a server's networks that has some.
+    pub fn name_servers_of(&self, spec: &VpsSpec) -> Vec<IpAddr> {
+        let mut all = self.networks_of(spec).map(|network| self.services_of(network).name_servers);
+        all.find(|addresses| !addresses.is_empty()).unwrap_or_default()
+    }
+
     /// The unused address ranges of all networks that have decoys on: no server, gateway or host is
     /// in them.
     pub fn decoys(&self, hosts: &[IpAddr]) -> Vec<IpNet> {
@@ -58,7 +76,7 @@ pub(super) fn is_assignable_address(range: IpNet, address: IpAddr) -> bool {
 }
 
 impl<'a> Rules<'a> {
-    pub(super) fn add_network(&self, network: VpsNetwork) -> Decided {
+    pub(super) fn add_network(&self, network: VpsNetwork, services: NetworkServices) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
         let VpsNetwork { name, partition, range, bridge, gateway, has_decoys: _ } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
@@ -110,14 +128,42 @@ impl<'a> Rules<'a> {
         if MAX_NETWORKS <= self.compute.networks.len() {
             return Err(Refused::Full("networks", MAX_NETWORKS));
         }
-        Ok(vec![NetworkDefined { network }.into()])
+        let services_set = self.set_services(&network, services)?;
+        Ok([vec![NetworkDefined { network }.into()], services_set].concat())
     }
 
-    pub(super) fn set_decoys(&self, name: &str, has_decoys: bool) -> Decided {
+    pub(super) fn change_network(&self, name: &str, change: NetworkChange) -> Decided {
         let before = self.network(name)?;
         self.rights.need(Privilege::StorageEdit)?;
-        let network = VpsNetwork { has_decoys, ..before.clone() };
-        Ok((network != *before).then(|| NetworkDefined { network }.into()).into_iter().collect())
+        let network =
+            VpsNetwork { has_decoys: change.has_decoys.unwrap_or(before.has_decoys), ..before.clone() };
+        let present = self.compute.services_of(before);
+        let services = NetworkServices {
+            name_servers: change.name_servers.unwrap_or(present.name_servers),
+            has_nat: change.has_nat.unwrap_or(present.has_nat),
+        };
+        let defined = (network != *before).then(|| NetworkDefined { network }.into());
+        Ok(defined.into_iter().chain(self.set_services(before, services)?).collect())
+    }
+
+    /// The event that gives a network these name servers and this NAT, unless it has them.
+    fn set_services(&self, network: &VpsNetwork, services: NetworkServices) -> Decided {
+        if let Some(extra) = services.name_servers.get(MAX_NAME_SERVERS) {
+            let advice = format!("is one too many; guests use at most {MAX_NAME_SERVERS} name servers");
+            return Err(Refused::invalid("dns", &extra.to_string(), advice));
+        }
+        let is_unusable = |address: &&IpAddr| address.is_unspecified() || address.is_multicast();
+        if let Some(address) = services.name_servers.iter().find(is_unusable) {
+            let advice = "is not the address of a name server, such as 9.9.9.9";
+            return Err(Refused::invalid("dns", &address.to_string(), advice));
+        }
+        if services.has_nat && self.compute.is_own(network) == Some(false) {
+            let advice =
+                format!("is on your own bridge {}, so NAT is the work of its router", network.bridge);
+            return Err(Refused::invalid("nat", &network.name, advice));
+        }
+        let is_new = services != self.compute.services_of(network);
+        Ok(Vec::from_iter(is_new.then(|| NetworkServicesSet { name: network.name.clone(), services }.into())))
     }
 
     pub(super) fn remove_network(&self, name: &str) -> Decided {

@@ -32,6 +32,16 @@ pub(super) struct Needs<'a> {
 }
 
 impl<'a> Needs<'a> {
+    /// What any container needs, whatever its source and its networks.
+    pub(super) const CONTAINER: Self = Self {
+        engine: EngineKind::Lxc,
+        may_emulate: false,
+        pool: None,
+        store: None,
+        source: None,
+        nics: &[],
+    };
+
     pub(super) fn of(profile: &'a VpsSpec) -> Self {
         Self {
             engine: profile.engine,
@@ -77,15 +87,7 @@ impl Compute {
 
     /// What a host lacks to run a container.
     pub fn missing_for_containers(&self, host: HostId) -> Option<MissingPrerequisite> {
-        let needs = Needs {
-            engine: EngineKind::Lxc,
-            may_emulate: false,
-            pool: None,
-            store: None,
-            source: None,
-            nics: &[],
-        };
-        self.pool_for(host, needs).err()
+        self.pool_for(host, Needs::CONTAINER).err()
     }
 
     /// A host's pool for snapshots of this kind of store.

@@ -92,7 +92,7 @@ impl Compute {
             SnapshotPurpose::Replica(job) => {
                 self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
             }
-            SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged => true,
+            SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged | SnapshotPurpose::Labelled(_) => true,
         };
         let own = self.points().filter(move |point| point.place.host == host).filter(is_wanted);
         own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
@@ -157,8 +157,11 @@ impl Rules<'_> {
         // End at most one job: each ending is computed from the state before this log entry, so
         // several could conflict.
         let wanted = |job: &Job| {
-            let is_there =
-                job.work.target().unwrap_or(&job.at) == &place && job.output_of(Step::MakeVolume).is_none();
+            let is_there = if let JobKind::Rollback { from, .. } = &job.work {
+                *from == place && !job.is_replacing_volume()
+            } else {
+                job.work.target().unwrap_or(&job.at) == &place && job.output_of(Step::MakeVolume).is_none()
+            };
             lost.iter().copied().find(|point| is_there && job.source_point() == Some(point.id))
         };
         if let Some((job, point)) = self.compute.open_jobs().find_map(|job| Some((job, wanted(job)?))) {

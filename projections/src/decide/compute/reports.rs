@@ -14,6 +14,7 @@ use super::command::Report;
 use super::job::{Job, StepResult};
 use super::placement::Needs;
 use super::rules::Rules;
+use super::snapshots::failed_rollback;
 use super::state::Compute;
 
 /// How often a step is retried after a transient failure.
@@ -93,6 +94,7 @@ impl Rules<'_> {
                 let mut done = job.clone();
                 done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
                 let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
+                events.extend(self.keep_labelled_snapshot(job, step));
                 match self.outcome_after_step(&done, step) {
                     Some(ending) => events.extend(self.end(&done, ending)),
                     None => events.extend(self.events_after_move_step(&done, step)),
@@ -106,16 +108,28 @@ impl Rules<'_> {
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
                     false if job.has_switched() => self.after_failed_start(job, problem),
-                    false => self.end(job, JobOutcome::Failed(self.explain_target_problem(job, problem))),
+                    false => self.after_failed_step(job, problem),
                 }
             }
         })
     }
 
+    /// Ends a job whose step has failed for good, unless it is a rollback that can go another way.
+    fn after_failed_step(&self, job: &Job, problem: Problem) -> Vec<Event> {
+        if let Some(planned) = self.replan_rollback(job, &problem) {
+            return vec![planned];
+        }
+        let ending = failed_rollback(job, Err(&problem));
+        self.end(job, ending.unwrap_or_else(|| JobOutcome::Failed(self.explain_target_problem(job, problem))))
+    }
+
     /// How a job ends now that this step is done; `None`: it goes on.
     fn outcome_after_step(&self, job: &Job, step: Step) -> Option<JobOutcome> {
         let problem = self.missing_sip_answer(job).or_else(|| self.reason_to_undo_move(job, step));
-        problem.map(JobOutcome::Failed).or(job.step().is_none().then_some(JobOutcome::Completed))
+        problem
+            .map(JobOutcome::Failed)
+            .or_else(|| failed_rollback(job, Ok(())))
+            .or(job.step().is_none().then_some(JobOutcome::Completed))
     }
 
     fn record_leftover_removed(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
@@ -171,6 +185,10 @@ impl Rules<'_> {
 
     /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.
     fn hand_over_or_end_stuck_job(&self, job: &Job) -> Option<Vec<Event>> {
+        // The server may have no volume now, so the job waits for its host while that is a member.
+        if job.is_replacing_volume() && self.model.host_is_active(job.at.host).is_some() {
+            return None;
+        }
         let problem = self.reason_job_is_stuck(job)?;
         // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
         // later epoch, they would refuse that removal.

@@ -1,14 +1,14 @@
 //! Hands each command about virtual servers to its rule, and holds what all rules share.
 
 use log_format::event::{
-    Actor, Addressees, Event, JobKind, JobStarted, Leftover, LeftoversNoted, MessagesQueued, PoolRef,
-    Privilege, Subject, Topic,
+    Actor, Addressees, Event, JobKind, JobStarted, Leftover, LeftoversNoted, MessagesQueued, NetworkServices,
+    PoolRef, Privilege, Subject, Topic,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
-use super::command::ComputeCommand;
+use super::command::{ComputeCommand, NetworkChange, NewClone};
 use super::schedules::ScheduleChange;
 use super::state::{Compute, Vps};
 use crate::decide::access::reach::allow;
@@ -46,13 +46,28 @@ pub(in crate::decide) fn decide(
         ComputeCommand::MakePool { host, name, kind, site } => {
             rules.make_pool(PoolRef { host, pool: name }, kind, site)
         }
-        ComputeCommand::AddNetwork(network) => rules.add_network(network),
-        ComputeCommand::SetDecoys(name, has_decoys) => rules.set_decoys(&name, has_decoys),
+        ComputeCommand::AddNetwork(network) => rules.add_network(network, NetworkServices::default()),
+        ComputeCommand::AddNetworkWith(network, services) => rules.add_network(network, services),
+        ComputeCommand::ChangeNetwork(name, change) => rules.change_network(&name, change),
+        ComputeCommand::SetDecoys(name, has_decoys) => rules.change_network(
+            &name,
+            NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() },
+        ),
         ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
-        ComputeCommand::Create(new) => rules.create(new, Vec::new()),
-        ComputeCommand::CreateWith(new, options) => rules.create(new, options),
+        ComputeCommand::Create(new) => rules.create(new, Vec::new(), None),
+        ComputeCommand::CreateWith(new, options) => rules.create(new, options, None),
+        ComputeCommand::CreateWithSetup(new, options, setup) => rules.create(new, options, Some(setup)),
+        ComputeCommand::CloneWith(new) => rules.clone_vps(new),
+        ComputeCommand::Enter(vps, access) => rules.enter(vps, access),
+        ComputeCommand::Restart(vps) => rules.restart(vps),
+        ComputeCommand::Snapshot(vps, label) => rules.take_snapshot(vps, label),
+        ComputeCommand::RemoveSnapshot(vps, label) => rules.remove_snapshot(vps, &label),
+        ComputeCommand::Rollback(point) => rules.roll_back(point),
+        ComputeCommand::AddImage(new) => rules.add_image(new),
+        ComputeCommand::OfferImage(name, offer) => rules.offer_image(&name, offer),
+        ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
         ComputeCommand::Clone { original, name, card, replicate, exclusion } => {
-            rules.clone_vps(original, (name, exclusion), card, replicate)
+            rules.clone_vps(NewClone { original, name, card, replicate, exclusion, is_on: true })
         }
         ComputeCommand::Restore { point, name, card } => rules.restore(point, name, card),
         ComputeCommand::Change(vps, change) => rules.change(vps, change, Vec::new()),
@@ -139,6 +154,11 @@ impl<'a> Rules<'a> {
         Ok(())
     }
 
+    /// The id of the job that starts in this log entry. An entry starts at most one job.
+    pub(super) fn new_job_id(&self) -> JobId {
+        JobId::new(self.unique_bytes(b"job"))
+    }
+
     /// The event that starts a job. A log entry can start only one, since the job's id derives from
     /// the entry.
     pub(super) fn job_started_event(
@@ -147,7 +167,7 @@ impl<'a> Rules<'a> {
         at: PoolRef,
         work: JobKind,
     ) -> JobStarted {
-        JobStarted { job: JobId::new(self.unique_bytes(b"job")), subject, at, work, by: self.actor() }
+        JobStarted { job: self.new_job_id(), subject, at, work, by: self.actor() }
     }
 
     /// The events that start a requested job and, if needed, list its steps. Refuses if too many

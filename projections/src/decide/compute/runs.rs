@@ -132,7 +132,7 @@ impl Rules<'_> {
     /// Starts the copy of the first waiting server that no other job changes or copies.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
-            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.changes_host();
+            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
         let is_free =
             |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
         let waiting = run.is_idle().then_some(&run.waiting)?;

@@ -1,21 +1,22 @@
 //! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
 
 use log_format::event::{
-    BackupExclusion, EngineKind, JobKind, JobOutcome, Mac, OwnRules, Point, PoolRef, Privilege, Selection,
-    SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption, VpsPowerSet, VpsSpec,
+    BackupExclusion, EngineKind, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules, Point, PoolRef,
+    Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption, VpsPowerSet,
+    VpsSpec,
 };
 use log_format::ids::{PointId, VpsId};
 
 use super::addresses::name_all_endpoints;
-use super::command::{NewVps, NicRequest, VpsChange};
+use super::command::{NewClone, NewVps, NicRequest, SealedSetup, VpsChange};
 use super::job::Job;
 use super::nics::OldAddresses;
 use super::placement::Needs;
 use super::rules::{Decided, Rules};
 use super::state::{Vps, VpsState};
 use super::values::{
-    DEFAULT_GRACE, DEFAULT_MEMORY, check_name, check_path, checked_grace, checked_memory, checked_rules,
-    set_options,
+    DEFAULT_GRACE, DEFAULT_MEMORY, check_image_source, check_name, checked_grace, checked_memory,
+    checked_rules, set_options,
 };
 use crate::decide::{Refused, SYSTEM};
 
@@ -23,7 +24,7 @@ use crate::decide::{Refused, SYSTEM};
 pub(super) const MAX_SERVERS: usize = 3_000;
 
 impl<'a> Rules<'a> {
-    pub(super) fn create(&self, new: NewVps, options: Vec<VpsOption>) -> Decided {
+    pub(super) fn create(&self, new: NewVps, options: Vec<VpsOption>, setup: Option<SealedSetup>) -> Decided {
         self.rights.need(Privilege::VpsEdit)?;
         self.check_new_name(&new.name)?;
         let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
@@ -31,7 +32,8 @@ impl<'a> Rules<'a> {
         let partition = new.partition.clone().unwrap_or_else(|| usual.to_owned());
         self.check_partition(&partition)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
-        let origin = self.checked_source(&new, engine)?;
+        let origin = self.checked_source(&new, engine, &partition)?;
+        check_root_access(&new, &origin, setup.as_ref())?;
         let mut profile = VpsSpec {
             nics: Vec::new(),
             name: new.name,
@@ -50,45 +52,43 @@ impl<'a> Rules<'a> {
         let needs = Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::of(&profile) };
         // An image file exists on one host only, so only a server from a template may go to
         // another.
-        let may_move = new.host.is_none() && new.pool.is_none() && matches!(new.source, Source::Template(_));
+        let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
         let place =
             self.place_on(new.host.unwrap_or(self.command.origin.host), needs).or_else(|refused| {
                 may_move.then(|| self.place_anywhere(needs, |_| true)).flatten().ok_or(refused)
             })?;
-        self.add_server(
-            profile,
-            place,
-            new.is_on,
-            JobKind::Create { source: new.source, password: new.password, may_move },
-        )
+        self.need_image_in_reach(&new.source)?;
+        let work = JobKind::Create { source: new.source, password: new.password, may_move };
+        let mut events = self.add_server(profile, place, new.is_on, work)?;
+        events.extend(
+            setup.map(|setup| GuestSetupSealed { job: self.new_job_id(), setup: setup.sealed }.into()),
+        );
+        Ok(events)
     }
 
-    fn checked_source(&self, new: &NewVps, engine: EngineKind) -> Result<String, Refused> {
+    /// Returns the name or the path under which a new server's source is shown.
+    fn checked_source(&self, new: &NewVps, engine: EngineKind, partition: &str) -> Result<String, Refused> {
         match &new.source {
             Source::Template(name) => check_name("template", name).map(|()| name.clone()),
             Source::Image(path) => {
                 self.rights.need(Privilege::StorageEdit)?;
-                check_path("image", path)?;
-                if engine == EngineKind::Lxc && new.password.is_none() {
-                    let advice =
-                        "needs a new password for root, since its own is public; use --root-password-stdin";
-                    return Err(Refused::invalid("image", path, advice));
-                }
-                Ok(path.clone())
+                check_image_source("image", path).map(|()| path.clone())
+            }
+            Source::Added(id) => {
+                let name = &self.offered_image(*id, partition)?.name;
+                let advice = "is for containers; give a virtual machine the path of a disk";
+                (engine == EngineKind::Lxc)
+                    .then(|| name.clone())
+                    .ok_or_else(|| Refused::invalid("image", name, advice))
             }
         }
     }
 
-    pub(super) fn clone_vps(
-        &self,
-        original: VpsId,
-        (name, exclusion): (String, BackupExclusion),
-        card: NicRequest,
-        replicate: Option<String>,
-    ) -> Decided {
+    pub(super) fn clone_vps(&self, new: NewClone) -> Decided {
+        let NewClone { original, name, card, replicate, exclusion, is_on } = new;
         let original = self.vps(original, Privilege::VpsEdit)?;
         self.check_new_name(&name)?;
-        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.changes_host())?;
+        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
         let profile = VpsSpec {
             name,
             exclusion,
@@ -99,8 +99,12 @@ impl<'a> Rules<'a> {
             Needs { pool: Some(&original.place.pool), ..Needs::of(&profile) },
         )?;
         let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
-        let mut events =
-            self.add_server(profile, original.place.clone(), true, JobKind::Clone { original: original.id })?;
+        let mut events = self.add_server(
+            profile,
+            original.place.clone(),
+            is_on,
+            JobKind::Clone { original: original.id },
+        )?;
         if let Some(name) = replicate {
             events.extend(self.add_to_replication_job(&name, &clone)?);
         }
@@ -245,6 +249,18 @@ impl<'a> Rules<'a> {
             .collect())
     }
 
+    /// Starts a job that stops a server, whose host then starts it again. A server that is switched
+    /// off is only started.
+    pub(super) fn restart(&self, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsOperate)?;
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        if !vps.is_on {
+            return self.set_power(id, true, None);
+        }
+        self.need_active_host(vps.place.host)?;
+        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)
+    }
+
     pub(super) fn delete(&self, id: VpsId) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
         let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
@@ -264,7 +280,11 @@ impl<'a> Rules<'a> {
             | JobKind::Delete
             | JobKind::Copy { .. }
             | JobKind::Move { .. }
-            | JobKind::Takeover { .. } => job.vps() == Some(vps),
+            | JobKind::Takeover { .. }
+            | JobKind::AddImage { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Restart => job.vps() == Some(vps),
         };
         self.compute.open_jobs().filter(uses_volume)
     }
@@ -288,6 +308,23 @@ impl<'a> Rules<'a> {
             if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.actor()) }
         };
         Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, ending(job))).collect())
+    }
+}
+
+/// Refuses a container from an image into which root could sign in only with the image's own
+/// password, and a virtual machine with settings that only a container can be given.
+fn check_root_access(new: &NewVps, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
+    let has_own_access = new.password.is_some() || setup.is_some_and(|setup| setup.has_ssh_key);
+    match (new.engine, &new.source) {
+        (Some(EngineKind::Qemu), _) if setup.is_some() => {
+            Err(Refused::invalid("engine", "qemu", "takes no SSH keys and no variables; leave them out"))
+        }
+        (None | Some(EngineKind::Lxc), Source::Image(_) | Source::Added(_)) if !has_own_access => {
+            let advice = "needs an SSH key or a new password for root, since its own is public; \
+                          use --ssh-key FILE or --root-password-stdin";
+            Err(Refused::invalid("image", origin, advice))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -9,13 +9,15 @@ use std::time::Duration;
 use log_format::codec;
 use log_format::event::{
     BackupExclusion, Condition, Dataset, Destination, HostCapabilities, JobKind, Leftover, LeftoverKind, Mac,
-    Point, Pool, PoolRef, Schedule, Selection, SnapshotPurpose, Stop, Subject, VpsNetwork, VpsSpec,
+    NetworkServices, Point, Pool, PoolRef, Schedule, Selection, SnapshotPurpose, Step, Stop, Subject,
+    VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::bridges::Bridges;
+use super::images::AddedImage;
 use super::job::{Job, Run};
 use super::points::PointFacts;
 use super::protection::{Deleted, History};
@@ -191,6 +193,9 @@ pub struct Compute {
     pub(super) networks: BTreeMap<String, VpsNetwork>,
     /// The state of each network's bridge, keyed like `networks` by the lower-case name.
     pub(super) bridges: BTreeMap<String, Bridges>,
+    /// The name servers and NAT of the networks that have any, under the keys of `networks`.
+    pub(super) services: BTreeMap<String, NetworkServices>,
+    pub(super) images: BTreeMap<String, AddedImage>,
     pub(super) servers: BTreeMap<VpsId, Vps>,
     /// The deleted servers that still have snapshots.
     pub(super) deleted: BTreeMap<VpsId, Deleted>,
@@ -295,7 +300,10 @@ impl Compute {
         match (job, &vps.condition.0) {
             (Some(job), _) if job.creates_server() => VpsState::Creating,
             (Some(job), _) if job.changes_host() => VpsState::Moving,
-            (Some(_), _) => VpsState::Deleting,
+            (Some(job), _) if job.work == JobKind::Delete => VpsState::Deleting,
+            (Some(job), Condition::Running(_)) if job.step() == Some(Step::Stop) => VpsState::Stopping,
+            (Some(_), _) if vps.is_on => VpsState::Starting,
+            (Some(_), _) => VpsState::Stopped,
             (None, Condition::Failed(_)) if vps.is_reconciled => VpsState::Failed,
             (None, Condition::Running(_)) if vps.is_on => VpsState::Running,
             (None, Condition::Stopped(_)) if !vps.is_on && vps.is_reconciled => VpsState::Stopped,
@@ -405,7 +413,8 @@ impl Compute {
                 None
             }
         };
-        self.open_jobs().filter_map(key).collect()
+        let of_setups = self.open_jobs().filter_map(|job| Some(job.setup.as_ref()?.key));
+        self.open_jobs().filter_map(key).chain(of_setups).collect()
     }
 
     /// The first kind of object that a partition still owns, such as "networks"; `None`: it owns

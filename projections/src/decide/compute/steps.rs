@@ -23,6 +23,11 @@ pub(super) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
         JobKind::Takeover { .. } => &[Stop, MakeVolume],
         JobKind::Drill { .. } => &[MakeVolume, Try],
+        JobKind::AddImage { .. } => &[Step::Unpack],
+        JobKind::Snapshot { .. } => &[Snapshot],
+        JobKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
+        JobKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
+        JobKind::Restart => &[Stop],
     }
 }
 
@@ -49,7 +54,11 @@ fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         | JobKind::Clone { .. }
         | JobKind::Delete
         | JobKind::Copy { .. }
-        | JobKind::Drill { .. } => default_steps(work, at),
+        | JobKind::Drill { .. }
+        | JobKind::AddImage { .. }
+        | JobKind::Snapshot { .. }
+        | JobKind::Rollback { .. }
+        | JobKind::Restart => default_steps(work, at),
     }
 }
 

@@ -66,8 +66,13 @@ impl<'a> Rules<'a> {
         let gives_way = |job: &Job| match job.work {
             JobKind::Takeover { .. } => is_forced,
             JobKind::Clone { original } => original == id,
-            JobKind::Copy { .. } | JobKind::Move { .. } => true,
+            JobKind::Copy { .. }
+            | JobKind::Move { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Restart => true,
             JobKind::MakePool { .. }
+            | JobKind::AddImage { .. }
             | JobKind::Create { .. }
             | JobKind::Restore { .. }
             | JobKind::Delete
@@ -125,7 +130,9 @@ impl<'a> Rules<'a> {
 
     /// Whether an open job makes a volume from this snapshot.
     pub(super) fn is_used_by_open_job(&self, held: &Point) -> bool {
-        let uses = |job: &Job| job.source_point() == Some(held.id);
+        let uses = |job: &Job| {
+            job.source_point() == Some(held.id) || (job.label().is_some() && job.point() == held.id)
+        };
         !matches!(held.keeper, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
     }
 }

@@ -2,7 +2,7 @@
 
 use log_format::event::{Cpus, EngineKind, OwnRules, VpsOption, VpsSpec};
 
-use crate::decide::Refused;
+use crate::decide::{Calendar, Refused};
 use engine_protocol::bytes_in_words;
 
 /// The default number of seconds that a server gets to shut down before it is killed.
@@ -38,6 +38,17 @@ pub(super) fn check_path(field: &'static str, path: &str) -> Result<(), Refused>
         path,
         format!("is not a path of up to {LONGEST_PATH} bytes, such as /srv/pbx"),
     ))
+}
+
+/// Checks the path of an image, or its address in a registry. The log keeps that address for ever,
+/// so one with a password is refused, and is not quoted.
+pub(super) fn check_image_source(field: &'static str, source: &str) -> Result<(), Refused> {
+    let registry = source.strip_prefix("docker://").and_then(|rest| Some(rest.split_once('/')?.0));
+    if registry.is_some_and(|registry| registry.contains('@')) {
+        let advice = "takes no user and no password; fetch the image with `skopeo copy`, and name that copy";
+        return Err(Refused::invalid(field, "docker://…@…", advice));
+    }
+    check_path(field, source)
 }
 
 pub(super) fn checked_memory(bytes: u64) -> Result<u64, Refused> {
@@ -82,6 +93,13 @@ pub(super) fn set_options(spec: &mut VpsSpec, options: Vec<VpsOption>) -> Result
                 .whole()
                 .is_none_or(|count| MAX_MACHINE_CPUS < count)
                 .then_some("does not fit a virtual machine; use a whole number up to 255, such as 2"),
+            (VpsOption::TimeZone(zone), _) if zone.is_empty() => None,
+            (VpsOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
+                .is_none_or(|known| known.name() != zone)
+                .then_some("is not a time zone; use a name such as Europe/Berlin"),
+            (VpsOption::TimeZone(_), EngineKind::Qemu) => {
+                Some("cannot be set for a virtual machine; set it inside")
+            }
         };
         if let Some(flaw) = flaw {
             return Err(Refused::invalid(option.name(), &option.to_string(), flaw));

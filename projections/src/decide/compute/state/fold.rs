@@ -4,9 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    ComputeEvent, Condition, Destination, EngineKind, Event, HostEvent, HostSurveyed, JobEnded, JobKind,
-    JobOutcome, JobPlanned, JobStarted, LeftoverKind, LeftoversNoted, MembershipEvent, PoolRef, RunClaimed,
-    Schedule, Selection, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsSpec,
+    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, HostEvent, HostSurveyed, JobEnded,
+    JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind, LeftoversNoted, MembershipEvent,
+    NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged,
+    VpsMoved, VpsObserved, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -26,7 +27,8 @@ impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
-            self.revision += 1;
+            // An access changes no state, and must not make every host plan its actions again.
+            self.revision += u64::from(!matches!(**event, ComputeEvent::VpsEntered(_)));
             self.evolve_compute_event(event, command, at);
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
             self.revision += 1;
@@ -34,6 +36,10 @@ impl Compute {
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             self.level = self.level.max(raised.level);
+        } else if let Event::Account(event) = event
+            && let AccountEvent::PartitionRemoved(removed) = &**event
+        {
+            self.withdraw_offers(&removed.partition);
         }
     }
 
@@ -47,7 +53,16 @@ impl Compute {
             ComputeEvent::NetworkRemoved(removed) => {
                 self.networks.remove(&removed.name.to_ascii_lowercase());
                 self.bridges.remove(&removed.name.to_ascii_lowercase());
+                self.services.remove(&removed.name.to_ascii_lowercase());
             }
+            ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
+            ComputeEvent::ImageDefined(defined) => self.apply_image_defined(&defined.image),
+            ComputeEvent::ImageUnpacked(unpacked) => self.apply_image_unpacked(unpacked),
+            ComputeEvent::ImageRemoved(removed) => drop(self.images.remove(&removed.name)),
+            ComputeEvent::GuestSetupSealed(sealed) => {
+                self.jobs.entry(sealed.job).and_modify(|job| job.setup = Some(sealed.setup.clone()));
+            }
+            ComputeEvent::VpsEntered(_) => {}
             ComputeEvent::BridgeObserved(observed) => {
                 self.bridges_mut(&observed.network).states.insert(observed.host, observed.state);
             }
@@ -65,12 +80,7 @@ impl Compute {
             ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
             ComputeEvent::JobStarted(started) => self.apply_job_started(started, command, at),
             ComputeEvent::JobPlanned(planned) => self.apply_job_plan(planned),
-            ComputeEvent::JobStepDone(done) => {
-                let Some(job) = self.jobs.get_mut(&done.job) else { return };
-                job.done.push(StepResult { step: done.step, at, output: done.output.clone() });
-                (job.failures, job.problem) = (0, None);
-                self.enter_epoch(done.job);
-            }
+            ComputeEvent::JobStepDone(done) => self.apply_step_done(done, at),
             ComputeEvent::JobStepFailed(failed) => {
                 if let Some(job) = self.jobs.get_mut(&failed.job) {
                     (job.failures, job.problem) =
@@ -121,7 +131,38 @@ impl Compute {
         }
     }
 
+    /// Running containers on the network get its new name servers and its NAT at once.
+    fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
+        self.services.insert(name.to_ascii_lowercase(), services.clone());
+        let is_affected = |vps: &&Vps| {
+            vps.is_on
+                && vps.profile.engine == EngineKind::Lxc
+                && vps.profile.addresses().any(|own| own.network == *name)
+        };
+        for id in Vec::from_iter(self.servers().filter(is_affected).map(|vps| vps.id)) {
+            self.change_desired_state(id, |vps| vps.is_outdated = true);
+        }
+    }
+
+    fn apply_step_done(&mut self, JobStepDone { job: id, step, output }: &JobStepDone, at: Timestamp) {
+        let Some(job) = self.jobs.get_mut(id) else { return };
+        job.done.push(StepResult { step: *step, at, output: output.clone() });
+        (job.failures, job.problem) = (0, None);
+        // The server stays on its host, and must not be shown as running until it runs again.
+        if *step == Step::Stop
+            && matches!(job.work, JobKind::Restart | JobKind::Rollback { .. })
+            && let Some(vps) = job.vps()
+        {
+            let stop = if let Output::Stopped(stop) = output { Some(*stop) } else { None };
+            self.change_desired_state(vps, |vps| {
+                (vps.condition, vps.last_stop) = ((Condition::Stopped(stop), at), stop.or(vps.last_stop));
+            });
+        }
+        self.enter_epoch(*id);
+    }
+
     fn forget_host(&mut self, host: HostId) {
+        self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         if let Some(known) = self.hosts.get_mut(&host) {
             known.is_answering = false;
         }
@@ -274,7 +315,7 @@ impl Compute {
             vps.epoch = job.epoch;
         }
         if let Some(job) =
-            self.jobs.get(&id).filter(|job| job.changes_host() && job.controls_start_and_stop())
+            self.jobs.get(&id).filter(|job| job.has_own_epoch() && job.controls_start_and_stop())
             && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
         {
             vps.epoch = job.epoch;
@@ -300,6 +341,7 @@ impl Compute {
             work,
             by,
             started_at: at,
+            setup: None,
             planned: None,
             cause: None,
             done: Vec::new(),
@@ -308,7 +350,7 @@ impl Compute {
             mac_held_by: None,
             end: None,
         };
-        if job.changes_host() { Job { epoch: job.epoch.next(), ..job } } else { job }
+        if job.has_own_epoch() { Job { epoch: job.epoch.next(), ..job } } else { job }
     }
 
     fn apply_job_ended(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
@@ -321,7 +363,7 @@ impl Compute {
             self.jobs.remove(&forgotten);
         }
         let Some(vps) = job.vps() else { return };
-        if job.changes_host() {
+        if job.has_own_epoch() {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());

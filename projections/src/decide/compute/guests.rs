@@ -1,0 +1,53 @@
+//! The rule for entering a virtual server: with a command, a shell, or a copy of files.
+
+use log_format::event::{EngineKind, GuestAccess, Privilege, VpsEntered};
+use log_format::ids::VpsId;
+
+use super::rules::{Decided, Rules};
+use crate::decide::Refused;
+
+/// The longest path that Linux takes, in bytes. It also bounds the other texts of an access.
+const LONGEST_PATH: usize = 4_095;
+
+impl Rules<'_> {
+    /// The event that puts an access into the audit log. The API opens the session only after it.
+    pub(super) fn enter(&self, id: VpsId, access: GuestAccess) -> Decided {
+        let (subject, engine) = if let GuestAccess::Download { point: Some(point), .. } = access {
+            // A backup can be read after its server was deleted.
+            let point = Some(self.point(point)?).filter(|point| point.vps == id);
+            let point = point.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+            self.rights.need(Privilege::VpsEnter)?;
+            (self.compute.subject_of(point), point.profile.engine)
+        } else {
+            let vps = self.vps(id, Privilege::VpsEnter)?;
+            self.refuse_if_busy(vps, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
+            (vps.subject(), vps.profile.engine)
+        };
+        if engine != EngineKind::Lxc {
+            let detail =
+                format!("{} is a virtual machine, and only containers can be entered; use SSH", subject.name);
+            return Err(Refused::Conflict("not_a_container", detail));
+        }
+        check_access(&access)?;
+        Ok(vec![VpsEntered { subject, access }.into()])
+    }
+}
+
+fn check_access(access: &GuestAccess) -> Result<(), Refused> {
+    let check = |field, text: &String, start: &str, example: &str| {
+        let is_right =
+            !text.is_empty() && text.starts_with(start) && text.len() <= LONGEST_PATH && !text.contains('\0');
+        is_right.then_some(()).ok_or_else(|| Refused::invalid(field, text, format!("is not {example}")))
+    };
+    let check_user = |user| check("user", user, "", "a user of the guest, such as root");
+    match access {
+        GuestAccess::Command { program, user } => {
+            check("command", program, "", "a program, such as ls").and_then(|()| check_user(user))
+        }
+        GuestAccess::Shell { user } => check_user(user),
+        GuestAccess::Output => Ok(()),
+        GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => {
+            check("path", path, "/", "a full path inside the guest, such as /etc/hosts")
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! The images of the cluster: which pools hold each, and which partitions may use it.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{
+    EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
+    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step,
+};
+use log_format::ids::ImageId;
+use serde::{Deserialize, Serialize};
+
+use super::command::NewImage;
+use super::endings::leftover_in;
+use super::job::Job;
+use super::placement::Needs;
+use super::rules::{Decided, Rules};
+use super::state::Compute;
+use super::values::{check_image_source, check_name};
+use crate::decide::{Refused, SYSTEM};
+
+/// The most images of a cluster.
+const MAX_IMAGES: usize = 512;
+/// The most partitions that an image is offered to by name.
+const MAX_OFFERS: usize = 1_000;
+
+/// An image of the cluster, with the pools that hold it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddedImage {
+    /// The image's name, source and offer.
+    pub image: Image,
+    /// The pools into which the image was unpacked.
+    pub places: BTreeSet<PoolRef>,
+}
+
+impl AddedImage {
+    /// Whether servers of this partition may be made from the image.
+    pub fn is_offered_to(&self, partition: &str) -> bool {
+        match &self.image.offer {
+            ImageOffer::All => true,
+            ImageOffer::Partitions(names) => {
+                partition == SYSTEM || names.iter().any(|name| name == partition)
+            }
+        }
+    }
+}
+
+impl Compute {
+    /// Every image, in order of name.
+    pub fn images(&self) -> impl Iterator<Item = &AddedImage> {
+        self.images.values()
+    }
+
+    /// Finds an image by its name.
+    pub fn image_named(&self, name: &str) -> Option<&AddedImage> {
+        self.images.get(name)
+    }
+
+    /// Finds an image by its id.
+    pub fn image(&self, id: ImageId) -> Option<&AddedImage> {
+        self.images().find(|added| added.image.id == id)
+    }
+
+    pub(super) fn apply_image_defined(&mut self, image: &Image) {
+        let places = self.images.remove(&image.name).map(|added| added.places).unwrap_or_default();
+        self.images.insert(image.name.clone(), AddedImage { image: image.clone(), places });
+    }
+
+    pub(super) fn apply_image_unpacked(&mut self, ImageUnpacked { image, place }: &ImageUnpacked) {
+        if let Some(added) = self.images.values_mut().find(|added| added.image.id == *image) {
+            added.places.insert(place.clone());
+        }
+    }
+
+    /// Withdraws the offers to a removed partition, so that a new one of that name does not get them.
+    pub(super) fn withdraw_offers(&mut self, partition: &str) {
+        for added in self.images.values_mut() {
+            if let ImageOffer::Partitions(names) = &mut added.image.offer {
+                names.retain(|name| name != partition);
+            }
+        }
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(super) fn add_image(&self, NewImage { name, source, host, pool, offer }: NewImage) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        check_name("name", &name)?;
+        check_image_source("source", &source)?;
+        let being_added = self.compute.open_jobs().filter_map(Job::image_name);
+        let names: Vec<&str> = self.compute.images.keys().map(String::as_str).chain(being_added).collect();
+        if names.contains(&name.as_str()) {
+            return Err(Refused::Exists("image", name));
+        }
+        if MAX_IMAGES <= names.len() {
+            return Err(Refused::Full("images", MAX_IMAGES));
+        }
+        let place = self.place_on(host, Needs { pool: pool.as_deref(), ..Needs::CONTAINER })?;
+        self.start(None, place, JobKind::AddImage { name, source, offer: self.checked_offer(offer)? })
+    }
+
+    pub(super) fn offer_image(&self, name: &str, offer: ImageOffer) -> Decided {
+        let before = &self.image_to_change(name)?.image;
+        let image = Image { offer: self.checked_offer(offer)?, ..before.clone() };
+        Ok(Vec::from_iter((image != *before).then(|| ImageDefined { image }.into())))
+    }
+
+    /// Every pool for containers is told to drop the image, also those that the log does not name:
+    /// a pool keeps an image that it has fetched for a creation that then failed.
+    pub(super) fn remove_image(&self, name: &str) -> Decided {
+        let id = self.image_to_change(name)?.image.id;
+        if self.compute.open_jobs().any(|job| job.source_image() == Some(id)) {
+            return Err(Refused::InUse(name.to_owned(), "tasks at work"));
+        }
+        let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
+            let for_containers =
+                known.survey.pools.iter().filter(|pool| pool.kind.engine() == EngineKind::Lxc);
+            for_containers.map(|pool| image_in(&PoolRef { host: *host, pool: pool.name.clone() }, id))
+        });
+        let removed = ImageRemoved { name: name.to_owned() }.into();
+        Ok([vec![removed], self.mark_for_removal(None, pools.collect())].concat())
+    }
+
+    fn image_to_change(&self, name: &str) -> Result<&'a AddedImage, Refused> {
+        self.rights.need(Privilege::StorageEdit)?;
+        self.compute.image_named(name).ok_or_else(|| Refused::NotFound("image", name.to_owned()))
+    }
+
+    fn checked_offer(&self, offer: ImageOffer) -> Result<ImageOffer, Refused> {
+        let ImageOffer::Partitions(mut names) = offer else { return Ok(offer) };
+        if let Some(extra) = names.get(MAX_OFFERS) {
+            let advice = format!("is one too many; name up to {MAX_OFFERS} partitions, or offer it to all");
+            return Err(Refused::invalid("offered_to", extra, advice));
+        }
+        names.iter().try_for_each(|name| self.check_partition(name))?;
+        names.sort();
+        names.dedup();
+        Ok(ImageOffer::Partitions(names))
+    }
+
+    /// The image for a new server of this partition. The provider may use every image anywhere.
+    pub(super) fn offered_image(&self, id: ImageId, partition: &str) -> Result<&'a Image, Refused> {
+        let may_use = |added: &&AddedImage| added.is_offered_to(partition) || self.rights.reaches(SYSTEM);
+        let added = self.compute.image(id).filter(may_use);
+        added.map(|added| &added.image).ok_or_else(|| Refused::NotFound("image", id.to_string()))
+    }
+
+    /// Refuses a new server whose added image is only on hosts that do not answer.
+    pub(super) fn need_image_in_reach(&self, source: &Source) -> Result<(), Refused> {
+        let Source::Added(id) = source else { return Ok(()) };
+        let is_in_reach =
+            |added: &&AddedImage| added.places.iter().any(|at| self.silent_since(at.host).is_none());
+        self.compute.image(*id).filter(|added| !is_in_reach(added)).map_or(Ok(()), |added| {
+            let name = &added.image.name;
+            let detail =
+                format!("no host that holds the image {name} answers; wait, or remove it and add it again");
+            Err(Refused::Conflict("host_inactive", detail))
+        })
+    }
+
+    /// Records where an ending job has put an image, or has a failed one removed from its pool.
+    pub(super) fn record_image_of(
+        &self,
+        job: &Job,
+        ending: &JobOutcome,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let (place, is_done) = (job.at.clone(), *ending == JobOutcome::Completed);
+        if let JobKind::AddImage { name, source, offer } = job.work.clone() {
+            let id = job.added_image_id();
+            let (true, Some(&Output::Unpacked(bytes))) = (is_done, job.output_of(Step::Unpack)) else {
+                return leftovers.push(image_in(&place, id));
+            };
+            events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
+            events.push(ImageUnpacked { image: id, place }.into());
+        } else if let Some(added) = job.source_image().and_then(|id| self.compute.image(id))
+            && is_done
+            && !added.places.contains(&place)
+        {
+            events.push(ImageUnpacked { image: added.image.id, place }.into());
+        }
+    }
+}
+
+fn image_in(place: &PoolRef, image: ImageId) -> Leftover {
+    let (vps, point) = image.snapshot();
+    leftover_in(place, vps, LeftoverKind::Snapshot(point))
+}
