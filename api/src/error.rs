@@ -11,7 +11,7 @@
 //! | 412, 428 | `If-Match` names another version, or is missing |
 //! | 422 | the value of a field is not allowed |
 //! | 429 | too many attempts; `Retry-After` says when to try again |
-//! | 502 | the licence server did not deliver |
+//! | 502 | the licence server did not deliver, or the host of a virtual server does not answer |
 //! | 503 | no leader, overload or an unknown outcome: repeat with the same `Idempotency-Key` |
 //! | 507 | the leader's disk is nearly full: only urgent changes are accepted |
 
@@ -106,6 +106,8 @@ codes! {
     /// The licence server did not answer, or not with a licence.
     LicenseNotFetched = "license_not_fetched", BAD_GATEWAY, "The licence could not be fetched";
     /// A list has no room for the new entries.
+    /// The host of a virtual server, or its engine service, does not answer.
+    GuestUnreachable = "guest_unreachable", BAD_GATEWAY, "The server's host does not answer";
     ListFull = "list_full", CONFLICT, "The list is full";
     /// `If-Match` names an older version.
     ChangedMeanwhile = "changed_meanwhile", PRECONDITION_FAILED, "It was changed in the meantime";
@@ -249,7 +251,6 @@ impl ApiError {
     }
 
     /// What went wrong, for people.
-    #[cfg(test)]
     pub(crate) fn detail(&self) -> &str {
         &self.0.detail
     }

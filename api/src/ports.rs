@@ -40,7 +40,7 @@ pub use self::cluster::{
 };
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
-pub use self::engines::{Engines, ROOT_PASSWORD};
+pub use self::engines::{Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD};
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};

@@ -12,12 +12,14 @@ use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, Stream};
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, Method};
+use hyper::upgrade::OnUpgrade;
 use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 
 use crate::error::{ApiError, Code};
 use crate::limits::Limits;
 use crate::spare::Spare;
+use crate::stall::StallExemption;
 
 /// The connection of a request; the accept loop adds it as an extension.
 #[derive(Debug, Clone)]
@@ -30,6 +32,8 @@ pub(crate) struct Connection {
     pub(crate) cut: Arc<Notify>,
     /// Its place, if that is one of the spare ones.
     pub(crate) spare: Option<Arc<Spare>>,
+    /// Lifts the connection's time limit for writes.
+    pub(crate) stall_exemption: StallExemption,
 }
 
 /// Whether a proxy says that it passed the request on.
@@ -94,6 +98,11 @@ impl Body {
     /// Allows the size and time of a file.
     pub(crate) fn expect_file(&mut self, limits: &Limits) {
         (self.largest, self.within) = (limits.file_bytes, limits.file_time);
+    }
+
+    /// The body's parts as they arrive, without a limit for size or time.
+    pub(crate) fn into_parts(self) -> BoxStream<'static, Result<Bytes, warp::Error>> {
+        self.stream
     }
 
     async fn read(&mut self) -> Result<Bytes, ApiError> {
@@ -176,6 +185,8 @@ pub(crate) struct Request {
     pub(crate) headers: HeaderMap,
     pub(crate) connection: Connection,
     pub(crate) body: Body,
+    /// Gives the connection after an answer of 101, if the client asks for another protocol.
+    pub(crate) upgrade: Option<OnUpgrade>,
 }
 
 impl Request {

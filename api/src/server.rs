@@ -33,7 +33,7 @@ use crate::request::Connection;
 use crate::routes;
 use crate::sign_in_reporter::SignInReporter;
 use crate::spare::Spares;
-use crate::stall::StallGuard;
+use crate::stall::{StallExemption, StallGuard};
 use crate::tls::{self, Transport, TransportError};
 
 /// How long the loop waits after a failed `accept`, for example without free file descriptors, so
@@ -208,8 +208,13 @@ impl AcceptLoop {
             let (accept_loop, service, app) = (self.clone(), service.clone(), Arc::clone(&app));
             tokio::spawn(CONNECTION.scope((), async move {
                 let _held = held;
-                let known =
-                    Connection { remote, is_local, cut: Arc::new(Notify::new()), spare: spare.clone() };
+                let known = Connection {
+                    remote,
+                    is_local,
+                    cut: Arc::new(Notify::new()),
+                    spare: spare.clone(),
+                    stall_exemption: StallExemption::default(),
+                };
                 let served = accept_loop.accept_tls(socket, known, service);
                 let Some(spare) = spare else { return served.await };
                 tokio::select! {
@@ -240,7 +245,8 @@ impl AcceptLoop {
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "set nodelay");
         }
-        let guarded = StallGuard::new(socket, self.limits.stalled_write_time);
+        let guarded =
+            StallGuard::new(socket, self.limits.stalled_write_time).unless(known.stall_exemption.clone());
         let acceptor = self.acceptor.borrow().clone();
         match acceptor {
             None => self.serve_http(guarded, known, service).await,
@@ -273,7 +279,7 @@ impl AcceptLoop {
             .header_read_timeout(self.limits.header_time)
             .max_buf_size(self.limits.header_bytes)
             .max_headers(self.limits.headers);
-        let connection = builder.serve_connection(TokioIo::new(stream), introduced);
+        let connection = builder.serve_connection(TokioIo::new(stream), introduced).with_upgrades();
         tokio::pin!(connection);
         let ended = tokio::select! {
             ended = connection.as_mut() => ended,

@@ -4,6 +4,8 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -17,12 +19,35 @@ pub(crate) struct StallGuard<S> {
     /// Runs only while a write waits.
     timer: Pin<Box<Sleep>>,
     is_waiting: bool,
+    exemption: StallExemption,
+}
+
+/// Lifts the time limit of a connection while that carries a session of a virtual server, whose
+/// reader may be a pager. Such sessions are counted, and end with their credential.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct StallExemption(Arc<AtomicBool>);
+
+impl StallExemption {
+    pub(crate) fn set(&self, is_exempt: bool) {
+        self.0.store(is_exempt, Ordering::Relaxed);
+    }
 }
 
 impl<S> StallGuard<S> {
     /// Guards a socket.
     pub(crate) fn new(inner: S, longest: Duration) -> Self {
-        Self { inner, longest, timer: Box::pin(sleep_until(Instant::now())), is_waiting: false }
+        Self {
+            inner,
+            longest,
+            timer: Box::pin(sleep_until(Instant::now())),
+            is_waiting: false,
+            exemption: StallExemption::default(),
+        }
+    }
+
+    /// The same guard, which this exemption can lift.
+    pub(crate) fn unless(self, exemption: StallExemption) -> Self {
+        Self { exemption, ..self }
     }
 
     fn guard<T>(&mut self, written: Poll<io::Result<T>>, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
@@ -35,6 +60,11 @@ impl<S> StallGuard<S> {
             self.timer.as_mut().reset(Instant::now() + self.longest);
         }
         ready!(self.timer.as_mut().poll(cx));
+        if self.exemption.0.load(Ordering::Relaxed) {
+            // The timer starts again, so the limit holds once the exemption has ended.
+            self.is_waiting = false;
+            return self.guard(Poll::Pending, cx);
+        }
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client reads nothing")))
     }
 }

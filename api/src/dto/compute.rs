@@ -6,6 +6,7 @@
 
 #![expect(missing_docs, reason = "a member whose name says all has no description")]
 
+mod image;
 mod network;
 mod point;
 mod schedule;
@@ -13,11 +14,12 @@ mod storage;
 mod task;
 mod vps;
 
+pub use self::image::{Image, ImagePlace};
 pub use self::network::{MissingBridge, VpsNetwork};
 pub use self::point::{Point, PointCheck, VpsExposure};
 pub use self::schedule::{Dataset, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
-pub use self::task::{TransferRate, VpsTask, VpsTaskStarted};
+pub use self::task::{NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};
 pub use self::vps::{
     Vps, VpsAddress, VpsLoad, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage,
 };
@@ -110,6 +112,6 @@ impl From<&event::Problem> for VpsProblem {
 }
 
 /// Makes untrusted text from another host or a virtual server safe to display.
-fn escape_for_display(text: &str) -> String {
+pub(crate) fn escape_for_display(text: &str) -> String {
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::Object;
 use crate::dto::compute::{
-    Dataset, HostStorage, LinkMeasured, Point, Run, RunStarted, RunWithTasks, Schedule, TemplateList, Vps,
-    VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
+    Dataset, HostStorage, Image, LinkMeasured, Point, Run, RunStarted, RunWithTasks, Schedule, TemplateList,
+    Vps, VpsCreated, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
 };
 use crate::dto::page::List;
 use crate::routes::COMPUTE_BODIES;
@@ -22,6 +22,8 @@ const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<VpsWithUsage>,
     SchemaGenerator::subschema_for::<List<VpsTask>>,
     SchemaGenerator::subschema_for::<VpsTaskStarted>,
+    SchemaGenerator::subschema_for::<VpsCreated>,
+    SchemaGenerator::subschema_for::<List<Image>>,
     SchemaGenerator::subschema_for::<List<Point>>,
     SchemaGenerator::subschema_for::<List<HostStorage>>,
     SchemaGenerator::subschema_for::<TemplateList>,

@@ -1,13 +1,26 @@
 //! The figures about virtual servers that are not in the log. Each comes from the host that has
 //! them; the implementation limits the time.
 
+use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Progress, Space, Usage};
 use futures_util::future::BoxFuture;
-use log_format::event::Rate;
+use log_format::event::{Problem, Rate};
 use log_format::ids::{HostId, JobId, VpsId};
+use tokio::sync::mpsc;
 
 /// The purpose for which root's password of a new virtual server is sealed.
 pub const ROOT_PASSWORD: &str = "root password of a virtual server";
+/// The purpose for which the SSH keys, variables and SIP accounts of a new server are sealed.
+pub const GUEST_SETUP: &str = "set-up of a virtual server";
+
+/// A session that an engine service has accepted. Dropping it cuts the session.
+#[derive(Debug)]
+pub struct GuestSession {
+    /// Takes frames for the service.
+    pub input: mpsc::Sender<Frame>,
+    /// Gives the service's frames. The last one is `Exit` or `Failed`, also if the connection is lost.
+    pub output: mpsc::Receiver<Frame>,
+}
 
 /// Asks the engine services of the cluster's hosts.
 pub trait Engines: Send + Sync + 'static {
@@ -28,4 +41,11 @@ pub trait Engines: Send + Sync + 'static {
 
     /// Measures the link from one host to another. Errors are for people.
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;
+
+    /// Opens a session with the engine service of a host.
+    fn open_session(
+        &self,
+        host: HostId,
+        request: SessionRequest,
+    ) -> BoxFuture<'_, Result<GuestSession, Problem>>;
 }

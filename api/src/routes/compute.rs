@@ -3,8 +3,14 @@
 
 pub(super) mod addresses;
 pub(super) mod backups;
+mod entering;
+pub(super) mod exec;
+pub(super) mod files;
+pub(super) mod images;
 pub(super) mod networks;
 pub(super) mod schedules;
+mod setup;
+pub(super) mod snapshots;
 pub(super) mod storage;
 pub(super) mod switch;
 pub(super) mod tasks;
@@ -41,6 +47,10 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<vps::PostClone>,
     SchemaGenerator::subschema_for::<addresses::PostVpsAddress>,
     SchemaGenerator::subschema_for::<addresses::PutVpsAddress>,
+    SchemaGenerator::subschema_for::<snapshots::PostSnapshot>,
+    SchemaGenerator::subschema_for::<snapshots::PostRollback>,
+    SchemaGenerator::subschema_for::<images::PostImage>,
+    SchemaGenerator::subschema_for::<images::PatchImage>,
     SchemaGenerator::subschema_for::<switch::PostTarget>,
     SchemaGenerator::subschema_for::<switch::PostTakeover>,
     SchemaGenerator::subschema_for::<storage::PostPool>,
@@ -94,6 +104,14 @@ fn find_by_prefix<T: Ord + ToString>(
 fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<PointId, ApiError> {
     let own = views.compute.points().filter(|point| rights.reaches(&point.profile.partition));
     find_by_prefix("recovery point", own.map(|point| point.id), typed)
+}
+
+/// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
+/// first digits of its id.
+fn find_point_of(views: &ReadModels, vps: VpsId, typed: &str) -> Result<PointId, ApiError> {
+    let by_id =
+        || find_by_prefix("snapshot", views.compute.points_of(vps).iter().map(|point| point.id), typed);
+    views.compute.labelled(vps, typed).map_or_else(by_id, |point| Ok(point.id))
 }
 
 /// Finds a host of the cluster by name or id.
@@ -154,6 +172,11 @@ impl Call {
 
     /// Submits a command, and responds with the id of the task that the command has started.
     async fn submit_task(self, command: ComputeCommand) -> Result<Response, ApiError> {
+        respond::json(StatusCode::ACCEPTED, &self.start_task(command).await?)
+    }
+
+    /// Submits a command, and returns the ids of the task that it has started and of its server.
+    async fn start_task(self, command: ComputeCommand) -> Result<VpsTaskStarted, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
         // A bridge that the log calls missing may have been set up a moment ago.
@@ -164,7 +187,7 @@ impl Call {
         let job = views.compute.jobs().find(|job| job.command == write.id);
         let (task, vps) =
             (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
-        respond::json(StatusCode::ACCEPTED, &VpsTaskStarted { log_index: index.get(), task, vps })
+        Ok(VpsTaskStarted { log_index: index.get(), task, vps })
     }
 }
 

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 44] = [
+const RESOURCES: [&[Route]; 48] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -97,6 +97,10 @@ const RESOURCES: [&[Route]; 44] = [
     feeds::ROUTES,
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
+    compute::exec::ROUTES,
+    compute::files::ROUTES,
+    compute::snapshots::ROUTES,
+    compute::images::ROUTES,
     compute::switch::ROUTES,
     compute::tasks::ROUTES,
     compute::storage::ROUTES,
@@ -135,12 +139,15 @@ pub(crate) fn filter(app: Arc<App>) -> impl Filter<Extract = (Response,), Error 
         .and(warp::path::full())
         .and(query)
         .and(warp::header::headers_cloned())
+        .and(warp::ext::optional::<hyper::upgrade::OnUpgrade>())
         .and(warp::body::stream().map(move |stream| Body::new(stream, &limits)))
-        .then(|app: Arc<App>, connection, method, path: warp::path::FullPath, query, headers, body| {
-            let id = app.ids.next();
-            let path = path.as_str().to_owned();
-            answer(app, Request { id, method, path, query, headers, connection, body })
-        })
+        .then(
+            |app: Arc<App>, connection, method, path: warp::path::FullPath, query, headers, upgrade, body| {
+                let id = app.ids.next();
+                let path = path.as_str().to_owned();
+                answer(app, Request { id, method, path, query, headers, connection, body, upgrade })
+            },
+        )
         .boxed()
 }
 

@@ -115,6 +115,21 @@ pub enum Frame {
 }
 
 impl Frame {
+    /// The kind of [`Self::Failed`].
+    pub const FAILED: u8 = 5;
+
+    /// The frame as a message of a WebSocket, which has a length of its own: kind and body.
+    pub fn into_message(self) -> Vec<u8> {
+        let (kind, body) = self.into_parts();
+        [&[kind][..], &body].concat()
+    }
+
+    /// Reads [`Self::into_message`].
+    pub fn from_message(message: &[u8]) -> Option<Self> {
+        let (kind, body) = message.split_first()?;
+        Self::from_parts(*kind, body.to_vec())
+    }
+
     /// The frame's kind and body.
     pub fn into_parts(self) -> (u8, Vec<u8>) {
         match self {
@@ -123,7 +138,9 @@ impl Frame {
             Self::End => (2, Vec::new()),
             Self::Resize(size) => (3, [size.columns.to_be_bytes(), size.rows.to_be_bytes()].concat()),
             Self::Exit(code) => (4, vec![code]),
-            Self::Failed(Problem { code, detail }) => (5, format!("{} {detail}", code.name()).into()),
+            Self::Failed(Problem { code, detail }) => {
+                (Self::FAILED, format!("{} {detail}", code.name()).into())
+            }
         }
     }
 
@@ -139,7 +156,7 @@ impl Frame {
                 rows: u16::from_be_bytes([c, d]),
             }),
             (4, &[code]) => Self::Exit(code),
-            (5, text) => {
+            (Self::FAILED, text) => {
                 let (code, detail) = str::from_utf8(text).ok()?.split_once(' ')?;
                 Self::Failed(Problem::new(
                     ProblemCode::from_name(code).unwrap_or(ProblemCode::EngineFailed),

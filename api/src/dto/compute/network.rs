@@ -21,6 +21,10 @@ pub struct VpsNetwork {
     pub bridge_missing: Vec<MissingBridge>,
     pub gateway: String,
     pub decoys: bool,
+    /// The name servers of the network's guests. Without any, guests get those of their host.
+    pub dns: Vec<String>,
+    /// Whether guests reach other networks under their host's address.
+    pub nat: bool,
     pub servers: usize,
     pub next_free_address: Option<String>,
 }
@@ -42,6 +46,7 @@ impl ComputeView<'_> {
             Some(MissingBridge { host: self.host(host), detail })
         });
         let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
+        let services = self.compute.services_of(network);
         VpsNetwork {
             name: network.name.clone(),
             partition: network.partition.clone(),
@@ -51,6 +56,8 @@ impl ComputeView<'_> {
             bridge_missing: lacking.collect(),
             gateway: network.gateway.to_string(),
             decoys: network.has_decoys,
+            dns: services.name_servers.iter().map(ToString::to_string).collect(),
+            nat: services.has_nat,
             servers: self.compute.addresses().filter(|address| network.range.contains(address)).count(),
             next_free_address: self.compute.free_address(network, hosts).map(|address| address.to_string()),
         }

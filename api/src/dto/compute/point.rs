@@ -19,10 +19,11 @@ pub struct Point {
     pub original_vps_id: String,
     /// Why the snapshot is kept. `base`: the source host needs it for the next incremental copy.
     /// `diverged`: it has the data that the former host wrote after the recovery point of a
-    /// takeover.
-    #[cfg_attr(test, schemars(extend("enum" = ["replica", "backup", "base", "diverged"])))]
+    /// takeover. `snapshot`: a user or a rollback has taken it.
+    #[cfg_attr(test, schemars(extend("enum" = ["replica", "backup", "base", "diverged", "snapshot"])))]
     pub kind: String,
-    /// The name of the replication job or the backup dataset that keeps this point.
+    /// The name of the replication job or the backup dataset that keeps this point, or the
+    /// label of a snapshot.
     pub keeper: Option<String>,
     pub host: HostName,
     pub pool: String,
@@ -62,7 +63,10 @@ pub struct VpsExposure {
 
 impl ComputeView<'_> {
     pub(crate) fn point(self, point: &event::Point) -> Point {
-        let keeper = if let SnapshotPurpose::Replica(name) | SnapshotPurpose::Backup(name) = &point.keeper {
+        let keeper = if let SnapshotPurpose::Replica(name)
+        | SnapshotPurpose::Backup(name)
+        | SnapshotPurpose::Labelled(name) = &point.keeper
+        {
             Some(name.clone())
         } else {
             None

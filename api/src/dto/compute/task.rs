@@ -1,5 +1,6 @@
 //! API responses about tasks on virtual servers. The event log calls such a task a `Job`.
 
+use engine_protocol::{ECHO_NUMBER, SipAccount};
 #[cfg(test)]
 use log_format::event;
 use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
@@ -14,7 +15,7 @@ const LOW_RATE_WARNING: &str = "Replication transfer rate low.";
 /// Transfers shorter than this get no low-rate warning, since they delay nothing.
 const MIN_MILLIS_FOR_RATE_WARNING: u64 = 2_000;
 
-/// A task that makes, copies, moves or deletes a virtual server, or makes a pool.
+/// A task that works on a virtual server, adds an image, or makes a pool.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -22,7 +23,7 @@ pub struct VpsTask {
     pub id: String,
     #[cfg_attr(test, schemars(extend("enum" = [
         "make_pool", "create", "clone", "restore", "delete", "replicate", "backup", "move", "takeover",
-        "drill"
+        "drill", "add_image", "snapshot", "rollback", "restart"
     ])))]
     pub kind: String,
     /// The state of the task. The changes of a failed or cancelled task are rolled back.
@@ -32,6 +33,10 @@ pub struct VpsTask {
     pub cleaning_up: bool,
     pub can_cancel: bool,
     pub vps: Option<VpsName>,
+    /// The name of the image that the task adds.
+    pub image: Option<String>,
+    /// The label of the snapshot that the task takes. A rollback keeps the replaced data under it.
+    pub label: Option<String>,
     /// The server's primary IP address: the first item of `addresses`.
     pub address: Option<String>,
     /// All IP addresses that the server had when the task started.
@@ -82,6 +87,37 @@ pub struct VpsTaskStarted {
     pub log_index: u64,
     pub task: Option<String>,
     pub vps: Option<String>,
+}
+
+/// The response to the creation of a server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsCreated {
+    #[serde(flatten)]
+    pub started: VpsTaskStarted,
+    /// The accounts of a server from the template asterisk or kamailio. The API shows their
+    /// passwords only here.
+    pub accounts: Vec<NewSipAccount>,
+    /// The number at which callers hear their echo, if the server has accounts.
+    pub echo_number: Option<String>,
+}
+
+/// A phone's account in a new telephone system.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct NewSipAccount {
+    pub number: String,
+    pub password: String,
+}
+
+impl VpsCreated {
+    pub(crate) fn new(started: VpsTaskStarted, accounts: Vec<SipAccount>) -> Self {
+        let echo_number = accounts.first().map(|_| ECHO_NUMBER.to_owned());
+        let shown = |SipAccount { number, password }| NewSipAccount { number, password: password.0 };
+        Self { started, accounts: accounts.into_iter().map(shown).collect(), echo_number }
+    }
 }
 
 /// The size, duration and rate of a data transfer.
@@ -146,6 +182,8 @@ impl ComputeView<'_> {
             cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
             can_cancel: can_cancel(job),
             vps: self.task_server(job),
+            image: job.image_name().map(str::to_owned),
+            label: job.label().map(str::to_owned),
             address: addresses().next(),
             addresses: addresses().collect(),
             memory_bytes: profile.map(|profile| profile.memory_bytes),
@@ -210,7 +248,8 @@ impl ComputeView<'_> {
 fn can_cancel(job: &Job) -> bool {
     job.end.is_none()
         && !job.has_switched()
-        && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. })
+        && !job.is_replacing_volume()
+        && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. } | JobKind::Restart)
 }
 
 fn stop_result(output: &Output) -> Option<VpsStop> {

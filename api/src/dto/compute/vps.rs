@@ -37,11 +37,13 @@ pub struct Vps {
     pub pool: String,
     #[cfg_attr(test, schemars(extend("enum" = event::EngineKind::ALL.map(event::EngineKind::name))))]
     pub engine: String,
-    /// The name of the template, or the path of the image, from which the server was created.
+    /// The template's name, or the image's name or path, from which the server was created.
     pub template: String,
     pub memory_bytes: u64,
     /// The server's CPU limit, as a number of processors. Null means no limit.
     pub cpus: Option<f64>,
+    /// The time zone that a container gets at each start. Null: the guest has its own.
+    pub time_zone: Option<String>,
     pub allow_emulation: bool,
     pub grace_seconds: u32,
     /// The name of the network that contains the server's primary address.
@@ -205,6 +207,7 @@ impl ComputeView<'_> {
             template: escape_for_display(&profile.origin),
             memory_bytes: profile.memory_bytes,
             cpus: VpsOption::cpus(&profile.options).map(|cpus| cpus.number()),
+            time_zone: VpsOption::time_zone(&profile.options).cloned(),
             allow_emulation: profile.may_emulate,
             grace_seconds: profile.grace_seconds,
             network: primary.map(|own| own.network.clone()),

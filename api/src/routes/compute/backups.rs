@@ -145,11 +145,24 @@ pub(super) struct PostRestore {
     /// Whether to restore the server without a network card.
     #[serde(default)]
     isolated: bool,
+    /// Whether the point's own server gets this data in place of its present data, which is kept as
+    /// a snapshot. No new server is made.
+    #[serde(default)]
+    replace: bool,
 }
 
 async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    let PostRestore { name, network, address, isolated } = call.json().await?;
+    let PostRestore { name, network, address, isolated, replace } = call.json().await?;
+    if replace {
+        if isolated || name.or(network).or(address).is_some() {
+            return Err(ApiError::invalid_field(
+                "replace",
+                "a replaced server keeps its name and its addresses",
+            ));
+        }
+        return call.submit_task(ComputeCommand::Rollback(point)).await;
+    }
     if isolated && (network.is_some() || address.is_some()) {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }

@@ -1,9 +1,11 @@
 //! Routes that list, add, change and remove the IP networks of virtual servers.
 
+use std::net::IpAddr;
+
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{Privilege, VpsNetwork};
-use projections::decide::{ComputeCommand, SYSTEM};
+use log_format::event::{NetworkServices, Privilege, VpsNetwork};
+use projections::decide::{ComputeCommand, NetworkChange, SYSTEM};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -42,10 +44,22 @@ pub(super) struct PostNetwork {
     partition: Option<String>,
     #[serde(default)]
     decoys: bool,
+    /// Up to three name servers for the network's guests. Without any, guests get those of their host.
+    #[serde(default)]
+    dns: Vec<String>,
+    /// Whether guests reach other networks under their host's address. Only for a network whose
+    /// bridge the hosts create.
+    #[serde(default)]
+    nat: bool,
+}
+
+fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
+    typed.iter().map(|typed| parse_field("dns", typed, "an address such as 9.9.9.9")).collect()
 }
 
 async fn add_network(mut call: Call) -> Result<Response, ApiError> {
-    let PostNetwork { name, range, bridge, gateway, partition, decoys } = call.json().await?;
+    let PostNetwork { name, range, bridge, gateway, partition, decoys, dns, nat } = call.json().await?;
+    let services = NetworkServices { name_servers: parse_name_servers(dns)?, has_nat: nat };
     let range: IpNet = parse_field("range", &range, "a range such as 10.1.0.0/24")?;
     let gateway =
         gateway.map(|typed| parse_field("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
@@ -59,7 +73,8 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         has_decoys: decoys,
     };
     let app = call.app.clone();
-    let added = call.submit_compute(StatusCode::CREATED, ComputeCommand::AddNetwork(network)).await?;
+    let added =
+        call.submit_compute(StatusCode::CREATED, ComputeCommand::add_network(network, services)).await?;
     // Have the hosts report now: their existing bridges and routes decide whether they create the
     // network's bridge themselves.
     let hosts = Vec::from_iter(hosts_for_servers(&app.ports.reads.views()));
@@ -72,13 +87,23 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PatchVpsNetwork"))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PatchNetwork {
-    decoys: bool,
+    decoys: Option<bool>,
+    /// Up to three name servers for the network's guests. Without any, guests get those of their host.
+    dns: Option<Vec<String>>,
+    /// Whether guests reach other networks under their host's address. Only for a network whose
+    /// bridge the hosts create.
+    nat: Option<bool>,
 }
 
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchNetwork { decoys } = call.json().await?;
+    let PatchNetwork { decoys, dns, nat } = call.json().await?;
+    let change = NetworkChange {
+        has_decoys: decoys,
+        name_servers: dns.map(parse_name_servers).transpose()?,
+        has_nat: nat,
+    };
     let name = call.path_value("name").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::SetDecoys(name, decoys)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::change_network(name, change)).await
 }
 
 async fn remove_network(call: Call) -> Result<Response, ApiError> {

@@ -2,19 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
     BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
 };
-use projections::decide::{ComputeCommand, NewVps, NicRequest, Refused, VpsChange};
+use projections::decide::{ComputeCommand, NewClone, NewVps, NicRequest, Refused, VpsChange};
 use serde::Deserialize;
 use warp::reply::Response;
 
+use super::images::find_source;
+use super::setup::{new_accounts, seal_root_password, seal_setup};
 use super::{find_host, find_vps, named_or_local_host, paginate, parse_choice, parse_field, requested_page};
-use crate::dto::compute::ComputeView;
+use crate::dto::compute::{ComputeView, VpsCreated};
 use crate::error::ApiError;
-use crate::ports::ROOT_PASSWORD;
 use crate::routes::call::Call;
+use crate::routes::respond;
 use crate::routes::route::Route;
 use crate::routes::users::present;
 
@@ -26,14 +29,13 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::delete("/vps/{vps}", |call| Box::pin(delete_vps(call))).may(Privilege::VpsEdit),
     Route::post("/vps/{vps}/start", |call| Box::pin(start_vps(call))).may(Privilege::VpsOperate),
     Route::post("/vps/{vps}/stop", |call| Box::pin(stop_vps(call))).may(Privilege::VpsOperate),
+    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_vps(call))).may(Privilege::VpsOperate),
     Route::post("/vps/{vps}/clone", |call| Box::pin(clone_vps(call))).may(Privilege::VpsEdit),
     Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
 ];
 
 /// The template for a new server if the request names neither a template nor an image.
 const DEFAULT_TEMPLATE: &str = "busybox";
-/// The minimum and maximum length of the root password in bytes. `crypt` sets the maximum.
-const ROOT_PASSWORD_LENGTH_RANGE: (usize, usize) = (8, 256);
 
 async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
@@ -81,11 +83,19 @@ pub(super) struct PostVps {
     name: String,
     /// The name of the template to create the server from. Defaults to busybox.
     template: Option<String>,
-    /// A path on the server's host: an OCI layout, or a qcow2 disk. Needs storage.edit.
+    /// The name of an added image. With storage.edit also a path on the server's host, with :TAG if
+    /// it holds several images, or docker://… .
     image: Option<String>,
-    /// The root password, 8 to 256 bytes. An OCI image requires one that differs from the image's
-    /// built-in password.
+    /// The root password, 8 to 256 bytes. A container from an image needs this or an SSH key.
     root_password: Option<String>,
+    /// Public keys with which root may sign in, each one line of authorized_keys.
+    #[serde(default)]
+    ssh_keys: Vec<String>,
+    /// Variables of the container's first process, each as NAME=value.
+    #[serde(default)]
+    env: Vec<String>,
+    /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
+    time_zone: Option<String>,
     partition: Option<String>,
     /// The host that runs the server, by name or id. Defaults to the host that handles the request,
     /// or else another host that is able to.
@@ -138,16 +148,25 @@ fn parse_backup_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>
         .transpose()
 }
 
+fn parse_options(cpus: Option<f64>, time_zone: Option<String>) -> Result<Vec<VpsOption>, ApiError> {
+    Ok(parse_cpu_limit(cpus)?.into_iter().chain(time_zone.map(VpsOption::TimeZone)).collect())
+}
+
 async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     let form: PostVps = call.json().await?;
     let source = match (form.template, form.image) {
         (template, None) => Source::Template(template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned())),
-        (None, Some(path)) => Source::Image(path),
+        (None, Some(typed)) => {
+            call.catch_up_with_log().await;
+            find_source(&call.app.ports.reads.views(), call.rights()?, typed)?
+        }
         (Some(_), Some(_)) => {
             return Err(ApiError::invalid_field("image", "give a template or an image, not both"));
         }
     };
-    let options = Vec::from_iter(parse_cpu_limit(form.cpus)?);
+    let options = parse_options(form.cpus, form.time_zone)?;
+    let accounts = new_accounts(&call, &source)?;
+    let setup = GuestSetup { ssh_keys: form.ssh_keys, environment: form.env, accounts, is_clone: false };
     let new = NewVps {
         partition: form.partition,
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
@@ -163,24 +182,16 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         is_on: form.start.unwrap_or(true),
         ..NewVps::named(&form.name, source)
     };
-    let (app, mut password) = (call.app.clone(), None);
-    if let Some(typed) = form.root_password {
-        let (least, most) = ROOT_PASSWORD_LENGTH_RANGE;
-        if !(least..=most).contains(&typed.len()) || typed.contains(char::is_control) {
-            return Err(ApiError::invalid_field(
-                "root_password",
-                format!("use one line of {least} to {most} bytes"),
-            ));
-        }
-        call.hide_body()?;
-        password = Some(app.ports.secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?);
-    }
+    let sealed_setup = seal_setup(&mut call, &setup).await?;
+    let (password, app) = (seal_root_password(&mut call, form.root_password).await?, call.app.clone());
     // Check the host again: a missing prerequisite may have been installed a moment ago.
     let host = named_or_local_host(&app, form.host.as_deref())?;
     if app.ports.reads.views().compute.missing_for_containers(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
-    call.submit_task(ComputeCommand::create(NewVps { password, ..new }, options)).await
+    let started =
+        call.start_task(ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup)).await?;
+    respond::json(StatusCode::ACCEPTED, &VpsCreated::new(started, setup.accounts))
 }
 
 #[derive(Deserialize)]
@@ -197,6 +208,8 @@ pub(super) struct PatchVps {
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
     )))]
     exclude_from_backup: Option<String>,
+    /// A container's time zone, such as Europe/Berlin. An empty text leaves the zone to the guest.
+    time_zone: Option<String>,
     protection: Option<Protection>,
 }
 
@@ -227,14 +240,14 @@ impl Protection {
 
 async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PatchVps { name, memory_bytes, cpus, grace_seconds, exclude_from_backup, protection } =
+    let PatchVps { name, memory_bytes, cpus, grace_seconds, exclude_from_backup, time_zone, protection } =
         call.json().await?;
     let (exclusion, rules) = (
         parse_backup_exclusion(exclude_from_backup.as_deref())?,
         protection.map(Protection::read).transpose()?,
     );
     let change = VpsChange { name, memory_bytes, grace_seconds, exclusion, rules, ..VpsChange::default() };
-    let options = Vec::from_iter(parse_cpu_limit(cpus)?);
+    let options = parse_options(cpus, time_zone)?;
     call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await
 }
 
@@ -293,12 +306,21 @@ pub(super) struct PostClone {
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
     )))]
     exclude_from_backup: Option<String>,
+    /// Whether the clone starts once it is made. Defaults to true.
+    start: Option<bool>,
 }
 
 async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
     let original = call.vps().await?;
-    let PostClone { name, network, address, mac, replicate, exclude_from_backup } = call.json().await?;
+    let PostClone { name, network, address, mac, replicate, exclude_from_backup, start } =
+        call.json().await?;
     let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup.as_deref())?.unwrap_or_default();
-    call.submit_task(ComputeCommand::Clone { original, name, card, replicate, exclusion }).await
+    let clone = NewClone { original, name, card, replicate, exclusion, is_on: start.unwrap_or(true) };
+    call.submit_task(ComputeCommand::create_clone(clone)).await
+}
+
+async fn restart_vps(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    call.submit_task(ComputeCommand::Restart(vps)).await
 }

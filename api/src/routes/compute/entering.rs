@@ -1,0 +1,141 @@
+//! What the routes into a virtual server share: the record in the audit log before each session,
+//! and the end of a session when its caller's rights end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_protocol::session::SessionRequest;
+use log_format::event::{GuestAccess, Privilege, Problem, ProblemCode};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, Refused};
+
+use crate::app::{App, stopped};
+use crate::auth;
+use crate::authorize::VerifiedCredential;
+use crate::error::{ApiError, Code};
+use crate::ports::GuestSession;
+use crate::routes::call::Call;
+use crate::stall::StallExemption;
+use crate::streams::StreamPlace;
+use crate::write::IdempotentWrite;
+
+/// How often the rights of an open session are checked while the log does not change.
+const RIGHTS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A host that has not heard the leader for so long ends the sessions of users, since it would not
+/// learn that a token was revoked.
+const MAX_STALENESS: Duration = Duration::from_secs(60);
+
+/// A caller's stay in one virtual server. It holds one of the caller's places for streams.
+pub(super) struct Visit {
+    pub(super) app: Arc<App>,
+    vps: VpsId,
+    /// The server's partition, which the caller must go on reaching.
+    partition: String,
+    /// The host of the server, or of the snapshot that is read.
+    host: HostId,
+    pass: VerifiedCredential,
+    write: IdempotentWrite,
+    stall_exemption: StallExemption,
+    _place: StreamPlace,
+}
+
+impl Visit {
+    /// Begins a visit of a server as it is now.
+    pub(super) async fn of_server(call: &mut Call) -> Result<Self, ApiError> {
+        let id = call.vps().await?;
+        let found = call
+            .app
+            .ports
+            .reads
+            .views()
+            .compute
+            .vps(id)
+            .map(|vps| (vps.profile.partition.clone(), vps.place.host));
+        let (partition, host) = found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        Self::new(call, id, partition, host)
+    }
+
+    pub(super) fn new(
+        call: &mut Call,
+        vps: VpsId,
+        partition: String,
+        host: HostId,
+    ) -> Result<Self, ApiError> {
+        // Some of these routes are GET, and a page of another site can make a browser send that.
+        auth::check_origin(&call.request.headers, call.app.auth.cookie())?;
+        // A repeated Idempotency-Key must not open a second session under the first one's record.
+        call.hide_body()?;
+        let (pass, write, _place) = (call.pass()?, call.write()?, call.stream_place()?);
+        let stall_exemption = call.request.connection.stall_exemption.clone();
+        stall_exemption.set(true);
+        Ok(Self { app: Arc::clone(&call.app), vps, partition, host, pass, write, stall_exemption, _place })
+    }
+
+    pub(super) const fn vps(&self) -> VpsId {
+        self.vps
+    }
+
+    /// Has the leader check the caller and record the access, and then opens the session.
+    pub(super) async fn enter(
+        &self,
+        access: GuestAccess,
+        request: SessionRequest,
+    ) -> Result<GuestSession, ApiError> {
+        let command = CommandBody::compute(ComputeCommand::Enter(self.vps, access));
+        self.write.submit(&self.app.ports, command).await?;
+        self.app.ports.engines.open_session(self.host, request).await.map_err(api_error)
+    }
+
+    /// Waits until the session must end, and returns the reason.
+    pub(super) async fn ended(&self) -> ApiError {
+        let (mut applied, mut stop) = (self.app.ports.reads.subscribe(), self.app.stop.clone());
+        loop {
+            let rights = self.pass.rights(&self.app);
+            let Some(rights) =
+                rights.filter(|rights| rights.has(Privilege::VpsEnter) && rights.reaches(&self.partition))
+            else {
+                return ApiError::new(
+                    Code::Unauthenticated,
+                    "your session or token has ended, or has lost the privilege vps.enter",
+                );
+            };
+            if rights.user.is_some() && MAX_STALENESS <= self.app.ports.reads.cluster().staleness {
+                return ApiError::new(
+                    Code::NoLeader,
+                    "this host reaches no leader, so it cannot check your rights",
+                );
+            }
+            tokio::select! {
+                waited = tokio::time::timeout(RIGHTS_CHECK_INTERVAL, applied.changed()) => {
+                    if matches!(waited, Ok(Err(_))) {
+                        break;
+                    }
+                }
+                () = stopped(&mut stop) => break,
+            }
+        }
+        ApiError::new(Code::Busy, "the host that carries this session is stopping")
+    }
+}
+
+impl Drop for Visit {
+    fn drop(&mut self) {
+        self.stall_exemption.set(false);
+    }
+}
+
+/// The API's error for a session that an engine service has refused, or that has failed.
+pub(super) fn api_error(Problem { code, detail }: Problem) -> ApiError {
+    let code = match code {
+        ProblemCode::Missing => Code::NotFound,
+        ProblemCode::Invalid => Code::InvalidField,
+        ProblemCode::Fenced | ProblemCode::NoSpace | ProblemCode::EngineFailed => Code::Refused,
+        ProblemCode::EnginesUnreachable
+        | ProblemCode::TargetUnreachable
+        | ProblemCode::CopyTimeout
+        | ProblemCode::CorruptStream
+        | ProblemCode::HostInactive => Code::GuestUnreachable,
+    };
+    // The detail may quote names that a guest has chosen.
+    ApiError::new(code, crate::dto::compute::escape_for_display(&detail))
+}

@@ -1,0 +1,215 @@
+//! Routes that copy files into and out of a virtual server, and that read its output. They pass
+//! the data on in parts, so a file of any size takes the same memory.
+
+#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each download")]
+
+use std::future::pending;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use engine_protocol::session::{Frame, GuestPath, MAX_BODY, SessionRequest};
+use futures_util::stream::{self, BoxStream, StreamExt};
+use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use http::{HeaderValue, StatusCode};
+use log_format::event::{GuestAccess, Point, Privilege, SnapshotPurpose};
+use log_format::ids::VpsId;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use projections::decide::{Refused, Rights};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::timeout;
+use warp::reply::{Reply, Response};
+
+use super::entering::{Visit, api_error};
+use super::{find_point, find_point_of, find_vps};
+use crate::dto::compute::ComputeView;
+use crate::error::{ApiError, Code};
+use crate::ports::GuestSession;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/logs", |call| Box::pin(read_output(call))).may(Privilege::VpsEnter),
+    Route::get("/vps/{vps}/files", |call| Box::pin(download(call))).may(Privilege::VpsEnter),
+    Route::put("/vps/{vps}/files", |call| Box::pin(upload(call))).may(Privilege::VpsEnter),
+];
+
+/// How long the client of an upload may send nothing.
+const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(120);
+/// How long the rest of a failed upload is read and discarded, so that the client gets the error
+/// before its connection is reset.
+const DISCARD_TIME: Duration = Duration::from_secs(5);
+
+type BodyParts = BoxStream<'static, Result<Bytes, warp::Error>>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct OutputQuery {
+    #[serde(default)]
+    follow: bool,
+}
+
+async fn read_output(mut call: Call) -> Result<Response, ApiError> {
+    let OutputQuery { follow } = call.query()?;
+    let visit = Visit::of_server(&mut call).await?;
+    let request = SessionRequest::Output { vps: visit.vps(), follows: follow };
+    let session = visit.enter(GuestAccess::Output, request).await?;
+    Ok(stream_output(visit, session, Arc::clone(&call.request.connection.cut)))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FileQuery {
+    path: Option<String>,
+    from: Option<String>,
+    #[serde(default)]
+    archive: bool,
+}
+
+fn required_path(path: Option<String>) -> Result<String, ApiError> {
+    path.ok_or_else(|| ApiError::invalid_parameter("path", "name a file of the guest, such as /etc/hosts"))
+}
+
+async fn download(mut call: Call) -> Result<Response, ApiError> {
+    let FileQuery { path, from, archive } = call.query()?;
+    let (visit, snapshot) = match from {
+        None => (Visit::of_server(&mut call).await?, None),
+        Some(typed) => {
+            call.catch_up_with_log().await;
+            let Point { vps, id, place, profile, .. } = readable_point(
+                &call.app.ports.reads.views(),
+                call.rights()?,
+                call.path_value("vps"),
+                &typed,
+            )?;
+            (Visit::new(&mut call, vps, profile.partition, place.host)?, Some((place.pool, id)))
+        }
+    };
+    let path = required_path(path)?;
+    let access =
+        GuestAccess::Download { path: path.clone(), point: snapshot.as_ref().map(|(_, point)| *point) };
+    let name = path.rsplit('/').find(|part| !part.is_empty()).unwrap_or("root");
+    let name = utf8_percent_encode(name, NON_ALPHANUMERIC).to_string();
+    let file = GuestPath { vps: visit.vps(), path, is_archive: archive };
+    let session = visit.enter(access, SessionRequest::Download(file, snapshot)).await?;
+    let mut response = stream_output(visit, session, Arc::clone(&call.request.connection.cut));
+    let disposition = format!("attachment; filename*=UTF-8''{name}{}", if archive { ".tar" } else { "" });
+    response
+        .headers_mut()
+        .extend(disposition.parse().ok().map(|value: HeaderValue| (CONTENT_DISPOSITION, value)));
+    Ok(response)
+}
+
+/// The copy of a server's point that is read: one on a host that answers, if there is one. A backup
+/// is also found under the name or the id that its deleted server had.
+fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str) -> Result<Point, ApiError> {
+    let living = find_vps(views, rights, server).ok().and_then(|id| views.compute.vps(id));
+    let id = match living.map(|vps| find_point_of(views, vps.id, typed)) {
+        Some(Ok(id)) => id,
+        Some(Err(_)) | None => find_point(views, rights, typed)
+            .map_err(|_| Refused::NotFound("snapshot, recovery point or backup", typed.to_owned()))?,
+    };
+    let is_of_server = |point: &&Point| match living {
+        Some(vps) => views.compute.belongs_to(point, vps),
+        None => {
+            views.compute.is_of_deleted_server_named(point, server) || VpsId::parse(server) == Some(point.vps)
+        }
+    };
+    let shown = ComputeView::new(views, views.last_accepted_at());
+    let copies = views.compute.points().filter(|point| point.id == id).filter(is_of_server);
+    // A base can be dropped at any moment, when the next copy ends.
+    let best = copies.min_by_key(|point| {
+        (!shown.is_active(point.place.host), matches!(point.keeper, SnapshotPurpose::Base(_)))
+    });
+    Ok(best.cloned().ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
+}
+
+/// Answers with the data of a session. If the session fails, the connection is closed before the
+/// body's end, so that no client takes a part for the whole.
+fn stream_output(visit: Visit, mut session: GuestSession, cut: Arc<Notify>) -> Response {
+    let (body, mut parts) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let forward = async {
+            loop {
+                match session.output.recv().await {
+                    Some(Frame::Data(bytes)) => drop(body.send(Ok(bytes)).await),
+                    Some(Frame::Exit(_)) => return,
+                    last => {
+                        if let Some(Frame::Failed(problem)) = last {
+                            tracing::info!(vps = %visit.vps(), %problem, "a download from a server failed");
+                        }
+                        return drop(body.send(Err(io::Error::from(io::ErrorKind::ConnectionAborted))).await);
+                    }
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = visit.ended() => {
+                cut.notify_one();
+                body.closed().await;
+            }
+            () = body.closed() => {}
+            () = forward => {}
+        }
+    });
+    let mut response =
+        warp::reply::stream(stream::poll_fn(move |context| parts.poll_recv(context))).into_response();
+    // Never a type that a browser would show or run: a guest has written these bytes.
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    response
+}
+
+async fn upload(mut call: Call) -> Result<Response, ApiError> {
+    let FileQuery { path, from, archive } = call.query()?;
+    if from.is_some() {
+        return Err(ApiError::invalid_parameter("from", "a snapshot cannot be changed; leave it out"));
+    }
+    let (visit, path) = (Visit::of_server(&mut call).await?, required_path(path)?);
+    let file = GuestPath { vps: visit.vps(), path: path.clone(), is_archive: archive };
+    let GuestSession { input, mut output } =
+        visit.enter(GuestAccess::Upload { path }, SessionRequest::Upload(file)).await?;
+    let mut parts = call.request.body.into_parts();
+    let result = tokio::select! {
+        biased;
+        error = visit.ended() => Err(error),
+        last = output.recv() => match last {
+            Some(Frame::Exit(_)) => Ok(()),
+            Some(Frame::Failed(problem)) => Err(api_error(problem)),
+            _ => Err(ApiError::new(Code::GuestUnreachable, "the server's host has ended the copy")),
+        },
+        error = forward_body(&mut parts, input) => Err(error),
+    };
+    if result.is_err() {
+        tokio::spawn(timeout(DISCARD_TIME, async move { while let Some(Ok(_)) = parts.next().await {} }));
+    }
+    result.map(|()| StatusCode::NO_CONTENT.into_response()).map_err(ApiError::closing)
+}
+
+/// Passes a body to the engine service. It returns only if the body does not arrive whole.
+async fn forward_body(parts: &mut BodyParts, input: mpsc::Sender<Frame>) -> ApiError {
+    loop {
+        let frames = match timeout(MAX_UPLOAD_PAUSE, parts.next()).await {
+            Ok(Some(Ok(part))) => {
+                Vec::from_iter(part.chunks(MAX_BODY).map(|bytes| Frame::Data(bytes.to_vec())))
+            }
+            Ok(None) => vec![Frame::End],
+            Ok(Some(Err(_))) | Err(_) => {
+                return ApiError::new(
+                    Code::IncompleteBody,
+                    "the copy was interrupted, and nothing was changed",
+                );
+            }
+        };
+        for frame in frames {
+            let is_last = frame == Frame::End;
+            if input.send(frame).await.is_err() || is_last {
+                // The service's last frame says how the copy has ended.
+                return pending().await;
+            }
+        }
+    }
+}

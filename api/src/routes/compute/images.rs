@@ -1,0 +1,110 @@
+//! Routes that list, add, offer and remove the images from which containers are made.
+
+use http::StatusCode;
+use log_format::event::{ImageOffer, Privilege, Source};
+use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{named_or_local_host, paginate, requested_page};
+use crate::dto::compute::ComputeView;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/images", |call| Box::pin(list_images(call))).may(Privilege::VpsRead),
+    Route::post("/images", |call| Box::pin(add_image(call))).may(Privilege::StorageEdit),
+    Route::patch("/images/{image}", |call| Box::pin(offer_image(call))).may(Privilege::StorageEdit),
+    Route::delete("/images/{image}", |call| Box::pin(remove_image(call))).may(Privilege::StorageEdit),
+];
+
+fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
+    match &added.image.offer {
+        ImageOffer::All => true,
+        ImageOffer::Partitions(names) => {
+            rights.reaches(SYSTEM) || names.iter().any(|name| rights.reaches(name))
+        }
+    }
+}
+
+/// Reads the image of a new server: a path or a registry's address has a slash, and a name has none.
+pub(super) fn find_source(views: &ReadModels, rights: &Rights, typed: String) -> Result<Source, ApiError> {
+    if typed.contains('/') {
+        return Ok(Source::Image(typed));
+    }
+    let added = views.compute.image_named(&typed).filter(|added| is_visible(added, rights));
+    Ok(Source::Added(added.ok_or(Refused::NotFound("image", typed))?.image.id))
+}
+
+async fn list_images(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
+    context.json(&context.view(|views| {
+        let visible = views.compute.images().filter(|added| is_visible(added, rights));
+        let shown = ComputeView::new(views, now);
+        paginate(shown, visible.collect(), page, |added| shown.image(added, rights))
+    }))
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostImage {
+    /// Up to 31 of a-z, 0-9 and hyphens.
+    name: String,
+    /// A full path on the host, with :TAG if it holds several images, or docker://… .
+    source: String,
+    /// The host that reads the image. Defaults to the host that handles the request.
+    host: Option<String>,
+    pool: Option<String>,
+    /// Whether every partition may make servers from the image.
+    #[serde(default)]
+    offered_to_all: bool,
+    /// The partitions beside system that may make servers from the image.
+    #[serde(default)]
+    offered_to: Vec<String>,
+}
+
+fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, ApiError> {
+    match (is_for_all, partitions.is_empty()) {
+        (true, true) => Ok(ImageOffer::All),
+        (true, false) => {
+            Err(ApiError::invalid_field("offered_to", "name partitions or offer it to all, not both"))
+        }
+        (false, _) => Ok(ImageOffer::Partitions(partitions)),
+    }
+}
+
+async fn add_image(mut call: Call) -> Result<Response, ApiError> {
+    let PostImage { name, source, host, pool, offered_to_all, offered_to } = call.json().await?;
+    let (host, offer) =
+        (named_or_local_host(&call.app, host.as_deref())?, parse_offer(offered_to_all, offered_to)?);
+    call.submit_task(ComputeCommand::AddImage(NewImage { name, source, host, pool, offer })).await
+}
+
+/// The partitions that may use an image from now on, in place of those before.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PatchImage {
+    offered_to_all: Option<bool>,
+    offered_to: Option<Vec<String>>,
+}
+
+async fn offer_image(mut call: Call) -> Result<Response, ApiError> {
+    let PatchImage { offered_to_all, offered_to } = call.json().await?;
+    if offered_to_all.is_none() && offered_to.is_none() {
+        return Err(ApiError::invalid_field("offered_to", "send a list of partitions, or offered_to_all"));
+    }
+    let offer = parse_offer(offered_to_all.unwrap_or_default(), offered_to.unwrap_or_default())?;
+    let name = call.path_value("image").to_owned();
+    call.submit_compute(StatusCode::OK, ComputeCommand::OfferImage(name, offer)).await
+}
+
+async fn remove_image(call: Call) -> Result<Response, ApiError> {
+    let name = call.path_value("image").to_owned();
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveImage(name)).await
+}

@@ -1,0 +1,147 @@
+//! The secrets of a new guest: root's password, SSH keys, variables and SIP accounts. They are
+//! checked here, since the leader and the log see them only encrypted.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use engine_protocol::{GuestSetup, Password, SipAccount, TELEPHONE_TEMPLATES};
+use log_format::event::{Sealed, Source};
+use projections::decide::{SealedSetup, quoted};
+
+use crate::auth;
+use crate::error::{ApiError, Code};
+use crate::ports::{GUEST_SETUP, ROOT_PASSWORD};
+use crate::routes::call::Call;
+
+/// The shortest and the longest root password, in bytes. `crypt` takes no longer one.
+const ROOT_PASSWORD_LENGTH_RANGE: (usize, usize) = (8, 256);
+/// The most bytes of keys, variables and accounts together. One log event must hold them.
+const MAX_SETUP_BYTES: usize = 32 << 10;
+/// The characters of a SIP password. None is easily mistaken for another on a phone's screen.
+const PASSWORD_CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
+
+pub(super) async fn seal_root_password(
+    call: &mut Call,
+    typed: Option<String>,
+) -> Result<Option<Sealed>, ApiError> {
+    let Some(typed) = typed else { return Ok(None) };
+    let (least, most) = ROOT_PASSWORD_LENGTH_RANGE;
+    if !(least..=most).contains(&typed.len()) || typed.contains(char::is_control) {
+        return Err(ApiError::invalid_field(
+            "root_password",
+            format!("use one line of {least} to {most} bytes"),
+        ));
+    }
+    call.hide_body()?;
+    let secrets = call.app.ports.secrets.clone();
+    Ok(Some(secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?))
+}
+
+/// Checks and encrypts what a new guest is given; `None`: it is given nothing.
+pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Option<SealedSetup>, ApiError> {
+    if *setup == GuestSetup::default() {
+        return Ok(None);
+    }
+    setup.ssh_keys.iter().try_for_each(|line| check_ssh_key(line))?;
+    check_variables(&setup.environment)?;
+    let json = serde_json::to_vec(setup)
+        .map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
+    if MAX_SETUP_BYTES < json.len() {
+        let advice = "keys and variables may have 32 KiB together; copy the rest in with `palisade vps cp`";
+        return Err(ApiError::invalid_field("env", advice));
+    }
+    call.hide_body()?;
+    let secrets = call.app.ports.secrets.clone();
+    let sealed = secrets.seal(json, GUEST_SETUP.to_owned()).await?;
+    Ok(Some(SealedSetup { sealed, has_ssh_key: !setup.ssh_keys.is_empty() }))
+}
+
+/// The accounts of a server from this source, each with a new password of 80 random bits.
+pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccount>, ApiError> {
+    let account = |number: &str| {
+        let random: [u8; 16] = auth::draw(&call.app.ports.random)?;
+        let character = |byte: &u8| PASSWORD_CHARACTERS.get(usize::from(byte % 32)).copied().map(char::from);
+        let groups: Vec<String> =
+            random.chunks(4).map(|group| group.iter().filter_map(character).collect()).collect();
+        Ok(SipAccount { number: number.to_owned(), password: Password(groups.join("-")) })
+    };
+    let is_telephone_system =
+        matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
+    SipAccount::NUMBERS.into_iter().filter(|_| is_telephone_system).map(account).collect()
+}
+
+/// Refuses a variable that is not one line of `NAME=value`. The error quotes only the name, since
+/// the value may be a secret.
+pub(super) fn check_variables(variables: &[String]) -> Result<(), ApiError> {
+    for variable in variables {
+        let (name, value) =
+            variable.split_once('=').map_or((variable.as_str(), None), |(name, value)| (name, Some(value)));
+        let is_name =
+            !name.is_empty() && !name.contains(|letter: char| letter.is_whitespace() || letter.is_control());
+        if !is_name || value.is_none_or(|value| value.contains(['\n', '\r', '\0'])) {
+            let advice = format!("{} is not one line of NAME=value, such as LANG=C.UTF-8", quoted(name));
+            return Err(ApiError::invalid_field("env", advice));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses what is not one line of `authorized_keys`: options if any, the key's type, the key in
+/// base64, and a comment if any.
+fn check_ssh_key(line: &str) -> Result<(), ApiError> {
+    let words: Vec<&str> = line.split_ascii_whitespace().collect();
+    let is_key = |pair: &[&str]| {
+        let [kind, key] = pair else { return false };
+        // A key begins with its type again, after that type's length in four bytes.
+        let start = [&u32::try_from(kind.len()).unwrap_or_default().to_be_bytes(), kind.as_bytes()].concat();
+        STANDARD.decode(key).is_ok_and(|key| key.starts_with(&start) && start.len() + 32 < key.len())
+    };
+    let advice = if line.contains("PRIVATE KEY") || line.starts_with("PuTTY-User-Key-File") {
+        "this is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned()
+    } else if line.contains("BEGIN SSH2 PUBLIC KEY") {
+        "this key is in the form of PuTTY; convert it with `ssh-keygen -i -f FILE`".to_owned()
+    } else if line.contains(['\n', '\r', '\0']) || !words.windows(2).any(is_key) {
+        format!(
+            "{} is not a public key, such as 'ssh-ed25519 AAAAC3Nz… ada@example.net'",
+            quoted(&format!("{line:.24}"))
+        )
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::invalid_field("ssh_keys", advice))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_public_key_on_one_line_is_taken() {
+        let key = STANDARD.encode([&[0, 0, 0, 11], &b"ssh-ed25519"[..], &[0, 0, 0, 32], &[7; 32]].concat());
+        for right in
+            [format!("ssh-ed25519 {key}"), format!("from=\"10.0.0.0/8\" ssh-ed25519 {key} ada at home")]
+        {
+            assert!(check_ssh_key(&right).is_ok(), "{right}");
+        }
+        let wrong = [
+            (format!("ssh-rsa {key}"), "not a public key"),
+            (format!("ssh-ed25519 {key:.40}"), "not a public key"),
+            (format!("ssh-ed25519 {key}\nssh-ed25519 {key}"), "not a public key"),
+            ("-----BEGIN OPENSSH PRIVATE KEY-----".to_owned(), "private key"),
+            ("---- BEGIN SSH2 PUBLIC KEY ----".to_owned(), "ssh-keygen -i"),
+        ];
+        for (line, advice) in wrong {
+            assert!(check_ssh_key(&line).unwrap_err().detail().contains(advice), "{line}");
+        }
+    }
+
+    #[test]
+    fn the_error_about_a_variable_does_not_show_its_value() {
+        assert!(check_variables(&["A=".to_owned(), "b.c=d=e ".to_owned()]).is_ok());
+        for wrong in ["TOKEN=secret\nmore", "=secret", "A B=secret", "NAME"] {
+            assert!(
+                !check_variables(&[wrong.to_owned()]).unwrap_err().detail().contains("secret"),
+                "{wrong}"
+            );
+        }
+    }
+}
