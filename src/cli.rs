@@ -152,6 +152,9 @@ enum Command {
     /// Manage the networks of virtual servers
     #[command(subcommand)]
     Network(compute::network::Command),
+    /// Manage the images from which containers are made
+    #[command(subcommand)]
+    Image(compute::image::Command),
     /// List the templates of virtual servers
     #[command(subcommand)]
     Template(compute::storage::Templates),
@@ -256,12 +259,16 @@ enum Failure {
     /// The host was removed from the cluster.
     #[error("{}", node::REMOVED)]
     Removed,
+    /// A command in a virtual server has ended with this exit code, and has said why itself.
+    #[error("the command ended with the exit code {0}")]
+    Command(u8),
 }
 
 impl Failure {
     fn print(&self) {
         match self {
             Self::Failed(error) => eprintln!("palisade: {error:#}"),
+            Self::Command(_) => {}
             other @ (Self::Usage(_) | Self::Refused(_) | Self::NoLeader | Self::Removed) => {
                 eprintln!("palisade: {other}");
             }
@@ -275,6 +282,7 @@ impl Failure {
             Self::Refused(_) => 3,
             // A removed host never has a leader again.
             Self::NoLeader | Self::Removed => 4,
+            Self::Command(code) => *code,
         }
     }
 }
@@ -352,6 +360,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Vps(command) => compute::vps::run(&command),
         Command::Storage(command) => compute::storage::run(&command),
         Command::Network(command) => compute::network::run(&command),
+        Command::Image(command) => compute::image::run(&command),
         Command::Template(command) => compute::storage::templates(&command),
         Command::Replication(command) => compute::replication::run(&command),
         Command::Backup(command) => compute::backup::run(&command),

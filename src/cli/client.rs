@@ -7,6 +7,7 @@
 )]
 
 mod endpoint;
+mod sessions;
 mod trust;
 
 use std::net::{IpAddr, SocketAddr};
@@ -22,6 +23,7 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub(super) use self::endpoint::Endpoint;
+pub(super) use self::sessions::Socket;
 use crate::config::Config;
 use crate::runtime::storage::data_dir::LOCAL_TOKEN;
 
@@ -260,7 +262,10 @@ async fn exchange(
     sender: &mut SendRequest<Full<Bytes>>,
     request: Request<Full<Bytes>>,
 ) -> Result<Answer, ClientError> {
-    let response = sender.send_request(request).await?;
+    read_answer(sender.send_request(request).await?).await
+}
+
+async fn read_answer(response: hyper::Response<hyper::body::Incoming>) -> Result<Answer, ClientError> {
     let status = response.status();
     let behind = response.headers().get("x-behind").and_then(|value| value.to_str().ok()).map(str::to_owned);
     let body = Limited::new(response.into_body(), MAX_ANSWER).collect().await.map_err(ClientError::Body)?;

@@ -7,11 +7,16 @@
 
 mod addresses;
 pub(super) mod backup;
+mod copy;
+mod exec;
+pub(super) mod image;
+mod logs;
 pub(super) mod network;
 pub(super) mod replication;
 mod rows;
 mod schedule;
 mod shown;
+mod snapshots;
 pub(super) mod storage;
 mod switch;
 pub(super) mod tasks;

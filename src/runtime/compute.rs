@@ -3,7 +3,9 @@
 
 pub(crate) mod bridges;
 pub(crate) mod host;
+mod images;
 pub(crate) mod points;
 pub(crate) mod reconciler;
 mod released;
+mod sessions;
 pub(crate) mod tasks;

@@ -35,9 +35,11 @@ use super::join::JoinDesk;
 pub use super::message::{Instance, PeerMessage, TwinSign};
 use super::tls::{PeerTls, TlsSetup, TlsSetupError};
 
-/// Maximum number of connections for each of bulk transfers, raw streams, joins and renewals, which
-/// cost disk reads and signatures.
+/// Maximum number of connections for each of bulk transfers, joins and renewals, which cost disk
+/// reads and signatures.
 const MAX_SERVED: usize = 16;
+/// Maximum number of raw streams: for transfers of snapshots, and for shells in virtual servers.
+const MAX_STREAMS: usize = 160;
 /// Pause after a failed accept, so that a lack of file descriptors does not cause a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum time for closing connections before they are cut.
@@ -214,7 +216,7 @@ impl Transport {
             links: Mutex::new(BTreeMap::new()),
             inbox: Arc::new(inbox),
             fetching: Arc::new(Semaphore::new(MAX_SERVED)),
-            streaming: Arc::new(Semaphore::new(MAX_SERVED)),
+            streaming: Arc::new(Semaphore::new(MAX_STREAMS)),
             joining: Arc::new(Semaphore::new(MAX_SERVED)),
             renewing: Arc::new(Semaphore::new(MAX_SERVED)),
             peers: peers_seen,

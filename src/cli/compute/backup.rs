@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use super::rows::TableLayout;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
-use super::{List, NameArguments, format_time, parse_items, resource_path, send, short_id, shown, switch};
+use super::{
+    List, NameArguments, format_time, parse_items, resource_path, send, short_id, shown, snapshots, switch,
+};
 use crate::cli::client::{escaped, named};
 use crate::cli::print::plain;
 use crate::cli::table::{all_pages, items};
@@ -55,7 +57,7 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         list: List,
     },
-    /// Make a new virtual server from a backup, on the host of its dataset
+    /// Make a new virtual server from a backup, on the host of its dataset; or replace a server's data
     Restore {
         #[command(flatten)]
         backup: Backup,
@@ -71,6 +73,13 @@ pub(in crate::cli) enum Command {
         /// Restore the server without a network card
         #[arg(long, conflicts_with_all = ["network", "address"])]
         isolated: bool,
+        /// Make no new server: stop the backup's own server and give it this data. Its present data
+        /// is kept as a snapshot
+        #[arg(long, conflicts_with_all = ["name", "network", "address", "isolated"])]
+        replace: bool,
+        /// With --replace, do not ask for confirmation. The question is only asked on a terminal
+        #[arg(long, requires = "replace")]
+        yes: bool,
         #[command(flatten)]
         wait: Wait,
     },
@@ -179,7 +188,13 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
                 .collect();
             shown::POINT_TABLE.print(&all_pages(host, "/backups", &filter)?, *format)?;
         }
-        Command::Restore { backup, name, network, address, isolated, wait } => {
+        Command::Restore { backup, replace: true, yes, wait, .. } => {
+            snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
+            if let Some(task) = backup.start_task("restore", json!({ "replace": true }), *wait)? {
+                snapshots::print_rollback(&backup.host, &task)?;
+            }
+        }
+        Command::Restore { backup, name, network, address, isolated, wait, .. } => {
             let form = json!({ "name": name, "network": network, "address": address, "isolated": isolated });
             backup
                 .start_task("restore", form, *wait)?

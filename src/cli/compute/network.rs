@@ -10,8 +10,19 @@ use crate::cli::print::plain;
 use crate::cli::table::all_pages;
 use crate::cli::{Failure, Format, ask};
 
-const TABLE: TableLayout<VpsNetwork, 8> = TableLayout {
-    headings: ["NAME", "RANGE", "BRIDGE", "GATEWAY", "PARTITION", "SERVERS", "NEXT FREE", "DECOYS"],
+const TABLE: TableLayout<VpsNetwork, 10> = TableLayout {
+    headings: [
+        "NAME",
+        "RANGE",
+        "BRIDGE",
+        "GATEWAY",
+        "PARTITION",
+        "SERVERS",
+        "NEXT FREE",
+        "DECOYS",
+        "NAT",
+        "DNS",
+    ],
     row: |network| {
         [
             plain(&network.name),
@@ -22,6 +33,8 @@ const TABLE: TableLayout<VpsNetwork, 8> = TableLayout {
             network.servers.to_string(),
             text_or_empty(network.next_free_address.as_ref()),
             if network.decoys { "on" } else { "off" }.to_owned(),
+            if network.nat { "on" } else { "off" }.to_owned(),
+            plain(&network.dns.join(",")),
         ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
@@ -49,6 +62,25 @@ pub(in crate::cli) enum Command {
         /// for a range that contains no other machines
         #[arg(long)]
         decoys: bool,
+        /// Up to three name servers for the network's guests [default: those of their host]
+        #[arg(long, value_name = "A,B", value_delimiter = ',')]
+        dns: Option<Vec<String>>,
+        /// Let guests reach other networks under their host's address. Only for a network whose
+        /// bridge the hosts create
+        #[arg(long)]
+        nat: bool,
+    },
+    /// Change the name servers or the NAT of a network. Running containers get them at once
+    #[command(group = clap::ArgGroup::new("changes").required(true).multiple(true))]
+    Set {
+        #[command(flatten)]
+        network: NameArguments,
+        /// Up to three name servers for the network's guests; '' for those of their host
+        #[arg(long, value_name = "A,B", value_delimiter = ',', group = "changes")]
+        dns: Option<Vec<String>>,
+        /// Whether guests reach other networks under their host's address
+        #[arg(long, value_parser = ["on", "off"], group = "changes")]
+        nat: Option<String>,
     },
     /// List the networks
     List(List),
@@ -66,9 +98,19 @@ pub(in crate::cli) enum Command {
 
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { network: NameArguments { name, host }, range, bridge, gateway, partition, decoys } => {
+        Command::Add {
+            network: NameArguments { name, host },
+            range,
+            bridge,
+            gateway,
+            partition,
+            decoys,
+            dns,
+            nat,
+        } => {
             let form = json!({
                 "name": name, "range": range, "bridge": bridge, "gateway": gateway, "partition": partition, "decoys": decoys,
+                "dns": dns, "nat": nat.then_some(true),
             });
             send(host, "POST", "/networks", form)?;
             println!("added the network {name}, {range}");
@@ -83,6 +125,12 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
                         plain(&added.gateway)
                     );
                 }
+                if *nat && !added.nat {
+                    println!(
+                        "it gets no NAT: the bridge {} is yours, so that is the work of its router",
+                        plain(&added.bridge)
+                    );
+                }
                 print_missing_bridges(added);
             }
         }
@@ -92,6 +140,13 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             if *format == Format::Text {
                 parse_items(&networks)?.iter().for_each(print_missing_bridges);
             }
+        }
+        Command::Set { network: NameArguments { name, host }, dns, nat } => {
+            let dns =
+                dns.as_ref().map(|typed| Vec::from_iter(typed.iter().filter(|address| !address.is_empty())));
+            let form = json!({ "dns": dns, "nat": nat.as_ref().map(|state| state == "on") });
+            send(host, "PATCH", &resource_path("networks", name), form)?;
+            println!("changed the network {name}");
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
             send(host, "PATCH", &resource_path("networks", name), json!({ "decoys": state == "on" }))?;

@@ -36,6 +36,7 @@ pub(super) const POINT_TABLE: TableLayout<Point, 9> = TableLayout {
         let kept = match point.kind.as_str() {
             "replica" => format!("recovery point of {}", text_or_empty(point.keeper.as_ref())),
             "backup" => format!("backup in {}", text_or_empty(point.keeper.as_ref())),
+            "snapshot" => format!("snapshot {}", text_or_empty(point.keeper.as_ref())),
             "base" => "base of the next copy".to_owned(),
             _ => "data left behind on a former host".to_owned(),
         };
@@ -158,6 +159,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ),
     ];
     let last = vec![
+        ("time zone", text_or_empty(vps.time_zone.as_ref())),
         ("grace period", format!("{} s", vps.grace_seconds)),
         ("last stop", vps.last_stop.as_ref().map(format_stop).unwrap_or_default()),
         ("own rules", modes.chain(limit).collect::<Vec<_>>().join(", ")),

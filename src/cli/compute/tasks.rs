@@ -29,7 +29,7 @@ const MAX_FAILED_POLLS: u32 = 60;
 const TABLE: TableLayout<VpsTask, 7> = TableLayout {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
-        let of = plain(task.vps.as_ref().map_or(&task.pool, |vps| &vps.name));
+        let of = plain(task.vps.as_ref().map(|vps| &vps.name).or(task.image.as_ref()).unwrap_or(&task.pool));
         let [kind, state] = [&task.kind, &task.state].map(|name| plain(name).replace('_', " "));
         [
             short_id(&task.id),
@@ -208,6 +208,7 @@ fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
         _ if task.kind == "drill" => {
             Err(anyhow!("the check of {} failed: {problem}", server_name(&task)).into())
         }
+        _ if task.kind == "rollback" => Err(anyhow!("task {id} failed: {problem}").into()),
         (_, Some("invalid")) => Err(Failure::Usage(problem)),
         (_, Some("missing")) => Err(Failure::Refused(problem)),
         _ => Err(anyhow!("task {id} failed and is undone: {problem}").into()),

@@ -1,16 +1,17 @@
 //! `palisade vps`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
 
 use std::io::IsTerminal;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use api::compute::{TemplateList, Vps, VpsTask};
+use api::compute::{TemplateList, Vps, VpsCreated, VpsTask};
 use clap::{Args, Subcommand};
 use log_format::event::Cpus;
 use serde_json::{Value, json};
 
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, get, parse_response, parse_size, resource_path, send, shown, switch,
+    List, NameArguments, addresses, copy, exec, get, image, logs, parse_response, parse_size, resource_path,
+    send, shown, snapshots, switch,
 };
 use crate::cli::address::seconds;
 use crate::cli::client::named;
@@ -45,6 +46,30 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         target: VpsWaitArguments,
     },
+    /// Stop a virtual server and start it again
+    Restart(VpsWaitArguments),
+    /// Run a command in a container. Its input, output and exit code pass through
+    Exec {
+        #[command(flatten)]
+        target: exec::Arguments,
+        /// The program and its arguments
+        #[arg(last = true, required = true, value_name = "COMMAND")]
+        command: Vec<String>,
+    },
+    /// Open a shell in a container
+    Shell(exec::Arguments),
+    /// Show what a container has printed, also before its last restarts
+    Logs {
+        #[command(flatten)]
+        vps: NameArguments,
+        /// Go on showing what the container prints
+        #[arg(long, short)]
+        follow: bool,
+    },
+    /// Copy a file or a folder into a container, or out of it or of one of its snapshots or backups
+    Cp(copy::Arguments),
+    #[command(flatten)]
+    Snapshots(snapshots::Command),
     /// Give a virtual server another name
     Rename {
         #[command(flatten)]
@@ -52,7 +77,7 @@ pub(in crate::cli) enum Command {
         /// The new name
         new: String,
     },
-    /// Change memory, processors, grace period, backups or the rules of protection of a virtual server
+    /// Change a virtual server's memory, processors, time zone, grace period, backups or protection
     Set(Set),
     /// Add, change or remove an address of a virtual server
     #[command(subcommand)]
@@ -111,13 +136,22 @@ pub(in crate::cli) struct Create {
     /// A template of `palisade template list` [default: busybox]
     #[arg(long, value_name = "NAME", conflicts_with = "image")]
     template: Option<String>,
-    /// The path of an image on the server's host: an OCI layout, or for qemu a qcow2 disk
-    #[arg(long, value_name = "PATH")]
-    image: Option<PathBuf>,
-    /// Read the root password from standard input. An OCI image requires one that differs from the
-    /// image's built-in password
+    /// An image of `palisade image list`; or a path on the server's host, with :TAG if it holds
+    /// several images; or docker://…. For qemu, the path of a qcow2 disk
+    #[arg(long, value_name = "NAME|PATH")]
+    image: Option<String>,
+    /// Read the root password from standard input. An image needs this or --ssh-key
     #[arg(long)]
     root_password_stdin: bool,
+    /// Let root sign in with the public keys in this file. It can be repeated
+    #[arg(long, value_name = "FILE")]
+    ssh_key: Vec<PathBuf>,
+    /// Set a variable for the container's first process. It can be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    env: Vec<String>,
+    /// The container's time zone, such as Europe/Berlin [default: that of its host]
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
     #[command(flatten)]
     card: NicArguments,
     /// The server's memory, such as 64M or 2G [default: 512M]
@@ -165,6 +199,9 @@ pub(in crate::cli) struct CloneVps {
     /// When backup jobs leave the clone out [default: never]
     #[arg(long, value_name = "WHEN", value_parser = BACKUP_EXCLUSION_VALUES)]
     exclude_from_backup: Option<String>,
+    /// Do not start the clone after making it
+    #[arg(long)]
+    no_start: bool,
 }
 
 #[derive(Args)]
@@ -187,6 +224,9 @@ struct Changes {
     /// Seconds that the server gets to shut down before it is killed, up to 600
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
+    /// A container's time zone, such as Europe/Berlin; '' leaves it to the guest
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
     /// When backup jobs skip this server
     #[arg(long, value_name = "WHEN", value_parser = BACKUP_EXCLUSION_VALUES)]
     exclude_from_backup: Option<String>,
@@ -250,22 +290,24 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             println!("{name} has the MAC address {}", shown::format_mac(&vps));
             Ok(())
         }
-        Command::Clone(CloneVps { target, new, card, replicate, exclude_from_backup }) => {
-            let NicArguments { network, address, mac } = card;
-            let form = json!({
-                "name": new, "network": network, "address": address, "mac": mac,
-                "replicate": replicate, "exclude_from_backup": exclude_from_backup,
-            });
-            target
-                .start_task("clone", form)?
-                .map_or(Ok(()), |task| shown::wait_and_print_location(&target.vps.host, &task))
-        }
+        Command::Clone(arguments) => clone(arguments),
+        Command::Restart(target) => target.run_task_and_print_location("restart", json!({})),
+        Command::Exec { target, command } => exec::run(target, command),
+        Command::Shell(target) => exec::run(target, &[]),
+        Command::Logs { vps, follow } => logs::run(vps, *follow),
+        Command::Cp(arguments) => copy::run(arguments),
+        Command::Snapshots(command) => snapshots::run(command),
         Command::Delete { yes, target } => delete(target, *yes),
         Command::Switch(command) => switch::run(command),
     }
 }
 
 impl VpsWaitArguments {
+    fn run_task_and_print_location(&self, verb: &str, form: Value) -> Result<(), Failure> {
+        self.start_task(verb, form)?
+            .map_or(Ok(()), |task| shown::wait_and_print_location(&self.vps.host, &task))
+    }
+
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
     pub(super) fn start_task(&self, verb: &str, form: Value) -> Result<Option<VpsTask>, Failure> {
         let NameArguments { name, host } = &self.vps;
@@ -278,11 +320,14 @@ impl VpsWaitArguments {
 
 fn create(arguments: &Create) -> Result<(), Failure> {
     let Create { target: VpsWaitArguments { vps: NameArguments { name, host }, wait }, card, .. } = arguments;
-    let image = arguments.image.as_ref().map(std::path::absolute).transpose().map_err(anyhow::Error::from)?;
+    let keys: Vec<_> = arguments.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
     let form = json!({
         "name": name,
         "template": arguments.template,
-        "image": image.map(|path| path.to_string_lossy().into_owned()),
+        "image": arguments.image.as_deref().map(image::name_or_source).transpose()?,
+        "ssh_keys": (!keys.is_empty()).then(|| keys.concat()),
+        "env": (!arguments.env.is_empty()).then_some(&arguments.env),
+        "time_zone": arguments.time_zone,
         "root_password": arguments.root_password_stdin.then(secret::password).transpose()?,
         "network": card.network,
         "address": card.address,
@@ -297,8 +342,52 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "allow_emulation": arguments.allow_emulation,
         "start": !arguments.no_start,
     });
-    wait.wait_for_task(host, &send(host, "POST", "/vps", form)?)?
-        .map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
+    let answer = send(host, "POST", "/vps", form)?;
+    let task = wait.wait_for_task(host, &answer)?;
+    let started = task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task));
+    // The server exists even if it does not start, and its passwords are never shown again.
+    print_accounts(&parse_response(&answer)?);
+    started
+}
+
+/// The lines of a file of public keys, without empty ones and comments.
+fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
+    let unusable = |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
+    let bytes = crate::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
+    let text = String::from_utf8_lossy(&bytes);
+    if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
+        return Err(unusable(
+            "it is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned(),
+        ));
+    }
+    let lines =
+        text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let keys = Vec::from_iter(lines.map(str::to_owned));
+    if keys.is_empty() {
+        Err(unusable("it holds no key; `ssh-keygen` makes one".to_owned()))
+    } else {
+        Ok(keys)
+    }
+}
+
+fn print_accounts(VpsCreated { accounts, echo_number, .. }: &VpsCreated) {
+    let Some(echo) = echo_number else { return };
+    println!("its SIP accounts, whose passwords are shown only now:");
+    accounts
+        .iter()
+        .for_each(|account| println!("  {}  {}", plain(&account.number), plain(&account.password)));
+    println!("call {} to hear your echo", plain(echo));
+}
+
+fn clone(
+    CloneVps { target, new, card, replicate, exclude_from_backup, no_start }: &CloneVps,
+) -> Result<(), Failure> {
+    let NicArguments { network, address, mac } = card;
+    let form = json!({
+        "name": new, "network": network, "address": address, "mac": mac, "replicate": replicate,
+        "exclude_from_backup": exclude_from_backup, "start": no_start.then_some(false),
+    });
+    target.run_task_and_print_location("clone", form)
 }
 
 fn start_or_stop(
@@ -325,6 +414,7 @@ fn change_settings(Set { vps: NameArguments { name, host }, changes }: &Set) -> 
         "memory_bytes": changes.memory,
         "cpus": changes.cpus.map(Cpus::number),
         "grace_seconds": changes.grace,
+        "time_zone": changes.time_zone,
         "exclude_from_backup": changes.exclude_from_backup,
     });
     if !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some() {
@@ -338,6 +428,9 @@ fn change_settings(Set { vps: NameArguments { name, host }, changes }: &Set) -> 
     send(host, "PATCH", &path, form)?;
     let memory = if changes.memory.is_some() { "; the memory applies at its next start" } else { "" };
     let is_limit_later = changes.cpus.is_some() && !shown::wait_until_changes_applied(host, name)?.1;
+    if changes.time_zone.is_some() {
+        shown::wait_until_changes_applied(host, name)?;
+    }
     println!(
         "changed {name}{memory}{}",
         if is_limit_later { "; the processors apply at its next start" } else { "" }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::ports::{Engines, Secrets, SubmitError};
+use api::ports::{Engines, GuestSession, Secrets, SubmitError};
 use bytes::Bytes;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
+use engine_protocol::session::SessionRequest;
 use engine_protocol::{EngineRequest, EngineResponse, Progress, Space, TransferRequest, Usage};
 use engines::{Client, streams};
 use futures_util::FutureExt;
@@ -18,9 +19,12 @@ use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rej
 use projections::plan::servers;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::released::ConfirmedLeaseReleases;
+use super::sessions::SESSION_MARK;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
 
@@ -30,6 +34,10 @@ const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
 const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout for a quick request to the engine service, such as a query or a lease renewal.
 pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long another host may take to say what its raw stream is for.
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(300);
+/// The most snapshots that this host receives at once. The sender of a further one tries again.
+const MAX_INCOMING_TRANSFERS: usize = 16;
 
 /// The requests that other hosts may send to this host. None of them changes a virtual server.
 #[derive(Serialize, Deserialize)]
@@ -48,6 +56,7 @@ pub(crate) struct EngineHost {
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
     lease_seconds: u32,
+    incoming_transfers: Semaphore,
     /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<JobId, Progress>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
@@ -63,6 +72,7 @@ impl EngineHost {
             client: Client::at(config.engines.clone()),
             secrets,
             lease_seconds: config.lease_seconds,
+            incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             progress: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
             reporting_bridges: tokio::sync::Mutex::default(),
@@ -193,11 +203,25 @@ impl EngineHost {
         })
     }
 
+    /// Serves a raw stream of another host: a session, or the transfer of a snapshot.
+    pub(crate) async fn serve_stream(self: Arc<Self>, from: HostId, request: StreamRequest) {
+        let Ok(mut stream) = request.accept().await.map(BufReader::new) else { return };
+        let Ok(Ok(start)) = timeout(FIRST_BYTE_TIMEOUT, stream.fill_buf()).await else { return };
+        if start.first() == Some(&SESSION_MARK) {
+            if let Err(error) = self.serve_session(from, stream).await {
+                tracing::debug!(%from, %error, "a session of another host was cut");
+            }
+        } else if let Ok(_place) = self.incoming_transfers.try_acquire() {
+            self.receive_snapshot(from, stream).await;
+        } else {
+            tracing::info!(%from, "refused a transfer, since {MAX_INCOMING_TRANSFERS} are at work");
+        }
+    }
+
     /// Receives a snapshot from another host, but only if a running task in the log expects exactly
     /// this transfer.
-    pub(crate) async fn receive(self: Arc<Self>, from: HostId, request: StreamRequest) {
-        let Ok(stream) = request.accept().await else { return };
-        let (engines, host) = (&self, &self.host);
+    async fn receive_snapshot(&self, from: HostId, stream: BufReader<RawStream>) {
+        let (engines, host) = (self, &self.host);
         let admit = |offered: &TransferRequest| {
             let offered = offered.clone();
             async move {
@@ -225,7 +249,7 @@ impl EngineHost {
         }
     }
 
-    fn host_name(&self, host: HostId) -> String {
+    pub(super) fn host_name(&self, host: HostId) -> String {
         self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
     }
 
@@ -242,7 +266,7 @@ impl EngineHost {
         self.host.connect(host, address).await
     }
 
-    async fn open_stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
+    pub(super) async fn open_stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
         let opening = async { anyhow::Ok(self.connect(host).await?.into_stream().await?) };
         opening.await.map_err(|error| self.unreachable_problem(host, &error))
     }
@@ -311,6 +335,14 @@ impl EngineHost {
 }
 
 impl Engines for EngineHost {
+    fn open_session(
+        &self,
+        host: HostId,
+        request: SessionRequest,
+    ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
+        self.open_session_at(host, request).boxed()
+    }
+
     fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
         self.fetch_live_data(host, PeerEngineRequest::Progress).map(Option::unwrap_or_default).boxed()
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::ports::ROOT_PASSWORD;
-use engine_protocol::{EngineRequest, EngineResponse, Password};
+use api::ports::{GUEST_SETUP, ROOT_PASSWORD};
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Password};
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
 use projections::decide::Report;
@@ -182,17 +182,42 @@ async fn run_action(engines: Arc<EngineHost>, planned: PlannedAction) -> Duratio
     }
 }
 
+/// Puts root's password, and the keys, variables and accounts of a new guest, into the request that
+/// makes its volume. The log has them only encrypted.
+async fn add_secrets(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    order: &mut EngineRequest,
+    sealed_password: Option<Sealed>,
+) -> Result<(), Problem> {
+    let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(job, ..)) =
+        (order, &planned.name)
+    else {
+        return Ok(());
+    };
+    let open = |sealed, purpose: &str| {
+        let opening = engines.secrets.open(sealed, purpose.to_owned());
+        opening.map(|opened| opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error)))
+    };
+    if let Some(sealed) = sealed_password {
+        *password = Some(Password(String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned()));
+    }
+    let sealed_setup = engines.host.views().compute.job(*job).and_then(|job| job.setup.clone());
+    if let Some(sealed) = sealed_setup {
+        let unreadable =
+            |_| Problem::new(ProblemCode::Invalid, "this host cannot read the set-up of the new server");
+        *setup = serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
+    }
+    Ok(())
+}
+
 async fn send_engine_request(
     engines: &EngineHost,
     planned: &PlannedAction,
     mut order: EngineRequest,
     secret: Option<Sealed>,
 ) -> Result<EngineResponse, Problem> {
-    if let (EngineRequest::MakeVolume { password, .. }, Some(sealed)) = (&mut order, secret) {
-        let opened = engines.secrets.open(sealed, ROOT_PASSWORD.to_owned()).await;
-        let opened = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
-        *password = Some(Password(String::from_utf8_lossy(&opened).into_owned()));
-    }
+    add_secrets(engines, planned, &mut order, secret).await?;
     if let Some(vps) = order.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
         engines.report_lost_snapshots(vps).await;
@@ -209,7 +234,14 @@ async fn send_engine_request(
         }
     };
     let is_check = matches!(order, EngineRequest::Check(_));
-    let answer = engines.client.order_with_progress(order, report).await;
+    let mut answer = engines.client.order_with_progress(order.clone(), report).await;
+    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, .. }, Err(problem)) =
+        (&order, &answer)
+        && problem.code == ProblemCode::Missing
+    {
+        engines.fetch_image(*image, pool, report).await?;
+        answer = engines.client.order_with_progress(order, report).await;
+    }
     match &answer {
         // Record a new pool in the log before the task that created it ends.
         Ok(EngineResponse::Survey(_)) => drop(engines.refresh_capabilities().await),

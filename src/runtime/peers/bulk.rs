@@ -65,7 +65,7 @@ impl BulkSource for Source {
     }
 
     fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
-        Box::pin(Arc::clone(&self.engines).receive(from, request))
+        Box::pin(Arc::clone(&self.engines).serve_stream(from, request))
     }
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {

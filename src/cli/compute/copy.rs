@@ -1,0 +1,180 @@
+//! `palisade vps cp`: copies a file or a folder into a container, or out of it or of its snapshots.
+//! The data travels as a tar archive, part by part, and gets its name only once it is whole.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
+
+mod staging;
+
+use std::fs;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::thread;
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::mpsc;
+
+use self::staging::Staging;
+use super::resource_path;
+use crate::cli::client::{ClientError, escaped};
+use crate::cli::print::plain;
+use crate::cli::{Failure, Host, block_on, checked};
+
+/// The bytes of one part of an upload.
+const PART_BYTES: usize = 128 << 10;
+/// The name of standard input or output in place of a file.
+const STANDARD_STREAM: &str = "-";
+
+#[derive(Args)]
+pub(in crate::cli) struct Arguments {
+    /// A file or a folder here, - for standard input, or NAME:/PATH in a server
+    source: String,
+    /// NAME:/PATH in a server, a file or a folder here, or - for standard output
+    destination: String,
+    /// Copy out of the snapshot with this label, or the recovery point or backup with this id
+    #[arg(long, value_name = "SNAPSHOT")]
+    from: Option<String>,
+    #[command(flatten)]
+    host: Host,
+}
+
+/// A path in a server.
+struct InServer<'a> {
+    server: &'a str,
+    path: &'a str,
+}
+
+impl<'a> InServer<'a> {
+    /// Reads `NAME:/PATH`. A file here with such a name is written `./NAME:/PATH`.
+    fn parse(typed: &'a str) -> Option<Self> {
+        let (server, path) = typed.split_once(':')?;
+        (!server.is_empty() && !server.contains('/') && path.starts_with('/'))
+            .then_some(Self { server, path })
+    }
+
+    fn url(&self, local: &str) -> String {
+        let (server, is_archive) = (resource_path("vps", self.server), local != STANDARD_STREAM);
+        format!("{server}/files?path={}&archive={is_archive}", escaped(self.path))
+    }
+}
+
+pub(super) fn run(Arguments { source, destination, from, host }: &Arguments) -> Result<(), Failure> {
+    match (InServer::parse(source), InServer::parse(destination), from) {
+        (None, Some(target), None) => upload(host, source, &target),
+        (Some(file), None, _) => {
+            let from = from.as_ref().map(|point| format!("&from={}", escaped(point))).unwrap_or_default();
+            download(host, &format!("{}{from}", file.url(destination)), file.path, destination)
+        }
+        (None, Some(_), Some(_)) => Err(Failure::Usage(
+            "--from is for copying out of a server, as in `palisade vps cp pbx1:/etc/hosts . --from monday`"
+                .to_owned(),
+        )),
+        _ => Err(Failure::Usage(format!(
+            "exactly one of '{}' and '{}' must be a full path in a server, such as pbx1:/etc/hosts",
+            plain(source),
+            plain(destination)
+        ))),
+    }
+}
+
+/// Says that a stream has broken off, unless its connection was never made.
+pub(super) fn interrupted(error: ClientError, what: &str) -> Failure {
+    if let ClientError::Http(cause) = error {
+        anyhow!(cause).context(what.to_owned()).into()
+    } else {
+        error.into()
+    }
+}
+
+/// Hands what is written to the task that uploads it.
+struct Parts(mpsc::Sender<io::Result<Vec<u8>>>);
+
+impl Write for Parts {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.blocking_send(Ok(bytes.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failure> {
+    let unreadable = |error| Failure::Usage(format!("read '{}': {error}", plain(source)));
+    let found =
+        (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose().map_err(unreadable)?;
+    let (client, (sender, parts), typed) = (host.client()?, mpsc::channel(2), PathBuf::from(source));
+    let (failure, mut read_error) = tokio::sync::oneshot::channel();
+    thread::spawn(move || {
+        let mut out = BufWriter::with_capacity(PART_BYTES, Parts(sender.clone()));
+        let written = match &found {
+            Some(found) => pack(found, &typed, &mut out),
+            None => io::copy(&mut io::stdin(), &mut out).map(drop),
+        };
+        if let Err(error) = written.and_then(|()| out.flush()) {
+            drop(failure.send(error));
+            drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
+        }
+    });
+    let answer = block_on(async { Ok::<_, Failure>(client.upload(&target.url(source), parts).await) })?;
+    let answer = answer.map_err(|error| match read_error.try_recv() {
+        Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(cause),
+        Ok(_) | Err(_) => interrupted(error, "the copy was interrupted"),
+    });
+    checked(answer?).map(drop)
+}
+
+/// Writes an archive whose one top entry has the name that was typed. Links inside stay links.
+fn pack(found: &Path, typed: &Path, out: impl Write) -> io::Result<()> {
+    let name = Path::new(typed.file_name().or(found.file_name()).unwrap_or("root".as_ref()));
+    let mut archive = tar::Builder::new(out);
+    archive.follow_symlinks(false);
+    archive.sparse(false);
+    match fs::metadata(found)? {
+        kind if kind.is_dir() => archive.append_dir_all(name, found)?,
+        kind if kind.is_file() => archive.append_path_with_name(found, name)?,
+        _ => {
+            return Err(io::Error::other("it is no file and no folder; give its data as - on standard input"));
+        }
+    }
+    archive.finish()
+}
+
+fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Result<(), Failure> {
+    let client = host.client()?;
+    let fetch = |out: &mut (dyn Write + Send)| {
+        block_on(async {
+            let listen = |kind| signal(kind).context("listen for signals");
+            let (mut interrupt, mut terminate) =
+                (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+            tokio::select! {
+                answer = client.fetch_file(url, out) => {
+                    checked(answer.map_err(|error| interrupted(error, "the copy was interrupted"))?).map(drop)
+                }
+                _ = interrupt.recv() => Err(anyhow!("the copy was interrupted").into()),
+                _ = terminate.recv() => Err(anyhow!("the copy was interrupted").into()),
+            }
+        })
+    };
+    if destination == STANDARD_STREAM {
+        return fetch(&mut crate::cli::print::Output)
+            .and_then(|()| Ok(io::stdout().flush().context("print the file")?));
+    }
+    let unwritable =
+        |error: io::Error| anyhow!("write '{}': {}", plain(destination), plain(&error.to_string()));
+    let staging = Staging::beside(Path::new(destination), Path::new(guest_path)).map_err(unwritable)?;
+    let (reader, mut writer) = io::pipe().map_err(unwritable)?;
+    let (fetched, unpacked) = thread::scope(|scope| {
+        let unpacking = scope.spawn(|| staging.unpack(reader));
+        let fetched = fetch(&mut writer);
+        // If unpacking has failed first, that is why the download has.
+        let has_failed_first = writer.write(&[0]).is_err();
+        drop(writer);
+        let unpacked = unpacking.join().unwrap_or_else(|_| Err(io::ErrorKind::Other.into()));
+        (if has_failed_first && unpacked.is_err() { Ok(()) } else { fetched }, unpacked)
+    });
+    fetched?;
+    Ok(unpacked.and_then(|()| staging.commit()).map_err(unwritable)?)
+}

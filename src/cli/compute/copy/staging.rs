@@ -1,0 +1,136 @@
+//! Unpacks a download beside its destination, and moves it there once it is whole. A guest has
+//! chosen the names in the archive, so none of them decides where anything lands.
+
+use std::fs::{self, DirBuilder};
+use std::io::{self, BufReader, Read};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use tar::EntryType;
+
+/// A private folder beside the destination. Dropping it removes what is left in it.
+pub(super) struct Staging {
+    folder: PathBuf,
+    destination: PathBuf,
+}
+
+impl Staging {
+    /// As with `cp`, a destination that is a folder gets the copy inside, under the typed name.
+    pub(super) fn beside(typed: &Path, guest_path: &Path) -> io::Result<Self> {
+        let destination = match guest_path.file_name() {
+            _ if !typed.is_dir() => fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?,
+            Some(name) => typed.join(name),
+            None => return Err(io::Error::other("it exists; name a new folder for this copy")),
+        };
+        if fs::metadata(&destination).is_ok_and(|found| !found.is_dir() && !found.is_file()) {
+            return Err(io::Error::other("it is no file and no folder; write - for standard output"));
+        }
+        let folder = destination.with_file_name(format!(".palisade-cp-{}", std::process::id()));
+        DirBuilder::new().mode(0o700).create(&folder)?;
+        Ok(Self { folder, destination })
+    }
+
+    /// Unpacks files, folders and links. They belong to the caller, and have no set-id bits.
+    pub(super) fn unpack(&self, input: impl Read) -> io::Result<()> {
+        let mut archive = tar::Archive::new(BufReader::with_capacity(super::PART_BYTES, input));
+        for entry in archive.entries()? {
+            let mut entry = entry?;
+            match entry.header().entry_type() {
+                // The caller must be able to fill a folder, and to remove it after a failure.
+                EntryType::Directory => {
+                    entry.unpack_in(&self.folder)?;
+                    self.open_up(&entry.path()?)?;
+                }
+                EntryType::Regular | EntryType::Symlink | EntryType::Link => {
+                    drop(entry.unpack_in(&self.folder)?)
+                }
+                _ => {}
+            }
+        }
+        io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
+    }
+
+    /// Gives the caller all rights to a folder that was just unpacked.
+    fn open_up(&self, name: &Path) -> io::Result<()> {
+        let Ok(path) = fs::canonicalize(self.folder.join(name)) else { return Ok(()) };
+        if !path.starts_with(fs::canonicalize(&self.folder)?) {
+            return Ok(());
+        }
+        fs::set_permissions(
+            &path,
+            fs::Permissions::from_mode(fs::metadata(&path)?.permissions().mode() | 0o700),
+        )
+    }
+
+    /// Moves the archive's top entry to the destination.
+    pub(super) fn commit(&self) -> io::Result<()> {
+        let tops: Vec<_> = fs::read_dir(&self.folder)?.take(2).collect::<Result<_, _>>()?;
+        let [top] = tops.as_slice() else {
+            return Err(io::Error::other("the host has sent no single file or folder"));
+        };
+        let is_folder = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
+        // Folders that exist are merged. A link is replaced, and never followed.
+        let mut moves = vec![(top.path(), self.destination.clone())];
+        while let Some((from, to)) = moves.pop() {
+            if !is_folder(&from) || !is_folder(&to) {
+                fs::rename(from, to)?;
+                continue;
+            }
+            for entry in fs::read_dir(from)? {
+                let entry = entry?;
+                moves.push((entry.path(), to.join(entry.file_name())));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        let _gone = fs::remove_dir_all(&self.folder);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn archive(entries: &[(EntryType, &str, &str)]) -> Vec<u8> {
+        let mut archive = tar::Builder::new(Vec::new());
+        for (kind, name, text) in entries {
+            let mut header = tar::Header::new_gnu();
+            header.set_entry_type(*kind);
+            header.set_mode(0o4555);
+            header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+            let data = if kind.is_file() { text.as_bytes() } else { &[] };
+            header.set_size(data.len() as u64);
+            if kind.is_symlink() {
+                header.set_link_name(text).unwrap();
+            }
+            header.set_cksum();
+            archive.append(&header, data).unwrap();
+        }
+        archive.into_inner().unwrap()
+    }
+
+    #[test]
+    fn the_names_in_an_archive_reach_nothing_outside_the_destination() {
+        let here = std::env::temp_dir().join(format!("staging-{}", std::process::id()));
+        fs::create_dir_all(here.join("other")).unwrap();
+        let copy = |entries: &[_]| {
+            let staging = Staging::beside(&here, Path::new("/etc/conf")).unwrap();
+            staging.unpack(archive(entries).as_slice()).and_then(|()| staging.commit())
+        };
+        let (top, other) = ((EntryType::Directory, "named-by-guest", ""), here.join("other"));
+        let link = (EntryType::Symlink, "named-by-guest/out", other.to_str().unwrap());
+        let through_link = (EntryType::Regular, "named-by-guest/out/x", "1");
+        assert!(copy(&[top, link, through_link]).is_err());
+        assert!(!here.join("conf").exists());
+        copy(&[top, link, (EntryType::Regular, "../up", "1"), (EntryType::Regular, "named-by-guest/a", "2")])
+            .unwrap();
+        assert!(copy(&[top, through_link]).is_err(), "the link of the first copy is not followed");
+        assert_eq!(fs::metadata(here.join("conf/a")).unwrap().permissions().mode() & 0o7777, 0o555);
+        assert_eq!([fs::read_dir(&other).unwrap().count(), fs::read_dir(&here).unwrap().count()], [0, 2]);
+        fs::remove_dir_all(here).unwrap();
+    }
+}

@@ -1,0 +1,86 @@
+//! `palisade vps logs`: what a container has printed, as plain text.
+
+use std::io::{self, Write};
+
+use anyhow::Context;
+
+use super::{NameArguments, resource_path};
+use crate::cli::print::{Output, plain};
+use crate::cli::{Failure, block_on, checked};
+
+/// A line that grows longer than this is printed in pieces.
+const LONGEST_LINE: usize = 16 << 10;
+const ESCAPE: char = '\x1b';
+
+pub(super) fn run(NameArguments { name, host }: &NameArguments, follows: bool) -> Result<(), Failure> {
+    let (client, path) = (host.client()?, format!("{}/logs?follow={follows}", resource_path("vps", name)));
+    let mut lines = PlainLines { out: Output, line: Vec::new() };
+    let answer = block_on(async { Ok::<_, Failure>(client.fetch_file(&path, &mut lines).await) })?;
+    lines.end_line().context("print the output")?;
+    checked(answer.map_err(|error| super::copy::interrupted(error, "the output was interrupted"))?).map(drop)
+}
+
+/// Prints a guest's output line by line, so that it cannot control the reader's terminal.
+struct PlainLines<W> {
+    out: W,
+    line: Vec<u8>,
+}
+
+impl<W: Write> PlainLines<W> {
+    fn end_line(&mut self) -> io::Result<()> {
+        let line = std::mem::take(&mut self.line);
+        if line.is_empty() {
+            Ok(())
+        } else {
+            writeln!(self.out, "{}", as_text(&String::from_utf8_lossy(&line)))
+        }
+    }
+}
+
+impl<W: Write> Write for PlainLines<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.line.extend_from_slice(part);
+            if part.ends_with(b"\n") || LONGEST_LINE <= self.line.len() {
+                self.end_line()?;
+            }
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
+}
+
+/// A line without its colours and cursor movements, and with other control characters made visible.
+fn as_text(line: &str) -> String {
+    let (mut text, mut characters) = (String::new(), line.chars().peekable());
+    while let Some(character) = characters.next() {
+        match character {
+            // Such a sequence ends with its first character from `@` on (ECMA-48, section 5.4).
+            ESCAPE if characters.next_if_eq(&'[').is_some() => drop(characters.find(|next| '@' <= *next)),
+            '\r' | '\n' => {}
+            '\t' | ' '..='~' => text.push(character),
+            other => text.push_str(&plain(other.encode_utf8(&mut [0; 4]))),
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn colours_go_and_no_control_character_reaches_the_terminal() {
+        let mut lines = PlainLines { out: Vec::new(), line: Vec::new() };
+        for part in "[\x1b[0;32m OK \x1b[0m] Grüße\r\n\n\x1b]0;title\x07\u{9b}2J".as_bytes().chunks(3) {
+            lines.write_all(part).unwrap();
+        }
+        lines.end_line().unwrap();
+        let text = String::from_utf8(lines.out).unwrap();
+        assert!(text.starts_with("[ OK ] Grüße\n\n") && text.contains("title"), "{text}");
+        assert!(text.chars().all(|character| character == '\n' || !character.is_control()), "{text:?}");
+    }
+}

@@ -1,0 +1,89 @@
+//! The subcommands of `palisade vps` that take snapshots and roll a server back.
+
+use std::io::IsTerminal;
+
+use api::compute::VpsTask;
+use clap::Subcommand;
+use serde_json::json;
+
+use super::vps::VpsWaitArguments;
+use super::{NameArguments, resource_path, shown, tasks, text_or_empty};
+use crate::cli::client::{escaped, named};
+use crate::cli::{Failure, Host, ask};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Take a snapshot of a virtual server. `palisade vps points` lists its snapshots
+    Snapshot {
+        #[command(flatten)]
+        target: VpsWaitArguments,
+        /// The snapshot's name, such as before-upgrade
+        #[arg(value_parser = named)]
+        label: String,
+        /// Remove the snapshot with this label instead
+        #[arg(long)]
+        remove: bool,
+    },
+    /// Give a virtual server the data of a snapshot. Its present data is kept as another snapshot
+    Rollback {
+        #[command(flatten)]
+        target: VpsWaitArguments,
+        /// The label of a snapshot, or the id of a recovery point or a backup
+        #[arg(value_parser = named)]
+        label: String,
+        /// Do not ask for confirmation. The question is only asked on a terminal
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Snapshot { target, label, remove: true } => {
+            let NameArguments { name, host } = &target.vps;
+            ask(
+                host,
+                "DELETE",
+                &format!("{}/snapshots/{}", resource_path("vps", name), escaped(label)),
+                None,
+            )?;
+            println!("removed the snapshot {label} of {name}");
+        }
+        Command::Snapshot { target, label, remove: false } => {
+            if target.start_task("snapshots", json!({ "label": label }))?.is_some() {
+                println!("took the snapshot {label} of {}", target.vps.name);
+            }
+        }
+        Command::Rollback { target, label, yes } => {
+            confirm_rollback(&target.vps.name, label, *yes)?;
+            if let Some(task) = target.start_task("rollback", json!({ "to": label }))? {
+                print_rollback(&target.vps.host, &task)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// On a terminal, asks before a server is stopped and its data is replaced.
+pub(super) fn confirm_rollback(server: &str, point: &str, is_sure: bool) -> Result<(), Failure> {
+    if is_sure || !std::io::stdin().is_terminal() {
+        return Ok(());
+    }
+    eprint!("This stops {server}, which ends its calls, and gives it the data of {point}. Go on? [y/N] ");
+    let mut typed = String::new();
+    std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+    let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    is_yes.then_some(()).ok_or_else(|| Failure::Refused("nothing was changed".to_owned()))
+}
+
+pub(super) fn print_rollback(host: &Host, task: &VpsTask) -> Result<(), Failure> {
+    let name = tasks::server_name(task);
+    match task.steps.iter().any(|step| step == "last_snapshot") {
+        true => println!(
+            "rolled {name} back; the replaced data is the snapshot {}",
+            text_or_empty(task.label.as_ref())
+        ),
+        false => println!("rolled {name} back; it had no data to replace"),
+    }
+    shown::wait_and_print_location(host, task)
+}

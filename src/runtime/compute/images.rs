@@ -1,0 +1,93 @@
+//! Brings an added image into a pool of this host, from a pool that holds it.
+
+use std::time::Duration;
+
+use api::ports::GuestSession;
+use engine_protocol::Progress;
+use engine_protocol::session::{Frame, SessionRequest};
+use log_format::event::{PoolRef, Problem, ProblemCode};
+use log_format::ids::ImageId;
+use projections::decide::{AddedImage, HostState};
+use tokio::time::timeout;
+
+use super::host::EngineHost;
+
+/// A copy of an image fails when no data has moved for so long.
+const MAX_PAUSE: Duration = Duration::from_secs(300);
+
+impl EngineHost {
+    /// Tries each pool that holds the image, those of this host first, and those of silent hosts last.
+    pub(super) async fn fetch_image(
+        &self,
+        id: ImageId,
+        pool: &str,
+        report: impl Fn(Progress),
+    ) -> Result<(), Problem> {
+        let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
+        let added = self.host.views().compute.image(id).cloned();
+        let AddedImage { image, places } =
+            added.ok_or_else(|| missing("the image was removed".to_owned()))?;
+        let mut sources =
+            Vec::from_iter(places.into_iter().filter(|at| (at.host, &*at.pool) != (self.this(), pool)));
+        let is_silent =
+            |host| self.host.views().hosts.get(host).is_none_or(|row| row.state != HostState::Active);
+        sources.sort_by_key(|at| (at.host != self.this(), is_silent(at.host)));
+        let mut result = Err(missing(format!(
+            "no pool holds the image {} any more; remove it and add it again",
+            image.name
+        )));
+        let report = |done_bytes: u64| {
+            report(Progress {
+                done_bytes,
+                total_bytes: Some(image.bytes.max(done_bytes)),
+                ..Progress::default()
+            });
+        };
+        for source in sources {
+            result = self.copy_image(id, source, pool, &report).await;
+            if result.as_ref().err().is_none_or(|problem| problem.code == ProblemCode::NoSpace) {
+                break;
+            }
+        }
+        result
+    }
+
+    async fn copy_image(
+        &self,
+        id: ImageId,
+        from: PoolRef,
+        pool: &str,
+        report: &impl Fn(u64),
+    ) -> Result<(), Problem> {
+        let mut export = self.open_session_at(from.host, SessionRequest::ExportImage(id, from.pool)).await?;
+        let GuestSession { input, mut output } =
+            self.open_session_at(self.this(), SessionRequest::ImportImage(id, pool.to_owned())).await?;
+        let forwarding = async {
+            let mut done_bytes = 0;
+            loop {
+                let frame = match timeout(MAX_PAUSE, export.output.recv()).await {
+                    Ok(Some(Frame::Data(bytes))) => {
+                        done_bytes += bytes.len() as u64;
+                        Frame::Data(bytes)
+                    }
+                    Ok(Some(Frame::Exit(_))) => Frame::End,
+                    Ok(Some(Frame::Failed(problem))) => return problem,
+                    Ok(_) | Err(_) => {
+                        return Problem::new(ProblemCode::CopyTimeout, "the copy of the image has stalled");
+                    }
+                };
+                let is_last = frame == Frame::End;
+                if input.send(frame).await.is_err() || is_last {
+                    // The importing service's last frame says how the copy has ended.
+                    return std::future::pending().await;
+                }
+                report(done_bytes);
+            }
+        };
+        tokio::select! {
+            biased;
+            last = output.recv() => if let Some(Frame::Failed(problem)) = last { Err(problem) } else { Ok(()) },
+            problem = forwarding => Err(problem),
+        }
+    }
+}
