@@ -56,7 +56,9 @@ fn replace(path: &Path, value: &impl Serialize, sync: fn(&File) -> io::Result<()
 fn replace_bytes(path: &Path, bytes: &[u8], sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
     let draft = path.with_extension("new");
     let steps = || {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
+        // A volume from another host could have a link under the draft's name.
+        remove(&draft)?;
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
         file.write_all(bytes)?;
         sync(&file)?;
         fs::rename(&draft, path)?;
