@@ -166,6 +166,7 @@ test)
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
     # The engines and stores of virtual servers.
+    need_packages lxcfs tzdata openssh-client
     need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils cpio xz-utils
     need_packages mmdebstrap debian-archive-keyring
     # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.

@@ -81,6 +81,9 @@ pub(crate) trait VpsEngine: Send + Sync {
     /// Writes all files that a server needs into `draft`, the folder of its unfinished volume.
     fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem>;
 
+    /// Fails unless a server could start from a snapshot with the files in this folder.
+    fn check_snapshot(&self, folder: &Path) -> Result<(), Problem>;
+
     /// Starts a stopped server. The caller has created its bridges. The volume is untrusted input.
     fn start(
         &self,

@@ -1,16 +1,69 @@
-//! Gives a container what every runtime gives its guests.
+//! Gives a container what every runtime gives its guests: an identity, keys and variables once,
+//! and its name, name servers and time zone at each start. docs/internals/guests.md has the rules.
+
+mod files;
+mod host_keys;
+mod hosts;
+mod identity;
+mod managed;
+mod name_servers;
+pub(crate) mod time_zone;
 
 use std::path::Path;
 
+use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
+use self::files::{Entry, GuestFiles};
+use self::managed::ManagedFiles;
 use crate::engine::VolumeSource;
 use crate::lxc::launch::{self, Launch};
+use crate::problem::IoContext;
 use crate::records;
+
+const HOST_NAME_FILE: &str = "etc/hostname";
 
 /// Gives a new volume what its server gets only once. `draft` holds the container's files already.
 pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Problem> {
-    add_variables(draft, &source.setup.environment)
+    let is_new = !matches!(source.contents, Contents::Point { .. });
+    add_variables(draft, &source.setup.environment)?;
+    if !source.setup.ssh_keys.is_empty() {
+        identity::authorize(&GuestFiles::open(draft)?, &source.setup.ssh_keys)
+            .doing("write root's authorized_keys")?;
+    }
+    if !is_new && !source.setup.is_clone {
+        return Ok(());
+    }
+    let mut managed = ManagedFiles::open(draft)?;
+    identity::renew(&managed.files).doing("give the server its own machine id")?;
+    host_keys::renew(&managed.files).doing("give the server its own SSH host keys")?;
+    managed.allow_replacing(&[HOST_NAME_FILE, hosts::FILE]);
+    if is_new {
+        managed.allow_replacing(&[name_servers::FILE, time_zone::RULES_FILE, time_zone::NAME_FILE]);
+        if let Some(Err(problem)) = time_zone::of_host().map(|zone| time_zone::update(&mut managed, &zone)) {
+            tracing::warn!("a new server does not get its host's time zone: {problem}");
+        }
+    }
+    managed.save()
+}
+
+/// Brings a container's name, name servers and time zone up to date. The container may be running.
+/// A failure is only logged, since a server must also start with a full pool or with odd files.
+pub(crate) fn update(volume: &Path, definition: &RunConfig) {
+    let warn = |result: Result<(), Problem>| {
+        if let Err(problem) = result {
+            tracing::warn!(server = %definition.name, "a file of the server is not up to date: {problem}");
+        }
+    };
+    warn(ManagedFiles::open(volume).and_then(|mut managed| {
+        warn(managed.provide(HOST_NAME_FILE, &Entry::text(format!("{}\n", definition.name))).map(drop));
+        warn(hosts::update(&mut managed, definition));
+        warn(name_servers::update(&mut managed, &definition.name_servers));
+        if let Some(zone) = time_zone::of_options(&definition.options) {
+            warn(time_zone::update(&mut managed, zone));
+        }
+        managed.save()
+    }));
 }
 
 /// Adds variables to the environment of the first process. They replace those of the same name.

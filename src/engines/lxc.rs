@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! volume/launch.json    command, environment, stop signal; the container cannot reach it
+//! volume/written.json   what the service last wrote into files such as /etc/hosts
 //! volume/rootfs/        the container's files
 //! ```
 //! `lxc-start` leaves a monitor behind, whose child is the container's first process. The service
@@ -12,6 +13,7 @@ mod cgroup;
 mod config;
 pub(crate) mod launch;
 mod live;
+mod lxcfs;
 mod mounts;
 
 use std::fs::{self, File};
@@ -58,21 +60,23 @@ impl VpsEngine for Lxc {
         images::fill(draft, source, context)
     }
 
+    fn check_snapshot(&self, folder: &Path) -> Result<(), Problem> {
+        check_volume(folder).map(drop)
+    }
+
     fn start(
         &self,
         place: &InstanceDir,
         definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
-        let launch = Launch::read(volume)?;
-        let rootfs = volume.join(ROOTFS);
-        if !fs::symlink_metadata(&rootfs).is_ok_and(|found| found.is_dir()) {
-            return Err(invalid(format!("the volume has no folder {ROOTFS}")));
-        }
+        let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
+        crate::guest::update(volume, definition);
+        let config = config::render(&place.name, definition, &launch, &config::Machine::probe());
         let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),
-            ("config", config::render(&place.name, definition, &launch, &config::Machine::probe())),
+            ("config", config + &config::text_of(&lxcfs::config_lines())),
             (mounts::FILE, mounts::render(&place.name, &mounts::Machine::probe())),
         ] {
             records::provide(&place.folder.join(file), text.as_bytes())?;
@@ -131,6 +135,23 @@ impl VpsEngine for Lxc {
     fn boot_limit(&self) -> Duration {
         Duration::from_secs(10)
     }
+}
+
+/// Returns a volume's launch settings. Fails unless the volume holds a container.
+fn check_volume(volume: &Path) -> Result<Launch, Problem> {
+    let launch = Launch::read(volume)?;
+    if !fs::symlink_metadata(volume.join(ROOTFS)).is_ok_and(|found| found.is_dir()) {
+        return Err(invalid(format!("the volume has no folder {ROOTFS}")));
+    }
+    Ok(launch)
+}
+
+/// Brings the name servers, addresses and time zone in a running container's files up to date. The
+/// files keep the name of the last start, as the container's kernel does.
+pub(crate) fn update_files(place: &InstanceDir, volume: &Path, definition: &RunConfig) {
+    let config = fs::read_to_string(place.folder.join("config")).unwrap_or_default();
+    let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
+    crate::guest::update(volume, &RunConfig { name, ..definition.clone() });
 }
 
 fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {

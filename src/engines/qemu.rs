@@ -63,6 +63,10 @@ impl VpsEngine for Qemu {
         image::fill(draft, source, context)
     }
 
+    fn check_snapshot(&self, folder: &Path) -> Result<(), Problem> {
+        image::check_snapshot(folder)
+    }
+
     fn start(
         &self,
         place: &InstanceDir,

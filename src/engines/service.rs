@@ -45,6 +45,7 @@ use self::locks::ServerLocks;
 use self::usage::Meters;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
+use crate::network::nat::Nat;
 use crate::problem::IoContext;
 use crate::qemu::Qemu;
 use crate::records::held;
@@ -58,6 +59,8 @@ const IDLE_LIMIT: Duration = Duration::from_secs(15);
 /// The pause after a connection could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
+/// How often the service checks that no other program has removed its rules for NAT.
+const NAT_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(60);
 const ENGINES: [(EngineKind, &dyn VpsEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
@@ -79,6 +82,7 @@ pub(crate) struct Service {
     leases: Arc<Leases>,
     locks: ServerLocks,
     meters: Meters,
+    nat: Nat,
     activity: Mutex<Activity>,
 }
 
@@ -105,6 +109,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     watchdog::start(places.clone(), Arc::clone(&leases))?;
     places.recover();
     let service = Arc::new(Service {
+        nat: Nat::new(&directory, &places.tag),
         places,
         user,
         fences: Fences::new(directory.join(folder::FENCES)),
@@ -117,6 +122,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     service.wipe_temporary_drafts();
     let listener = folder::listen(&directory, user)?;
     spawn_background(&service, Service::sweep)?;
+    spawn_background(&service, Service::watch_nat)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
         service.accept(&listener);
@@ -142,10 +148,12 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         stopped.map(drop)
     };
     let all = places.all();
-    thread::scope(|scope| {
+    let stopped: Result<(), Problem> = thread::scope(|scope| {
         let stops: Vec<_> = all.iter().map(|place| scope.spawn(|| stop(place))).collect();
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
-    })
+    });
+    // NAT goes last, since a telephone system signs off from its carrier while it stops.
+    stopped.and(Nat::new(&directory, &places.tag).remove())
 }
 
 impl Service {
@@ -179,6 +187,15 @@ impl Service {
             activity.connections == 0 && activity.last.elapsed() >= IDLE_LIMIT
         };
         is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
+    }
+
+    fn watch_nat(self: &Arc<Self>) {
+        loop {
+            if let Err(problem) = self.nat.repair() {
+                tracing::warn!("cannot restore the rules for NAT: {problem}");
+            }
+            thread::sleep(NAT_CHECK_INTERVAL);
+        }
     }
 
     fn sweep(self: &Arc<Self>) {

@@ -36,6 +36,9 @@ pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 /// small, and there are no folders.
 pub const DISK: &str = "disk.qcow2";
 
+/// The name of the disk in a snapshot of the store `qcow2`, where it is a raw file.
+pub(crate) const RAW_DISK: &str = "disk.raw";
+
 /// A pool with fewer free bytes than this counts as full.
 pub(crate) const SPARE_BYTES: u64 = 16 << 20;
 
@@ -44,6 +47,9 @@ pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
 
 /// Pauses the guest, calls its argument once, and resumes the guest.
 pub type Pause<'a> = &'a dyn Fn(&mut dyn FnMut() -> Result<(), Problem>) -> Result<(), Problem>;
+
+/// Reads the files in the folder of a snapshot. The files are untrusted, so it follows no link.
+pub type ReadFolder<'a> = &'a dyn Fn(&Path) -> Result<(), Problem>;
 
 /// The disk space that a volume uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -141,6 +147,10 @@ pub trait VolumeStore: Send + Sync {
     ) -> Result<(), Problem> {
         pause(&mut || self.snapshot(vps, point, None, context))
     }
+
+    /// Calls `read` with a snapshot's files, without copying them. Other calls for the same server
+    /// may wait meanwhile, so `read` must be quick.
+    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem>;
 
     /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
     fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {

@@ -50,6 +50,9 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         format!("idmap = g 0 {FIRST_ID} {IDS}"),
         "rootfs.path = dir:/run/rootfs".to_owned(),
         "mount.auto = proc:mixed sys:rw cgroup:mixed".to_owned(),
+        "mount.entry = shm dev/shm tmpfs nosuid,nodev,mode=1777,create=dir 0 0".to_owned(),
+        // `start.sh` makes this device file.
+        "mount.entry = /run/tun dev/net/tun none bind,optional,create=file 0 0".to_owned(),
         "pty.max = 1024".to_owned(),
         format!("console.logfile = /run/vps/{name}/console.log"),
         "console.size = 1MB".to_owned(),
@@ -60,7 +63,8 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         format!("init.cwd = {}", launch.directory.as_deref().unwrap_or("/")),
         format!("environment = {PATH}"),
     ];
-    lines.extend(launch.environment.iter().map(|variable| format!("environment = {variable}")));
+    // LXC trims a value and then removes one pair of quotes, so the quotes keep trailing spaces.
+    lines.extend(launch.environment.iter().map(|variable| format!("environment = \"{variable}\"")));
     if !launch.groups.is_empty() {
         let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();
         lines.push(format!("init.groups = {}", groups.join(",")));
@@ -78,7 +82,12 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
     text_of(&lines)
 }
 
-fn text_of(lines: &[String]) -> String {
+/// The host name in a configuration that [`render`] wrote.
+pub(super) fn host_name_in(config: &str) -> Option<&str> {
+    config.lines().find_map(|line| line.strip_prefix("lxc.uts.name = "))
+}
+
+pub(super) fn text_of(lines: &[String]) -> String {
     lines.iter().map(|line| format!("lxc.{line}\n")).collect()
 }
 

@@ -9,6 +9,8 @@ shift 3
 cd /
 mount --no-mtab --no-canonicalize --all --fstab /proc/self/fd/3/mounts
 exec 3<&- 4<&-
+# The container gets this file as /dev/net/tun. The host's own may be missing, or closed to users.
+mknod -m 666 /run/tun c 10 200 || true
 
 lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
     --logfile "/run/vps/$name/lxc.log" --logpriority ERROR -- "$@" && exit

@@ -57,8 +57,21 @@ pub fn inspect_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result
     })
 }
 
-/// A dry run of [`ensure_all`] for a server's bridges: returns the same refusal, changes nothing.
+/// Whether a bridge is Palisade's own, and has the address of this network's gateway.
+pub(super) fn is_own_gateway(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<bool> {
+    let site = HostNetwork::read(bridge, range, gateway)?;
+    Ok(site.link_named(bridge).is_some_and(|link| site.is_own(link) && site.has_gateway(link)))
+}
+
+/// Whether a bridge has Palisade's alias, and no ports but those of virtual servers.
+pub(super) fn is_marked_as_own(bridge: &Link, links: &[Link]) -> bool {
+    let mut attached = links.iter().filter(|link| link.master == Some(bridge.number));
+    bridge.alias == MARK && attached.all(ports::is_server_port)
+}
+
+/// Fails as a start would if a server's bridges or their NAT cannot be set up. It changes nothing.
 pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
+    super::nat::check(definition)?;
     with_bridge_names(definition.addresses())
         .try_for_each(|(bridge, card)| HostNetwork::of(bridge, card)?.required_action(card).map(drop))
 }

@@ -12,7 +12,7 @@ use super::boot;
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
-use crate::stores::{CallContext, DISK, program};
+use crate::stores::{CallContext, DISK, RAW_DISK, program};
 
 pub(super) const KERNEL: &str = "vmlinuz";
 pub(super) const INITRD: &str = "initrd";
@@ -29,6 +29,18 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         return Err(invalid(
             "the root password of a virtual machine cannot be set from outside; leave it out",
         ));
+    }
+    let setup = source.setup;
+    for (count, what) in [
+        (setup.ssh_keys.len(), "SSH keys"),
+        (setup.environment.len(), "variables"),
+        (setup.accounts.len(), "accounts"),
+    ] {
+        if count > 0 {
+            return Err(invalid(format!(
+                "a virtual machine cannot be given {what} from outside; leave them out"
+            )));
+        }
     }
     match source.contents {
         Contents::Template(name) => {
@@ -96,6 +108,17 @@ pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result
 /// kernel.
 pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
     disk_bytes(&volume.join(DISK))?;
+    check_kernel(volume)
+}
+
+/// Refuses the folder of a snapshot from which no machine could start.
+pub(super) fn check_snapshot(folder: &Path) -> Result<(), Problem> {
+    records::open_regular_file(&folder.join(RAW_DISK)).doing("read the machine's disk")?;
+    check_kernel(folder).map(drop)
+}
+
+/// Returns whether a folder has a kernel. Fails unless kernel and initrd are both regular files.
+fn check_kernel(volume: &Path) -> Result<bool, Problem> {
     let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
     for name in [KERNEL, INITRD].into_iter().filter(|_| has_kernel) {
         records::open_regular_file(&volume.join(name))

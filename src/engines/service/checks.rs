@@ -1,11 +1,15 @@
 //! Validates a request before anything else runs, so that no value can inject text into a
 //! configuration file or a command line. It does no IO.
 
+mod setup;
+
+use std::net::IpAddr;
 use std::time::Duration;
 
 use engine_protocol::{Contents, EngineRequest, NicConfig, RunConfig};
-use log_format::event::{Mac, Problem, VpsSpec};
+use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
 
+use crate::guest::time_zone;
 use crate::problem::{invalid, quoted};
 
 const MAX_GRACE_SECONDS: u32 = 600;
@@ -15,6 +19,9 @@ const MEMORY_BYTES: std::ops::RangeInclusive<u64> = 4 << 20..=64 << 40;
 const MAX_HOST_NAME: usize = 63;
 /// The most characters that Linux allows in an interface name.
 const MAX_INTERFACE_NAME: usize = 15;
+const MAX_NAME_SERVERS: usize = 128;
+/// The most bytes in the source of an image: the limit of Linux for a path.
+const MAX_SOURCE_BYTES: usize = 4_096;
 
 pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     match request {
@@ -28,6 +35,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
             Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
         }
+        EngineRequest::MakeVolume { setup, .. } => setup::check(setup),
+        EngineRequest::AddImage { source, .. } => check_image_source(source),
         EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
             Err(invalid(format!("a lease of {millis} ms is longer than a day")))
         }
@@ -43,9 +52,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Points { .. }
         | EngineRequest::Measure { .. }
         | EngineRequest::MakePool { .. }
-        | EngineRequest::MakeVolume { .. }
         | EngineRequest::ReplaceVolume { .. }
-        | EngineRequest::AddImage { .. }
         | EngineRequest::Wipe(_)
         | EngineRequest::Snapshot(..)
         | EngineRequest::DropSnapshot { .. } => Ok(()),
@@ -66,7 +73,42 @@ fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
         )));
     }
     definition.addresses().try_for_each(check_card)?;
+    check_name_servers(&definition.name_servers)?;
+    check_time_zone(definition)?;
     check_cards(definition)
+}
+
+fn check_image_source(source: &str) -> Result<(), Problem> {
+    let is_line = source.len() <= MAX_SOURCE_BYTES && !source.contains(char::is_control);
+    if is_line && (source.starts_with('/') || source.starts_with("docker://")) {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "the image {} needs a full path, such as /srv/images/pbx.tar, or a name like docker://debian:12",
+        quoted(source)
+    )))
+}
+
+fn check_name_servers(servers: &[IpAddr]) -> Result<(), Problem> {
+    if servers.len() > MAX_NAME_SERVERS {
+        return Err(invalid(format!("a server has at most {MAX_NAME_SERVERS} name servers")));
+    }
+    match servers.iter().find(|server| server.is_unspecified() || server.is_multicast()) {
+        Some(odd) => Err(invalid(format!("'{odd}' is not a name server's address, such as 10.0.0.53"))),
+        None => Ok(()),
+    }
+}
+
+fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
+    match time_zone::of_options(&definition.options) {
+        Some(zone) if !time_zone::is_valid_name(zone) => {
+            Err(invalid(format!("{} is not a time zone; use a name such as Europe/Berlin", quoted(zone))))
+        }
+        Some(_) if definition.engine == EngineKind::Qemu => {
+            Err(invalid("the time zone of a virtual machine cannot be set from outside; leave it out"))
+        }
+        Some(_) | None => Ok(()),
+    }
 }
 
 fn check_cards(definition: &RunConfig) -> Result<(), Problem> {

@@ -70,7 +70,8 @@ impl Service {
         self.free_bytes(pool).map(|_| found)
     }
 
-    fn check_point(
+    /// Fails unless a pool has this snapshot, and room for a volume that is made from it.
+    pub(super) fn check_point(
         &self,
         key: (VpsId, PointId),
         pool: &str,

@@ -5,7 +5,7 @@ use std::{fs, thread};
 
 use engine_protocol::bytes_in_words;
 use engine_protocol::{RunConfig, Running};
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::{EngineKind, Problem, ProblemCode};
 
 use super::test_boot::is_test_boot;
 use super::{Service, guest};
@@ -13,8 +13,8 @@ use crate::engine::{Guest, InstanceDir, Pause};
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
 use crate::problem::{IoContext, failed, quoted};
-use crate::records;
 use crate::stores::SPARE_BYTES;
+use crate::{lxc, records};
 
 /// The file that lists a running server's bridges, one line for each card. It is empty during a
 /// start and for a server without bridges. A server that an earlier version started has no such
@@ -101,7 +101,19 @@ impl Service {
         definition: &RunConfig,
     ) -> Result<(), Problem> {
         let plugged = reconfigure(place, guest, definition).and_then(|()| plug_in(place, guest, definition));
-        self.resume(guest, &definition.pool).and(plugged)
+        self.update_files(place, definition);
+        self.resume(guest, &definition.pool).and(plugged).and(self.nat.apply(definition))
+    }
+
+    fn update_files(&self, place: &InstanceDir, definition: &RunConfig) {
+        if definition.engine != EngineKind::Lxc {
+            return;
+        }
+        match self.pools.get(&definition.pool).and_then(|store| store.volume(place.vps)) {
+            Ok(Some(volume)) => lxc::update_files(place, &volume, definition),
+            Ok(None) => {}
+            Err(problem) => tracing::warn!(vps = %place.vps, "cannot update a server's files: {problem}"),
+        }
     }
 
     fn resume(&self, guest: &dyn Guest, pool: &str) -> Result<(), Problem> {

@@ -197,6 +197,7 @@ impl Service {
             self.fences.record_volume(fence, Some(&definition.pool))?;
         }
         bridges::ensure_all(definition.addresses())?;
+        self.nat.apply(definition)?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
         health::record_bridges(&place, None)?;
         let guest = engine(definition.engine).start(&place, definition, &volume)?;

@@ -1,10 +1,17 @@
-#![expect(unused, reason = "not built yet")]
-use super::Service;
-use super::session::Session;
-use crate::stores::CallContext;
-use engine_protocol::Fence;
+//! Replaces a server's volume by a copy of one of its snapshots.
+//!
+//! The old volume is wiped, the new epoch is recorded, and then the new volume is made. So a volume
+//! whose recorded epoch is the request's own is always the new one, wherever a service was killed.
+
+use engine_protocol::{Contents, Fence, GuestSetup};
 use log_format::event::Problem;
 use log_format::ids::PointId;
+
+use super::locks::LockKind;
+use super::{Service, engine, folder, guest};
+use crate::engine::VolumeSource;
+use crate::problem::{invalid, quoted};
+use crate::stores::{CallContext, VolumeStore};
 
 impl Service {
     pub(super) fn replace_volume(
@@ -14,6 +21,63 @@ impl Service {
         point: PointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let _volume = self.lock(fence, LockKind::Volume, context)?;
+        let _power = self.lock(fence, LockKind::Power, context)?;
+        let free = self.free_bytes(pool)?;
+        if let Some((_, folder)) = self.pools.find_volume(vps)? {
+            let is_in_pool = store.volume(vps)?.is_some();
+            match self.fences.admit(fence)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
+                Some((_, epoch)) if epoch == fence.epoch => return Ok(()),
+                Some(_) => {}
+                None => {
+                    return Err(invalid(format!(
+                        "{vps} has a volume that this host has not made or started in the pool {}; \
+                         remove {} if it is not needed",
+                        quoted(pool),
+                        folder.display()
+                    )));
+                }
+            }
+        }
+        if guest(&self.places.of(vps)).is_some() {
+            return Err(invalid(format!("{vps} runs, so its volume cannot be replaced; stop it first")));
+        }
+        self.check_point((vps, point), pool, free, context)?;
+        store.read_snapshot(vps, point, &|folder| {
+            let unusable =
+                |problem| invalid(format!("the snapshot {point} holds no usable server: {problem}"));
+            engine(store.kind().engine()).check_snapshot(folder).map_err(unusable)
+        })?;
+        context.check()?;
+        self.fences.admit(fence)?;
+        store.wipe(vps)?;
+        self.fences.record_volume(fence, Some(pool))?;
+        self.meters.forget(vps);
+        self.copy_snapshot_to_volume(fence, store.as_ref(), point, context).inspect_err(|_| {
+            if let Err(problem) = store.wipe(vps) {
+                tracing::warn!(%vps, "cannot remove a draft: {problem}");
+            }
+        })
+    }
+
+    fn copy_snapshot_to_volume(
+        &self,
+        fence: Fence,
+        store: &dyn VolumeStore,
+        point: PointId,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let source = VolumeSource {
+            contents: &Contents::Point { of: fence.vps, point },
+            password: None,
+            setup: &GuestSetup::default(),
+            reader: self.user,
+            cache: &self.places.directory.join(folder::CACHE),
+        };
+        let draft = store.draft(fence.vps, Some((fence.vps, point)), context)?;
+        engine(store.kind().engine()).fill(&draft, &source, context)?;
+        self.fences.admit(fence)?;
+        store.finish(fence.vps).map(drop)
     }
 }

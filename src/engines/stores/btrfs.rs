@@ -18,8 +18,8 @@ use super::files::{self, failed};
 use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, CopyDisk, Guid, Inbox, Incoming, Pause, Snapshot, StreamHeader, VolumeSize,
-    VolumeStore,
+    CallContext, Capacity, CopyDisk, Guid, Inbox, Incoming, Pause, ReadFolder, Snapshot, StreamHeader,
+    VolumeSize, VolumeStore,
 };
 
 /// The file system type that `statfs` returns for btrfs.
@@ -160,6 +160,10 @@ impl VolumeStore for Btrfs {
             nested::copy_into_snapshot(&volume, folder, &parts, context)?;
             snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path, context)
         })
+    }
+
+    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+        read(&self.tree.existing_point((vps, point))?)
     }
 
     fn size(&self, vps: VpsId, context: &CallContext) -> Result<VolumeSize, Problem> {

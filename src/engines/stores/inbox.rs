@@ -59,15 +59,17 @@ impl Inbox {
     }
 
     /// Takes the lock for receiving a snapshot. An earlier attempt, whose sender has given up, is
-    /// cancelled.
+    /// cancelled. A dropped snapshot is refused, unless it returns for a rollback. It then stays on
+    /// the list of dropped ones, so that a late ordinary transfer is still refused.
     pub(crate) fn admit(
         &self,
         vps: VpsId,
         point: PointId,
+        is_return: bool,
         context: &CallContext,
     ) -> Result<Guard<'_, Key>, Problem> {
         let guard = self.locks.cancel_holder_and_acquire((vps, point), context)?;
-        self.refuse_dropped(vps, point).map(|()| guard)
+        if is_return { Ok(guard) } else { self.refuse_dropped(vps, point).map(|()| guard) }
     }
 
     /// Takes the lock for making a snapshot. A dropped one is refused, so that a late request

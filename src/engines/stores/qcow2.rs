@@ -19,14 +19,12 @@ use super::inbox::Key;
 use super::program::{self, command};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, CopyDisk, DISK, Guid, Inbox, Incoming, SPARE_BYTES, Snapshot, StreamHeader,
-    VolumeSize, VolumeStore,
+    CallContext, Capacity, CopyDisk, DISK, Guid, Inbox, Incoming, RAW_DISK, ReadFolder, SPARE_BYTES,
+    Snapshot, StreamHeader, VolumeSize, VolumeStore,
 };
 
 /// The name of the folder in a snapshot that has the volume's files.
 const FILES_DIR: &str = "files";
-/// The name of the raw disk in that folder.
-const RAW_DISK: &str = "disk.raw";
 /// The name of the file with a snapshot's guid and its number among the server's snapshots.
 const LABEL_FILE: &str = "label";
 /// A stream is passed on in pieces of this size.
@@ -159,6 +157,10 @@ impl VolumeStore for Qcow2 {
             }
             self.commit(folder, (vps, point), files::random()?)
         })
+    }
+
+    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+        read(&self.tree.existing_point((vps, point))?.join(FILES_DIR))
     }
 
     fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {

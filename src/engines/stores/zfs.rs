@@ -10,6 +10,7 @@ mod call;
 mod chores;
 mod family;
 mod pool;
+mod reading;
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
@@ -28,8 +29,8 @@ use super::locks::Locks;
 use super::program::{self, command};
 use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{
-    CallContext, Capacity, CopyDisk, Inbox, Incoming, Pause, Snapshot, StreamHeader, VolumeSize, VolumeStore,
-    files,
+    CallContext, Capacity, CopyDisk, Inbox, Incoming, Pause, ReadFolder, Snapshot, StreamHeader, VolumeSize,
+    VolumeStore, files,
 };
 use crate::records::held;
 
@@ -426,6 +427,10 @@ impl VolumeStore for Zfs {
             let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(vps))?;
             pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], context).map(drop))
         })
+    }
+
+    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+        self.read_through_clone(vps, point, read)
     }
 
     fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {

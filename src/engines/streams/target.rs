@@ -27,7 +27,11 @@ const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 
 pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     let (vps, point) = (part.request.fence.vps, part.request.point);
-    let _guard = part.store.inbox().admit(vps, point, part.context).map_err(io::Error::other)?;
+    let _guard = part
+        .store
+        .inbox()
+        .admit(vps, point, part.request.is_return, part.context)
+        .map_err(io::Error::other)?;
     let mut own = part.store.snapshots(vps).map_err(io::Error::other)?;
     if part.store.inbox().wants_full(vps, point) {
         own.retain(|own| own.point == point);

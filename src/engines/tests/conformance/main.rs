@@ -9,13 +9,16 @@ mod cards;
 mod containers;
 mod disks;
 mod fitness;
+mod guests;
 mod host;
 mod images;
 mod layout;
 mod machines;
+mod nat;
 #[path = "../../../../tests/not_run.rs"]
 mod not_run;
 mod pairs;
+mod rollback;
 mod service;
 mod session;
 mod versions;

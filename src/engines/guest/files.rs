@@ -1,0 +1,165 @@
+//! Reads and replaces small files of a container, also while the container runs.
+//!
+//! The kernel resolves each folder inside the container's root. Owners and modes are set through
+//! open descriptors, so a link that the guest puts in place meanwhile cannot lead to a host's file.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStringExt;
+use std::path::{Path, PathBuf};
+
+use log_format::event::Problem;
+use rustix::fs::{AtFlags, FileType, Gid, Mode, OFlags, Uid};
+use rustix::io::Errno;
+
+use crate::engine::FIRST_ID;
+use crate::images::root::Root;
+use crate::lxc::ROOTFS;
+use crate::records;
+
+/// The name of a new file until it is complete. The next write removes one that a crash left.
+const DRAFT_NAME: &str = ".palisade-new";
+/// The most entries of a folder that are looked at.
+const MAX_LISTED: usize = 4_096;
+/// The ids that the container's root has on the host.
+const ROOT_USER: Option<Uid> = Some(Uid::from_raw_unchecked(FIRST_ID));
+const ROOT_GROUP: Option<Gid> = Some(Gid::from_raw_unchecked(FIRST_ID));
+
+pub(super) struct GuestFiles(Root);
+
+/// What a container has at a path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Entry {
+    Missing,
+    File(Vec<u8>),
+    Link(PathBuf),
+    /// A folder, a pipe, a device, or anything else that cannot be read as a small file.
+    Other,
+}
+
+impl Entry {
+    pub(super) fn text(text: String) -> Self {
+        Self::File(text.into_bytes())
+    }
+}
+
+impl GuestFiles {
+    pub(super) fn open(volume: &Path) -> Result<Self, Problem> {
+        Root::open(&volume.join(ROOTFS)).map(Self)
+    }
+
+    /// What is at a path. A link at the end of the path is not followed.
+    pub(super) fn entry(&self, path: &str) -> Entry {
+        let read = |found: OwnedFd| match rustix::fs::readlinkat(&found, "", Vec::new()) {
+            Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),
+            Err(_) => contents_of(&found).map(Entry::File),
+        };
+        match self.0.find(Path::new(path), OFlags::NOFOLLOW).and_then(read) {
+            Ok(entry) => entry,
+            Err(error) if error.kind() == ErrorKind::NotFound => Entry::Missing,
+            Err(_) => Entry::Other,
+        }
+    }
+
+    /// The bytes of a small file. Links are followed inside the container.
+    pub(super) fn read(&self, path: &str) -> Option<Vec<u8>> {
+        self.0.find(Path::new(path), OFlags::empty()).and_then(|found| contents_of(&found)).ok()
+    }
+
+    /// The text of a small file; empty if the file cannot be read.
+    pub(super) fn read_text(&self, path: &str) -> String {
+        String::from_utf8_lossy(&self.read(path).unwrap_or_default()).into_owned()
+    }
+
+    /// The paths of those entries of a folder whose names `is_wanted` accepts, in sorted order.
+    pub(super) fn list(&self, folder: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let Ok(open) = self.0.find(Path::new(folder), OFlags::DIRECTORY) else { return Vec::new() };
+        let entries = fs::read_dir(records::path_of(&open)).into_iter().flatten().take(MAX_LISTED).flatten();
+        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+        let mut paths: Vec<_> =
+            names.filter(|name| is_wanted(name)).map(|name| format!("{folder}/{name}")).collect();
+        paths.sort();
+        paths
+    }
+
+    /// Replaces what is at a path by a file or a link of the container's root, in one step.
+    pub(super) fn write(&self, path: &str, entry: &Entry, mode: u32) -> io::Result<()> {
+        let (parent, name) = split(path)?;
+        let folder = self.folder(parent)?;
+        let remove_draft = || rustix::fs::unlinkat(&folder, DRAFT_NAME, AtFlags::empty());
+        let _usually_missing = remove_draft();
+        let written = write_draft(&folder, entry, mode)
+            .and_then(|()| Ok(rustix::fs::renameat(&folder, DRAFT_NAME, &folder, name)?));
+        written.inspect_err(|_| remove_draft().unwrap_or_default())
+    }
+
+    /// Removes a file or a link, if there is one at the path.
+    pub(super) fn remove(&self, path: &str) -> io::Result<()> {
+        let (parent, name) = split(path)?;
+        let Ok(folder) = self.0.find(parent, OFlags::DIRECTORY) else { return Ok(()) };
+        match rustix::fs::unlinkat(folder, name, AtFlags::empty()) {
+            Ok(()) | Err(Errno::NOENT | Errno::ISDIR) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Makes a folder if it is missing, and gives it to the container's root alone.
+    pub(super) fn make_private_folder(&self, path: &str) -> io::Result<()> {
+        give_to_root(&self.folder(Path::new(path))?, 0o700)
+    }
+
+    /// Opens a folder, and first makes it and its parents if they are missing.
+    fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
+        let (mut walked, mut folder) = (PathBuf::new(), self.0.find(Path::new(""), OFlags::DIRECTORY)?);
+        for part in path {
+            walked.push(part);
+            folder = match self.0.find(&walked, OFlags::DIRECTORY) {
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
+                    let made = self.0.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
+                    give_to_root(&made, 0o755).map(|()| made)?
+                }
+                found => found?,
+            };
+        }
+        Ok(folder)
+    }
+}
+
+fn split(path: &str) -> io::Result<(&Path, &OsStr)> {
+    let path = Path::new(path);
+    path.parent().zip(path.file_name()).ok_or_else(|| io::Error::other("the path names no file"))
+}
+
+fn contents_of(found: &OwnedFd) -> io::Result<Vec<u8>> {
+    if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
+        return Err(ErrorKind::InvalidData.into());
+    }
+    // Without `NONBLOCK`, a guest that holds a lease on the file could make this call wait.
+    let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    records::contents(File::from(rustix::fs::open(records::path_of(found), flags, Mode::empty())?))
+}
+
+fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
+    match entry {
+        Entry::File(bytes) => {
+            let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+            let mut file = File::from(rustix::fs::openat(folder, DRAFT_NAME, flags, Mode::RUSR)?);
+            file.write_all(bytes)?;
+            give_to_root(&file.into(), mode)
+        }
+        Entry::Link(target) => {
+            rustix::fs::symlinkat(target, folder, DRAFT_NAME)?;
+            Ok(rustix::fs::chownat(folder, DRAFT_NAME, ROOT_USER, ROOT_GROUP, AtFlags::SYMLINK_NOFOLLOW)?)
+        }
+        Entry::Missing | Entry::Other => Err(ErrorKind::InvalidInput.into()),
+    }
+}
+
+/// Sets the owner and the mode of an open file or folder.
+fn give_to_root(open: &OwnedFd, mode: u32) -> io::Result<()> {
+    rustix::fs::chown(records::path_of(open), ROOT_USER, ROOT_GROUP)?;
+    Ok(rustix::fs::chmod(records::path_of(open), Mode::from_raw_mode(mode))?)
+}

@@ -1,0 +1,135 @@
+//! Replaces a container's SSH host keys.
+//!
+//! Debian's sshd does not start without a key and makes none itself. No program of an image may
+//! run on the host, and the host may lack `ssh-keygen`, so the keys are written here.
+
+use std::io;
+
+use data_encoding::BASE64;
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
+
+use super::files::{Entry, GuestFiles};
+use super::identity::random;
+
+const SETTINGS: &str = "etc/ssh/sshd_config";
+/// The key files that sshd reads unless its settings name others. No RSA key is made: `ring`
+/// cannot generate one, and sshd starts without it.
+const USUAL_KEYS: [&str; 2] = ["etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ecdsa_key"];
+const DROPBEAR_KEY: &str = "etc/dropbear/dropbear_ed25519_host_key";
+/// The most files of settings that are read, and the most key files that they may name.
+const MAX_SETTINGS_FILES: usize = 64;
+const MAX_NAMED_KEYS: usize = 16;
+/// Where the private number lies in the PKCS #8 document of a P-256 key from `ring`.
+const P256_SECRET_BYTES: std::ops::Range<usize> = 36..68;
+/// OpenSSH pads the private part of an unencrypted key to a multiple of this many bytes.
+const BLOCK_BYTES: usize = 8;
+const PEM_LINE_LENGTH: usize = 70;
+
+/// A key pair, encoded as the SSH protocol encodes its fields.
+struct HostKey {
+    algorithm: &'static str,
+    /// The algorithm's name and the public fields.
+    public: Vec<u8>,
+    /// The private field.
+    secret: Vec<u8>,
+}
+
+pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
+    let ed25519 = HostKey::ed25519()?;
+    let of_dropbear =
+        files.list("etc/dropbear", |name| name.starts_with("dropbear_") && name.contains("_host_key"));
+    if !of_dropbear.is_empty() {
+        of_dropbear.iter().try_for_each(|path| files.remove(path))?;
+        let key = [field(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
+        files.write(DROPBEAR_KEY, &Entry::File(key), 0o600)?;
+    }
+    let (old, named) = (files.list("etc/ssh", |name| name.starts_with("ssh_host_")), named_keys(files));
+    if old.is_empty() && named.is_empty() && files.entry(SETTINGS) == Entry::Missing {
+        return Ok(());
+    }
+    old.iter().try_for_each(|path| files.remove(path))?;
+    let ecdsa = HostKey::ecdsa()?;
+    // sshd reads a key's algorithm from the file, so a file named for RSA can hold an Ed25519 key.
+    for path in USUAL_KEYS.into_iter().chain(named.iter().map(String::as_str)) {
+        let key = if path.contains("ecdsa") { &ecdsa } else { &ed25519 };
+        files.write(path, &Entry::text(key.private_file()?), 0o600)?;
+        files.write(&format!("{path}.pub"), &Entry::text(key.public_file()), 0o644)?;
+        files.remove(&format!("{path}-cert.pub"))?;
+    }
+    Ok(())
+}
+
+/// The private key files that `HostKey` lines name in sshd's settings.
+fn named_keys(files: &GuestFiles) -> Vec<String> {
+    let key_in = |line: &str| {
+        let (keyword, rest) = line.trim().split_once([' ', '\t', '='])?;
+        let rest = rest.trim_start_matches([' ', '\t', '=']);
+        let path = match rest.strip_prefix('"') {
+            Some(quoted) => quoted.split('"').next()?,
+            None => rest.split_whitespace().next()?,
+        };
+        let is_key = keyword.eq_ignore_ascii_case("HostKey") && !path.ends_with(".pub");
+        (is_key && files.entry(path) != Entry::Other).then(|| path.to_owned())
+    };
+    let more = files.list("etc/ssh/sshd_config.d", |name| name.ends_with(".conf"));
+    let paths = [SETTINGS].into_iter().chain(more.iter().map(String::as_str)).take(MAX_SETTINGS_FILES);
+    let keys_in =
+        |path| files.read_text(path).lines().filter_map(key_in).take(MAX_NAMED_KEYS).collect::<Vec<_>>();
+    paths.flat_map(keys_in).take(MAX_NAMED_KEYS).collect()
+}
+
+impl HostKey {
+    fn ed25519() -> io::Result<Self> {
+        let (algorithm, seed) = ("ssh-ed25519", random::<32>()?);
+        let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(no_key)?;
+        let point = pair.public_key().as_ref();
+        let public = [algorithm.as_bytes(), point].map(field).concat();
+        Ok(Self { algorithm, public, secret: field(&[&seed, point].concat()) })
+    }
+
+    fn ecdsa() -> io::Result<Self> {
+        let (algorithm, curve, source) =
+            ("ecdsa-sha2-nistp256", &ECDSA_P256_SHA256_ASN1_SIGNING, SystemRandom::new());
+        let document = EcdsaKeyPair::generate_pkcs8(curve, &source).map_err(no_key)?;
+        let pair = EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source).map_err(no_key)?;
+        let (number, point) =
+            (document.as_ref().get(P256_SECRET_BYTES).unwrap_or_default(), pair.public_key().as_ref());
+        // This fails if a later version of `ring` puts the private number elsewhere.
+        EcdsaKeyPair::from_private_key_and_public_key(curve, number, point, &source).map_err(no_key)?;
+        // SSH writes a number without leading zeros, except for one that keeps the sign bit clear.
+        let mut digits: Vec<u8> = number.iter().copied().skip_while(|byte| *byte == 0).collect();
+        if digits.first().is_some_and(|first| *first >= 0x80) {
+            digits.insert(0, 0);
+        }
+        let public = [algorithm.as_bytes(), b"nistp256", point].map(field).concat();
+        Ok(Self { algorithm, public, secret: field(&digits) })
+    }
+
+    fn public_file(&self) -> String {
+        format!("{} {}\n", self.algorithm, BASE64.encode(&self.public))
+    }
+
+    /// The key in OpenSSH's own format, without a passphrase and without a comment.
+    fn private_file(&self) -> io::Result<String> {
+        let (check, empty, none) = (random::<4>()?, field(b""), field(b"none"));
+        let mut private = [&check[..], &check, &self.public, &self.secret, &empty].concat();
+        private.extend((1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()));
+        // After the format's name come the cipher, the key derivation with its options, and the
+        // number of keys.
+        let head = [&b"openssh-key-v1\0"[..], &none, &none, &empty, &1_u32.to_be_bytes()].concat();
+        let encoded = BASE64.encode(&[head, field(&self.public), field(&private)].concat());
+        let lines: Vec<_> = encoded.as_bytes().chunks(PEM_LINE_LENGTH).map(String::from_utf8_lossy).collect();
+        let label = "OPENSSH PRIVATE KEY";
+        Ok(format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n")))
+    }
+}
+
+/// Bytes with their length before them, as the SSH protocol writes a string.
+fn field(bytes: &[u8]) -> Vec<u8> {
+    [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
+}
+
+fn no_key(error: impl std::fmt::Display) -> io::Error {
+    io::Error::other(format!("no key could be generated: {error}"))
+}

@@ -1,0 +1,63 @@
+//! Gives a container its own machine id, and root's SSH keys.
+
+use std::io;
+
+use data_encoding::HEXLOWER;
+
+use super::files::{Entry, GuestFiles};
+
+const MACHINE_ID: &str = "etc/machine-id";
+/// The machine id of D-Bus. It is either a link to [`MACHINE_ID`] or a copy.
+const DBUS_MACHINE_ID: &str = "var/lib/dbus/machine-id";
+/// Random seeds and DHCP identities. The programs that use them make new ones.
+const SEEDS: [&str; 6] = [
+    "var/lib/systemd/random-seed",
+    "var/lib/urandom/random-seed",
+    "var/lib/dhcpcd/duid",
+    "var/lib/dhcpcd/secret",
+    "var/lib/dhcp/dhclient.leases",
+    "var/lib/NetworkManager/secret_key",
+];
+/// The column of /etc/passwd that holds a user's home folder, counted from 0.
+const HOME_COLUMN: usize = 5;
+
+pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map_err(|error| io::Error::other(error.to_string()))?;
+    Ok(bytes)
+}
+
+/// Replaces the machine id, and removes the seeds that two machines must not share.
+pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
+    let id = Entry::text(format!("{}\n", HEXLOWER.encode(&random::<16>()?)));
+    if files.entry(MACHINE_ID) != Entry::Other {
+        files.write(MACHINE_ID, &id, 0o444)?;
+    }
+    if matches!(files.entry(DBUS_MACHINE_ID), Entry::File(_)) {
+        files.write(DBUS_MACHINE_ID, &id, 0o444)?;
+    }
+    SEEDS.iter().try_for_each(|path| files.remove(path))
+}
+
+/// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.
+pub(super) fn authorize(files: &GuestFiles, keys: &[String]) -> io::Result<()> {
+    let users = files.read_text("etc/passwd");
+    let home = users
+        .lines()
+        .find(|line| line.starts_with("root:"))
+        .and_then(|line| line.split(':').nth(HOME_COLUMN));
+    let home = home.filter(|home| home.starts_with('/')).unwrap_or("/root");
+    if files.entry(home) == Entry::Missing {
+        files.make_private_folder(home)?;
+    }
+    files.make_private_folder(&format!("{home}/.ssh"))?;
+    let path = format!("{home}/.ssh/authorized_keys");
+    let old = files.read_text(&path);
+    let mut lines: Vec<&str> = old.lines().collect();
+    for key in keys {
+        if !lines.contains(&key.as_str()) {
+            lines.push(key);
+        }
+    }
+    files.write(&path, &Entry::text(lines.join("\n") + "\n"), 0o600)
+}

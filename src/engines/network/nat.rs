@@ -1,0 +1,204 @@
+//! Masquerades the networks that have NAT, in an nftables table of this service's own.
+//!
+//! The networks are recorded before the table is changed, and the record is removed after the
+//! table. So the next service can always finish what a killed one began.
+
+use std::fs;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use engine_protocol::{NicConfig, RunConfig};
+use ipnet::IpNet;
+use log_format::event::Problem;
+use serde::{Deserialize, Serialize};
+
+use super::{bridges, netlink, ports};
+use crate::problem::{IoContext, first_missing_program, invalid, missing};
+use crate::records::{self, held};
+use crate::stores::{CallContext, program};
+
+/// The files in the service's folder with the networks, and with the commands for `nft`.
+const RECORD_FILE: &str = "nat.json";
+const SCRIPT_FILE: &str = "nat.nft";
+/// The most networks with NAT on one host.
+const MAX_NETWORKS: usize = 1_024;
+const IPV4_FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
+/// The folder with the IPv6 settings of each interface, and of `all`.
+const IPV6_SETTINGS: &str = "/proc/sys/net/ipv6/conf";
+
+pub(crate) struct Nat {
+    directory: PathBuf,
+    table: String,
+    /// What this process last wrote into the table. The lock also guards the files.
+    applied: Mutex<Option<Applied>>,
+}
+
+struct Applied {
+    script: String,
+    /// The output of `nft list table` just after the script ran.
+    listing: String,
+}
+
+/// A network with NAT.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Network {
+    bridge: String,
+    range: IpNet,
+    gateway: IpAddr,
+}
+
+/// Fails if a server needs NAT and this host cannot provide it.
+pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
+    let lack = definition
+        .addresses()
+        .find_map(Network::of)
+        .and_then(|_| first_missing_program(&[("nft", "nftables")]));
+    lack.map_or(Ok(()), |lack| Err(missing(format!("the server's network has NAT, but {lack}"))))
+}
+
+impl Nat {
+    /// `tag` tells this service's table from those of other services on the machine.
+    pub(crate) fn new(directory: &Path, tag: &str) -> Self {
+        let table = format!("inet palisade_nat_{tag}");
+        Self { directory: directory.to_owned(), table, applied: Mutex::default() }
+    }
+
+    /// Turns NAT on or off for each network of a server. The server's bridges exist already.
+    pub(crate) fn apply(&self, definition: &RunConfig) -> Result<(), Problem> {
+        check(definition)?;
+        let mut applied = held(&self.applied);
+        let before = self.recorded();
+        let (mut networks, mut has_nat) = (before.clone(), false);
+        // An isolated card, as in a test boot, says nothing about its network.
+        for own in definition.addresses().filter(|own| own.bridge.is_some()) {
+            let range = own.address.trunc();
+            networks.retain(|other| !range.contains(&other.range) && !other.range.contains(&range));
+            if let Some(network) = Network::of(own)
+                && network.is_on_own_bridge()?
+            {
+                networks.push(network);
+                has_nat = true;
+            }
+        }
+        networks.sort_by_key(|network| network.range);
+        if networks.len() > MAX_NETWORKS {
+            return Err(invalid(format!("a host has at most {MAX_NETWORKS} networks with NAT")));
+        }
+        if networks != before {
+            records::write_for_this_boot(&self.directory.join(RECORD_FILE), &networks)?;
+        }
+        if has_nat {
+            return self.write_table(&networks, &mut applied);
+        }
+        // A server without NAT starts even if an old rule cannot be removed yet.
+        if networks != before
+            && let Err(problem) = self.write_table(&networks, &mut applied)
+        {
+            tracing::warn!("cannot turn NAT off: {problem}");
+        }
+        Ok(())
+    }
+
+    /// Restores the table if another program has changed it. Without NAT it starts no program.
+    pub(crate) fn repair(&self) -> Result<(), Problem> {
+        let mut applied = held(&self.applied);
+        if !self.directory.join(RECORD_FILE).exists() {
+            return Ok(());
+        }
+        self.write_table(&self.recorded(), &mut applied)
+    }
+
+    /// Removes the table. Forwarding stays on, since other programs may rely on it by now.
+    pub(crate) fn remove(&self) -> Result<(), Problem> {
+        if !self.directory.join(RECORD_FILE).exists() {
+            return Ok(());
+        }
+        self.write_table(&[], &mut held(&self.applied))
+    }
+
+    /// The recorded networks. A record that a power cut has damaged counts as empty.
+    fn recorded(&self) -> Vec<Network> {
+        records::read(&self.directory.join(RECORD_FILE)).ok().flatten().unwrap_or_default()
+    }
+
+    fn write_table(&self, networks: &[Network], applied: &mut Option<Applied>) -> Result<(), Problem> {
+        let mut ranges = Vec::new();
+        for network in networks {
+            ranges.extend(network.is_on_own_bridge()?.then_some(network.range));
+        }
+        let (script, path) = (script(&self.table, &ranges), self.directory.join(SCRIPT_FILE));
+        let run = |command: &mut _| program::run(command, &CallContext::default());
+        let list = || run(program::command("nft").args(["list", "table"]).args(self.table.split(' ')));
+        let is_current = |last: &Applied| last.script == script && list().unwrap_or_default() == last.listing;
+        if !applied.as_ref().is_some_and(is_current) {
+            records::provide(&path, script.as_bytes())?;
+            run(program::command("nft").arg("--file").arg(&path))?;
+            *applied = Some(Applied { script, listing: list().unwrap_or_default() });
+        }
+        if networks.is_empty() {
+            let remove = |name| records::remove(&self.directory.join(name));
+            return remove(SCRIPT_FILE).and_then(|()| remove(RECORD_FILE)).doing("remove the record of NAT");
+        }
+        if ranges.iter().any(|range| range.addr().is_ipv4()) && !is_set(IPV4_FORWARDING, "1") {
+            fs::write(IPV4_FORWARDING, "1").doing("turn on forwarding for IPv4")?;
+        }
+        if ranges.iter().any(|range| range.addr().is_ipv6()) { forward_ipv6() } else { Ok(()) }
+    }
+}
+
+impl Network {
+    /// The network of an address, if the address asks for NAT on a bridge that Palisade may make.
+    fn of(own: &NicConfig) -> Option<Self> {
+        let bridge = own.bridge.clone().filter(|_| own.has_nat && !own.awaits_bridge)?;
+        Some(Self { bridge, range: own.address.trunc(), gateway: own.gateway })
+    }
+
+    fn is_on_own_bridge(&self) -> Result<bool, Problem> {
+        bridges::is_own_gateway(&self.bridge, self.range, self.gateway).doing("look for the bridge")
+    }
+}
+
+/// The commands that replace the table in one transaction. Without ranges they only remove it.
+fn script(table: &str, ranges: &[IpNet]) -> String {
+    // Adding the table first lets the deletion succeed if there is none.
+    let mut lines = vec![format!("add table {table}"), format!("delete table {table}")];
+    if !ranges.is_empty() {
+        lines.push(format!("add table {table}"));
+        lines.push(format!("add chain {table} postrouting {{ type nat hook postrouting priority 100; }}"));
+        // With br_netfilter, multicasts and broadcasts inside a bridge pass this chain too.
+        lines.push(format!("add rule {table} postrouting ip daddr 224.0.0.0/3 return"));
+        lines.push(format!("add rule {table} postrouting ip6 daddr ff00::/8 return"));
+    }
+    for range in ranges {
+        let family = if range.addr().is_ipv4() { "ip" } else { "ip6" };
+        lines.push(format!(
+            "add rule {table} postrouting {family} saddr {range} {family} daddr != {range} masquerade"
+        ));
+    }
+    lines.join("\n") + "\n"
+}
+
+fn is_set(path: &str, value: &str) -> bool {
+    fs::read_to_string(path).is_ok_and(|text| text.trim() == value)
+}
+
+/// Turns on forwarding for IPv6. A host that forwards ignores router advertisements unless
+/// `accept_ra` is 2, and would lose its default route. So the interfaces that accept them get that
+/// value first, except for those on which only virtual servers could send one.
+fn forward_ipv6() -> Result<(), Problem> {
+    let switch = format!("{IPV6_SETTINGS}/all/forwarding");
+    if is_set(&switch, "1") {
+        return Ok(());
+    }
+    let links = netlink::links().doing("list the host's interfaces")?;
+    for link in
+        links.iter().filter(|link| !ports::is_server_port(link) && !bridges::is_marked_as_own(link, &links))
+    {
+        let setting = |name| format!("{IPV6_SETTINGS}/{}/{name}", link.name);
+        if is_set(&setting("accept_ra"), "1") && is_set(&setting("forwarding"), "0") {
+            fs::write(setting("accept_ra"), "2").doing("keep router advertisements")?;
+        }
+    }
+    fs::write(switch, "1").doing("turn on forwarding for IPv6")
+}

@@ -1,0 +1,81 @@
+//! Validates what a new guest is given. No error quotes a secret.
+
+use data_encoding::BASE64;
+use engine_protocol::{GuestSetup, SipAccount};
+use log_format::event::Problem;
+
+use crate::problem::{invalid, quoted};
+
+const MAX_KEYS: usize = 256;
+/// The longest line of `authorized_keys`; enough for an RSA key of 16,384 bits with options.
+const MAX_KEY_BYTES: usize = 8 << 10;
+const MAX_VARIABLES: usize = 1_024;
+const MAX_ACCOUNTS: usize = 100;
+const MAX_NUMBER_DIGITS: usize = 20;
+const MAX_PASSWORD_BYTES: usize = 128;
+/// The bytes before the algorithm's name in an encoded key, which hold the name's length.
+const LENGTH_BYTES: usize = 4;
+
+pub(super) fn check(setup: &GuestSetup) -> Result<(), Problem> {
+    for (count, most, what) in [
+        (setup.ssh_keys.len(), MAX_KEYS, "SSH keys"),
+        (setup.environment.len(), MAX_VARIABLES, "variables"),
+        (setup.accounts.len(), MAX_ACCOUNTS, "accounts"),
+    ] {
+        if count > most {
+            return Err(invalid(format!("a new server gets at most {most} {what}, not {count}")));
+        }
+    }
+    setup.ssh_keys.iter().try_for_each(|key| check_key(key))?;
+    setup.environment.iter().try_for_each(|variable| check_variable(variable))?;
+    setup.accounts.iter().try_for_each(check_account)
+}
+
+fn check_key(line: &str) -> Result<(), Problem> {
+    if line.contains("PRIVATE KEY") {
+        return Err(invalid("this SSH key is a private one; give the public key, such as id_ed25519.pub"));
+    }
+    // Options may come first. The key is the name of its algorithm, and data that repeat the name.
+    let is_key = |(algorithm, data): (&str, &str)| {
+        let bytes = BASE64.decode(data.as_bytes()).unwrap_or_default();
+        bytes.get(LENGTH_BYTES..).is_some_and(|rest| rest.starts_with(algorithm.as_bytes()))
+    };
+    let is_line = line.len() <= MAX_KEY_BYTES && !line.contains(|one: char| one.is_control() && one != '\t');
+    if is_line && line.split_whitespace().zip(line.split_whitespace().skip(1)).any(is_key) {
+        return Ok(());
+    }
+    Err(invalid(format!("{} is not a public SSH key; give one line like ssh-ed25519 AAAAC3…", quoted(line))))
+}
+
+fn check_variable(variable: &str) -> Result<(), Problem> {
+    match variable.split_once('=') {
+        Some((name, value))
+            if !name.is_empty() && !name.contains(|one: char| one.is_control() || one == ' ') =>
+        {
+            if value.contains(['\n', '\r', '\0']) {
+                return Err(invalid(format!("the value of the variable {} must be one line", quoted(name))));
+            }
+            Ok(())
+        }
+        parts => Err(invalid(format!(
+            "the variable {} is not of the form NAME=value, such as LANG=C.UTF-8",
+            quoted(parts.map_or(variable, |(name, _)| name))
+        ))),
+    }
+}
+
+fn check_account(SipAccount { number, password }: &SipAccount) -> Result<(), Problem> {
+    if !(1..=MAX_NUMBER_DIGITS).contains(&number.len()) || !number.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(invalid(format!(
+            "{} is not an account's number; use digits, such as 100",
+            quoted(number)
+        )));
+    }
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if !(1..=MAX_PASSWORD_BYTES).contains(&password.0.len()) || !password.0.bytes().all(is_allowed) {
+        return Err(invalid(format!(
+            "the password of the account {number} must be 1 to {MAX_PASSWORD_BYTES} letters, digits and hyphens"
+        )));
+    }
+    Ok(())
+}

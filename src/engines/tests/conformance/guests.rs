@@ -1,0 +1,251 @@
+//! What a container is given: once when its volume is made, and at each start.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::process::{Child, Command, Stdio};
+
+use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig, SipAccount};
+use log_format::event::{EngineKind, ProblemCode, StoreKind, VpsOption};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
+use tar::EntryType;
+
+use crate::host::{Host, POOL, fence, image, make_template, need_root, output_of, point, vps, wait_until};
+use crate::layout::{Layer, Layout};
+
+const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA a@b";
+const MARK: &str = "# added by Palisade";
+const IDENTITY: [&str; 4] =
+    ["etc/machine-id", "etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ecdsa_key", "srv/host key"];
+
+fn make_with(number: u8, contents: Contents, setup: GuestSetup) -> EngineRequest {
+    let password = matches!(contents, Contents::Image(_)).then(|| Password("a new pass phrase".to_owned()));
+    EngineRequest::MakeVolume { fence: fence(number), pool: POOL.to_owned(), contents, password, setup }
+}
+
+fn configured(host: &Host, number: u8, name_server: &str, zone: &str) -> RunConfig {
+    let (name_servers, options) =
+        (vec![name_server.parse().unwrap()], vec![VpsOption::TimeZone(zone.into())]);
+    RunConfig { name_servers, options, ..host.definition(number) }
+}
+
+fn file(host: &Host, number: u8, path: &str) -> String {
+    String::from_utf8_lossy(&fs::read(host.volume(number).join("rootfs").join(path)).unwrap()).into_owned()
+}
+
+fn has_zone(host: &Host, number: u8, zone: &str) -> bool {
+    let rules = fs::read(host.volume(number).join("rootfs/etc/localtime")).unwrap();
+    rules == fs::read(format!("/usr/share/zoneinfo/{zone}")).unwrap()
+        && file(host, number, "etc/timezone") == format!("{zone}\n")
+}
+
+#[test]
+fn a_container_gets_its_basics_and_keeps_what_was_changed_by_hand() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    bad_values_are_refused(&host);
+    a_new_server_replaces_what_its_image_brought(&host);
+    a_running_server_follows_its_settings_until_a_change_by_hand(&host);
+    a_clone_gets_its_own_identity_and_a_restored_server_does_not(&host);
+    an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(&host);
+}
+
+fn bad_values_are_refused(host: &Host) {
+    let key = |text: &str| GuestSetup { ssh_keys: vec![text.into()], ..GuestSetup::default() };
+    let variable = |text: &str| GuestSetup { environment: vec![text.into()], ..GuestSetup::default() };
+    let account = |number: &str, password: &str| GuestSetup {
+        accounts: vec![SipAccount { number: number.into(), password: Password(password.into()) }],
+        ..GuestSetup::default()
+    };
+    for (setup, words) in [
+        (key("ssh-rsa AAAA"), "'ssh-rsa AAAA' is not a public SSH key"),
+        (key(&format!("{KEY}\n{KEY}")), "is not a public SSH key"),
+        (key("-----BEGIN OPENSSH PRIVATE KEY-----"), "is a private one"),
+        (variable("HOME"), "'HOME' is not of the form NAME=value"),
+        (variable("A=b\nc"), "'A' must be one line"),
+        (account("1]", "a"), "is not an account's number"),
+        (account("100", "a b"), "letters, digits and hyphens"),
+    ] {
+        host.refuses(make_with(1, Contents::Template("busybox".into()), setup), ProblemCode::Invalid, words);
+    }
+    let machine = RunConfig { engine: EngineKind::Qemu, ..configured(host, 1, "10.9.0.53", "UTC") };
+    for (definition, words) in [
+        (configured(host, 1, "10.9.0.53", "../../etc"), "is not a time zone"),
+        (configured(host, 1, "0.0.0.0", "UTC"), "is not a name server's address"),
+        (machine, "time zone of a virtual machine"),
+    ] {
+        host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Invalid, words);
+    }
+}
+
+fn a_new_server_replaces_what_its_image_brought(host: &Host) {
+    let layer = Layer::default()
+        .file("etc/passwd", "root:x:0:0::/root:/bin/sh\n")
+        .file("etc/hostname", "builder\n")
+        .file("etc/hosts", "127.0.0.1 localhost\n127.0.1.1 builder\n192.0.2.7 pbx1 carrier\n")
+        .with(EntryType::Symlink, "etc/resolv.conf", "../run/systemd/resolve/stub-resolv.conf")
+        .file("var/lib/dbus/machine-id", "public")
+        .file("var/lib/systemd/random-seed", "public")
+        .file("etc/ssh/ssh_host_rsa_key", "public")
+        .file("etc/ssh/sshd_config.d/keys.conf", "hostkey \"/srv/host key\"\n");
+    let layer = IDENTITY.iter().fold(layer, |layer, path| layer.file(path, "public"));
+    let config = json!({"Cmd": ["/bin/sh", "-c", "echo \"$A|$B|$C|\" >/seen; exec sleep 999"], "Env": ["A=old", "B=kept"]});
+    let layout = Layout::of_busybox(config).and(layer.plain()).write(&host.scratch.0);
+    let environment = vec!["A=new  ".into(), "C=\"quoted\"".into()];
+    host.ok(make_with(
+        1,
+        image(&layout),
+        GuestSetup { ssh_keys: vec![KEY.into()], environment, ..GuestSetup::default() },
+    ));
+    host.ok(EngineRequest::Start(fence(1), configured(host, 1, "10.9.0.53", "Europe/Berlin")));
+
+    assert_eq!(host.read(1, "seen"), "new  |kept|\"quoted\"|\n");
+    let modes = host.shell(1, "stat -c '%a %u' /root/.ssh /root/.ssh/* /etc/ssh/*_key /etc/hosts /dev/shm");
+    assert_eq!(modes, "700 0\n600 0\n600 0\n600 0\n644 0\n1777 0\n");
+    assert_eq!(file(host, 1, "root/.ssh/authorized_keys"), format!("{KEY}\n"));
+    assert_eq!(file(host, 1, "etc/hostname"), "pbx1\n");
+    let hosts =
+        format!("127.0.0.1 localhost\n192.0.2.7 carrier\n::1 localhost {MARK}\n10.9.0.1 pbx1 {MARK}\n");
+    assert_eq!(file(host, 1, "etc/hosts"), hosts);
+    assert!(file(host, 1, "etc/resolv.conf").ends_with(".\nnameserver 10.9.0.53\n"));
+    assert!(has_zone(host, 1, "Europe/Berlin"));
+    assert_eq!(file(host, 1, "etc/machine-id").len(), 33);
+    assert_eq!(file(host, 1, "etc/machine-id"), file(host, 1, "var/lib/dbus/machine-id"));
+    host.shell(1, "! ls /var/lib/systemd/random-seed && ! ls /etc/ssh/ssh_host_rsa_key && : <>/dev/net/tun");
+    assert_eq!(host.shell(1, "stat -c '%F %t:%T' /dev/net/tun"), "character special file a:c8\n");
+    for path in &IDENTITY[1..] {
+        let key = host.volume(1).join("rootfs").join(path);
+        let public = output_of(Command::new("ssh-keygen").arg("-yf").arg(key));
+        assert_eq!(public, file(host, 1, &format!("{path}.pub")));
+    }
+}
+
+fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
+    let mut definition = configured(host, 1, "10.9.0.54", "Asia/Tokyo");
+    let inodes = || {
+        (
+            host.shell(1, "ls -i /etc"),
+            fs::metadata(host.volume(1).join("written.json")).unwrap().modified().unwrap(),
+        )
+    };
+    host.shell(1, "echo '192.0.2.8 trunk' >>/etc/hosts");
+    definition.card.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
+    host.ok(EngineRequest::Reconfigure(fence(1), definition.clone()));
+    let hosts = file(host, 1, "etc/hosts");
+    assert!(
+        hosts.contains("192.0.2.8 trunk\n")
+            && hosts.contains("10.9.0.77 pbx1")
+            && !hosts.contains("10.9.0.1 ")
+    );
+    assert!(file(host, 1, "etc/resolv.conf").ends_with(".\nnameserver 10.9.0.54\n"));
+    assert!(has_zone(host, 1, "Asia/Tokyo"));
+    let before = inodes();
+    host.ok(EngineRequest::Reconfigure(fence(1), definition));
+    assert_eq!(inodes(), before, "nothing is written while nothing changes");
+
+    let resolved = "busybox ln -sf /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf";
+    host.shell(1, &format!("echo mine >/etc/hostname; echo mine >/etc/localtime; {resolved}"));
+    host.stop(1, 0);
+    let renamed = RunConfig { name: "renamed".into(), card: None, ..configured(host, 1, "10.9.0.55", "UTC") };
+    host.ok(EngineRequest::Start(fence(1), renamed));
+    assert_eq!(host.shell(1, "cat /etc/hostname /etc/localtime /etc/timezone"), "mine\nmine\nAsia/Tokyo\n");
+    assert!(host.shell(1, "readlink /etc/resolv.conf").contains("stub"));
+    assert!(
+        file(host, 1, "etc/systemd/resolved.conf.d/palisade.conf").ends_with("[Resolve]\nDNS=10.9.0.55\n")
+    );
+    let hosts = file(host, 1, "etc/hosts");
+    assert!(
+        hosts.contains("trunk") && hosts.contains("127.0.1.1 renamed") && !hosts.contains("pbx1"),
+        "{hosts}"
+    );
+}
+
+fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
+    host.shell(1, "echo '127.0.1.1 mine' >>/etc/hosts");
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    let snapshot = Contents::Point { of: vps(1), point: point(1) };
+    host.ok(make_with(2, snapshot.clone(), GuestSetup { is_clone: true, ..GuestSetup::default() }));
+    host.ok(make_with(3, snapshot, GuestSetup::default()));
+    host.start(2);
+    let identity = |number| IDENTITY.map(|path| file(host, number, path));
+    let (original, clone) = (identity(1), identity(2));
+    assert!(original.iter().zip(&clone).all(|(one, other)| one != other && one != "public"));
+    assert_eq!(identity(3), original);
+    assert_eq!(file(host, 2, "etc/hostname"), "pbx2\n");
+    let hosts = file(host, 2, "etc/hosts");
+    assert!(
+        hosts.contains("trunk") && hosts.contains("10.9.0.2 pbx2") && !hosts.contains("127.0.1.1"),
+        "{hosts}"
+    );
+}
+
+fn an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(host: &Host) {
+    let (volume, outside) = (host.volume(3), host.scratch.0.join("outside"));
+    let etc = volume.join("rootfs/etc");
+    fs::write(&outside, "untouched").unwrap();
+    for path in [volume.join("written.json"), etc.join("resolv.conf"), etc.join("localtime")] {
+        fs::remove_file(path).unwrap();
+    }
+    fs::write(etc.join("hosts"), "127.0.0.1 localhost").unwrap();
+    symlink(&outside, volume.join("written.new")).unwrap();
+    symlink(&outside, etc.join(".palisade-new")).unwrap();
+    host.start(3);
+    assert_eq!(
+        file(host, 3, "etc/hosts"),
+        format!("127.0.0.1 localhost\n::1 localhost {MARK}\n10.9.0.3 pbx3 {MARK}\n")
+    );
+    assert_eq!(file(host, 3, "etc/hostname"), "mine\n");
+    assert!(etc.join("resolv.conf").exists() && !etc.join("localtime").exists());
+
+    let odd =
+        format!("mkdir hostname; busybox mkfifo hosts; busybox ln -s {} resolv.conf", outside.display());
+    host.shell(3, &format!("cd /etc; rm hostname hosts resolv.conf; {odd}"));
+    host.stop(3, 0);
+    host.start(3);
+    assert_eq!(
+        host.shell(3, "cd /etc; stat -c %F hostname hosts resolv.conf"),
+        "directory\nfifo\nsymbolic link\n"
+    );
+    assert_eq!(fs::read_to_string(outside).unwrap(), "untouched");
+}
+
+/// An lxcfs that is killed when its test ends.
+struct Lxcfs(Child);
+
+impl Drop for Lxcfs {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn a_container_sees_its_own_memory_through_lxcfs_and_starts_without_it() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    let mut command = host.command("setpriv");
+    command
+        .args(["--pdeathsig", "KILL", "lxcfs", "--foreground", "--pidfile"])
+        .arg(host.scratch.0.join("lxcfs.pid"));
+    let mut lxcfs =
+        Lxcfs(command.arg("/var/lib/lxcfs").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    wait_until("lxcfs is mounted", || {
+        assert!(lxcfs.0.try_wait().unwrap().is_none(), "lxcfs has ended; is it installed?");
+        host.run("cat /proc/self/mounts").contains("fuse.lxcfs")
+    });
+    // Only a new service sees the new mount.
+    host.start_engine_service(&[]);
+    host.ok(make_template(fence(1), "busybox"));
+    let sees_own_memory = || {
+        host.start(1);
+        let total = host
+            .shell(1, "head -1 /proc/meminfo; cd /proc; cat uptime cpuinfo stat loadavg swaps >/dev/null");
+        host.stop(1, 0);
+        total.ends_with(" 65536 kB\n")
+    };
+    assert!(sees_own_memory());
+    kill_process(Pid::from_child(&lxcfs.0), Signal::STOP).unwrap();
+    assert!(!sees_own_memory(), "lxcfs hangs");
+    drop(lxcfs);
+    assert!(!sees_own_memory(), "lxcfs is dead");
+}
