@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { defineConfig } from '@playwright/test';
+import { RUNS_ALL } from './support/share.ts';
 
 /** The caller starts the hosts and an attack, and sets the environment variables of README.md. */
 const base = process.env['PALISADE_CONSOLE'];
@@ -7,6 +8,8 @@ if (base === undefined) throw new Error('PALISADE_CONSOLE must hold the address 
 
 export default defineConfig({
   testDir: 'tests',
+  // A test that is filtered out here is not listed, and counts neither as passed nor as skipped.
+  grepInvert: RUNS_ALL ? [] : [/@extra/],
   workers: 1,
   retries: 0,
   forbidOnly: true,

@@ -1,6 +1,7 @@
 //! The console in a real browser: Playwright drives Chromium with the tests in `tests/console`,
 //! against a real demo, a cluster that loses a host, and hosts that run containers.
 //! Tests start in the order of their names, and these take longest.
+//! Only a share of the browser's tests runs, unless `PALISADE_ALL_BROWSER_TESTS=1` is set.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and write their logs")]

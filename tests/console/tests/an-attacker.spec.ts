@@ -1,9 +1,10 @@
 /** Runs first: later tests block so many addresses that the attacker is not among the latest any more. */
 
 import { ATTACKER, EVERYWHERE, HOSTS } from '../support/environment.ts';
+import { THEMES } from '../support/share.ts';
 import { expect, picture, test } from '../support/test.ts';
 
-for (const colorScheme of ['light', 'dark'] as const) {
+for (const colorScheme of THEMES) {
   test(`the dashboard shows an attacker blocked on every host, ${colorScheme}`, async ({ watch }) => {
     const page = await watch.open('/', { colorScheme });
     const blocks = page.getByRole('table', { name: 'Latest blocks' });

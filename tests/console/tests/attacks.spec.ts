@@ -1,4 +1,5 @@
 import { get } from '../support/api.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, loaded, picture, test } from '../support/test.ts';
 
 test('an attack opens in place, with the keyboard too, and stays open after a reload', async ({ watch }) => {
@@ -15,7 +16,7 @@ test('an attack opens in place, with the keyboard too, and stays open after a re
   await expect(entry).toHaveAttribute('href', /^\/events\?since=(\d+)&until=\1$/);
 });
 
-test('an example of the help searches, and a mistake in the search is explained', async ({ watch }) => {
+test('an example of the help searches, and a mistake in the search is explained', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 400/);
   const page = await watch.open('/attacks');
   // The examples change when the list arrives.
@@ -29,7 +30,7 @@ test('an example of the help searches, and a mistake in the search is explained'
   await expect(page.getByRole('alert')).toBeHidden();
 });
 
-test('the file has exactly the attacks that the filters find', async ({ watch }) => {
+test('the file has exactly the attacks that the filters find', EXTRA, async ({ watch }) => {
   const page = await watch.open('/attacks?type=REGISTER&range=24h');
   const total = page.getByText(/^[\d,]+ attacks?$/);
   await expect(total).toBeVisible();

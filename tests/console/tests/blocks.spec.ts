@@ -1,11 +1,12 @@
 import { forward, write } from '../support/api.ts';
 import { ATTACKER, EVERYWHERE } from '../support/environment.ts';
+import { EXTRA, THEMES } from '../support/share.ts';
 import { blockByHand, expect, findBlock, holdUndo, loaded, picture, rowOf, test, watchFor } from '../support/test.ts';
 
 /** Hosts report every two seconds; the rest is for a busy machine. */
 const SOON = { timeout: 15_000 };
 
-for (const colorScheme of ['light', 'dark'] as const) {
+for (const colorScheme of THEMES) {
   test(`the list shows the reason, hosts and remaining time of a block, ${colorScheme}`, async ({ watch }) => {
     const page = await watch.open(ATTACKER === undefined ? '/blocks' : `/blocks?q=${encodeURIComponent(ATTACKER)}`, { colorScheme });
     const row = ATTACKER === undefined ? page.getByRole('row').nth(1) : rowOf(page, ATTACKER);
@@ -16,7 +17,7 @@ for (const colorScheme of ['light', 'dark'] as const) {
   });
 }
 
-test('a search is in the address bar and survives a reload', async ({ watch }) => {
+test('a search is in the address bar and survives a reload', EXTRA, async ({ watch }) => {
   const page = await watch.open('/blocks');
   await blockByHand(page, '198.51.100.21');
   await page.getByRole('searchbox').fill('198.51.100.21');
@@ -59,7 +60,7 @@ test('an unblocked row disappears, and undo restores the block for the remaining
   await expect(row).toContainText(/59 min/, SOON);
 });
 
-test('several blocks are ticked with the keyboard and unblocked at once, and undo restores them', async ({ watch }) => {
+test('several blocks are ticked with the keyboard and unblocked at once, and undo restores them', EXTRA, async ({ watch }) => {
   const page = await watch.open('/blocks?q=198.51.100.28/31&sanction=block');
   await blockByHand(page, '198.51.100.28');
   await blockByHand(page, '198.51.100.29');
@@ -81,7 +82,7 @@ test('several blocks are ticked with the keyboard and unblocked at once, and und
   await expect(page.getByText('2 addresses are blocked again.')).toBeVisible();
 });
 
-test('another user sees a new block and its end without reloading', async ({ watch }) => {
+test('another user sees a new block and its end without reloading', EXTRA, async ({ watch }) => {
   const reader = await watch.open('/blocks?q=198.51.100.2');
   const actor = await watch.open('/blocks');
   await expect(reader.getByText(/address(es)? found/)).toBeVisible();
@@ -100,7 +101,7 @@ test('another user sees a new block and its end without reloading', async ({ wat
   await expect(row).toBeHidden({ timeout: 15_000 });
 });
 
-test('a block that overtakes the answer with the list is not lost', async ({ watch }) => {
+test('a block that overtakes the answer with the list is not lost', EXTRA, async ({ watch }) => {
   const page = await watch.open('/blocks?q=198.51.100.35');
   await expect(page.getByText('Live', { exact: true })).toBeVisible();
   await loaded(page);
@@ -120,7 +121,7 @@ test('a block that overtakes the answer with the list is not lost', async ({ wat
   await expect(page.getByText('198.51.100.36 is unblocked.')).toBeVisible();
 });
 
-test('mistakes in the form are shown at once, and loopback addresses are refused', async ({ watch }) => {
+test('mistakes in the form are shown at once, and loopback addresses are refused', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 409/);
   const page = await watch.open('/blocks');
   await page.getByRole('button', { name: 'Block an address' }).click();
@@ -139,7 +140,7 @@ test('mistakes in the form are shown at once, and loopback addresses are refused
   await expect(page.getByText('Nothing matches.')).toBeVisible();
 });
 
-test('blocking your own address needs a confirmation', async ({ watch }) => {
+test('blocking your own address needs a confirmation', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 409/);
   const page = await watch.open('/blocks');
   // A client on loopback cannot lock itself out, so the first response is made here. The second is
@@ -163,7 +164,7 @@ test('blocking your own address needs a confirmation', async ({ watch }) => {
   await expect(row).toBeHidden({ timeout: 15_000 });
 });
 
-test('a paused page does not change until it is resumed', async ({ watch }) => {
+test('a paused page does not change until it is resumed', EXTRA, async ({ watch }) => {
   const page = await watch.open('/blocks?q=198.51.100.2');
   const actor = await watch.open('/blocks');
   await expect(page.getByText(/address(es)? found/)).toBeVisible();
@@ -176,7 +177,7 @@ test('a paused page does not change until it is resumed', async ({ watch }) => {
   await expect(page.getByText(/new since you opened this/).or(rowOf(page, '198.51.100.25'))).toBeVisible(SOON);
 });
 
-test('two tabs of one browser share one stream, and the other tab takes over when one closes', async ({ watch }) => {
+test('two tabs of one browser share one stream, and the other tab takes over when one closes', EXTRA, async ({ watch }) => {
   const first = await watch.open('/blocks?q=198.51.100.27');
   await expect(first.getByText('Live', { exact: true })).toBeVisible();
   const streams: string[] = [];
@@ -195,7 +196,7 @@ test('two tabs of one browser share one stream, and the other tab takes over whe
   await expect(rowOf(second, '198.51.100.27')).toBeHidden({ timeout: 15_000 });
 });
 
-test('without the stream the page shows its age and allows no changes until the stream is back', async ({ watch }) => {
+test('without the stream the page shows its age and allows no changes until the stream is back', EXTRA, async ({ watch }) => {
   watch.expectError(/Failed to load resource|ERR_FAILED/);
   const page = await watch.open('/blocks');
   await page.route('**/api/v1/events', (route) => route.abort());

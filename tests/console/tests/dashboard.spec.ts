@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test';
 import { ENFORCING, HOSTS } from '../support/environment.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
 
 /** Nothing is asked here, so that answers can be prepared before the dashboard opens. */
@@ -10,13 +11,13 @@ async function answer(page: Page, path: string, items: unknown[]): Promise<void>
   await page.route(`**/api/v1${path}*`, (route) => route.fulfill({ json: { items, total: items.length, as_of: 0, now: new Date().toISOString() } }));
 }
 
-test('hosts that only watch are named, with the reason', async ({ watch }) => {
+test('hosts that only watch are named, with the reason', EXTRA, async ({ watch }) => {
   const page = await watch.open('/');
   await expect(page.getByRole('list', { name: 'Hosts' }).getByText('blocking')).toHaveCount(ENFORCING);
   await expect(page.getByText(/only watch(es)?:$/)).toHaveCount(ENFORCING < HOSTS ? 1 : 0);
 });
 
-test('an attacked endpoint leads to its attacks in the chosen range', async ({ watch }) => {
+test('an attacked endpoint leads to its attacks in the chosen range', EXTRA, async ({ watch }) => {
   const page = await watch.open('/');
   await page.getByLabel('Range of time').selectOption('Last 7 days');
   await expect(page).toHaveURL(/\?range=7d$/);
@@ -56,7 +57,7 @@ test('what needs attention is listed with the page that mends it', async ({ watc
   await expect(need.getByRole('link')).toHaveAttribute('href', '/cluster');
 });
 
-test('a part that cannot be loaded fails alone, and can be tried again', async ({ watch }) => {
+test('a part that cannot be loaded fails alone, and can be tried again', EXTRA, async ({ watch }) => {
   watch.expectError(/Failed to load resource/);
   const page = await watch.open(EMPTY);
   await page.route('**/api/v1/stats/endpoints*', (route) => route.abort());
@@ -70,7 +71,7 @@ test('a part that cannot be loaded fails alone, and can be tried again', async (
   await expect(part.getByRole('listitem').first()).toBeVisible();
 });
 
-test('the number of blocked addresses links to their list, and the new heading has the focus', async ({ watch }) => {
+test('the number of blocked addresses links to their list, and the new heading has the focus', EXTRA, async ({ watch }) => {
   const page = await watch.open('/');
   await loaded(page);
   await page.getByRole('link', { name: /^All / }).click();
@@ -81,7 +82,7 @@ test('the number of blocked addresses links to their list, and the new heading h
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeFocused();
 });
 
-test('the chosen theme is applied before the first paint of the next visit', async ({ watch }) => {
+test('the chosen theme is applied before the first paint of the next visit', EXTRA, async ({ watch }) => {
   const page = await watch.open('/', { colorScheme: 'light' });
   await page.getByRole('button', { name: /^Account/ }).click();
   await page.getByRole('radio', { name: 'Dark' }).check();

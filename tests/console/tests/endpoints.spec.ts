@@ -1,3 +1,4 @@
+import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
 test('a telephone system gets a name and a customer, and both can be changed back', async ({ watch }) => {
@@ -22,7 +23,7 @@ test('a telephone system gets a name and a customer, and both can be changed bac
   await expect(row).toBeHidden();
 });
 
-test('an attacked system without a name is named by typing it', async ({ watch }) => {
+test('an attacked system without a name is named by typing it', EXTRA, async ({ watch }) => {
   const page = await watch.open('/settings/endpoints');
   const name = page.getByRole('textbox', { name: /^Name of / }).first();
   const address = (await name.getAttribute('aria-label'))?.replace('Name of ', '') ?? '';

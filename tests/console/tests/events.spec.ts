@@ -1,4 +1,5 @@
 import { read } from '../support/api.ts';
+import { EXTRA } from '../support/share.ts';
 import { blockByHand, expect, findBlock, loaded, picture, test } from '../support/test.ts';
 
 test('the log is a list of sentences, filtered by the address bar', async ({ watch }) => {
@@ -15,7 +16,7 @@ test('the log is a list of sentences, filtered by the address bar', async ({ wat
   await expect(page).toHaveURL(/\/events$/);
 });
 
-test('a new entry is offered, opens to its fields, and has an administrator', async ({ watch }) => {
+test('a new entry is offered, opens to its fields, and has an administrator', EXTRA, async ({ watch }) => {
   const page = await watch.open('/events?source=198.51.100.31');
   // Earlier runs leave their entries in the log.
   await expect(page.getByText('Nothing matches.').or(page.getByRole('table'))).toBeVisible();
@@ -30,14 +31,14 @@ test('a new entry is offered, opens to its fields, and has an administrator', as
   await expect(page.getByRole('button', { name: /new since you opened this/ })).toBeVisible();
 });
 
-test('older entries are one page further', async ({ watch }) => {
+test('older entries are one page further', EXTRA, async ({ watch }) => {
   const page = await watch.open('/events?page=3');
   await expect(page.getByText('This is the first entry.')).toBeVisible();
   await page.getByRole('link', { name: 'Back to the newest' }).click();
   await expect(page).toHaveURL(/\/events$/);
 });
 
-test('an entry opens the whole console at its moment, and so does a date', async ({ watch }) => {
+test('an entry opens the whole console at its moment, and so does a date', EXTRA, async ({ watch }) => {
   const page = await watch.open('/events');
   await loaded(page);
   await page.getByRole('link', { name: /^The console after entry/ }).first().click();

@@ -1,8 +1,11 @@
-import { checkLooks } from '../support/looks.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { checkFitsPhone, checkWithAxe } from '../support/looks.ts';
+import { EXTRA } from '../support/share.ts';
+import { expect, loaded, picture, test } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const ATTACKED = process.env['PALISADE_ATTACKER'] ?? '198.51.100.66';
+/** The page on which CI runs axe. It has the frame, filters, a table and buttons. */
+const CHECKED_IN_CI = 'blocks';
 const PAGES = [
   { name: 'sign-in', path: '/', heading: 'Sign in', options: SIGNED_OUT },
   { name: 'dashboard', path: '/', heading: 'Dashboard' },
@@ -32,13 +35,28 @@ const PAGES = [
 ];
 
 for (const { name, path, heading, options = {} } of PAGES) {
-  test(`${name} passes the checks of axe in both themes, and fits a phone`, async ({ watch }) => {
+  test(`${name} passes the checks of axe in both themes, and fits a phone`, name === CHECKED_IN_CI ? {} : EXTRA, async ({ watch }) => {
     watch.expectError(/status of 401/);
     const page = await watch.open(path, { ...options, colorScheme: 'light', reducedMotion: 'reduce' });
     await expect(page.getByRole('heading', { name: heading, level: 1 })).toBeVisible();
-    await checkLooks(page, name);
+    await checkWithAxe(page, name);
+    await checkFitsPhone(page, name);
   });
 }
+
+test('every page of the menu opens without an error, and fits a phone', async ({ watch }) => {
+  const page = await watch.open('/', { reducedMotion: 'reduce' });
+  await loaded(page);
+  const places = await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').all();
+  expect(places.length).toBeGreaterThan(15);
+  for (const place of places) {
+    const name = await place.innerText();
+    await place.click();
+    await expect(page.getByRole('heading', { level: 1 })).toHaveText(name);
+    await loaded(page);
+    await checkFitsPhone(page, name);
+  }
+});
 
 test('on a phone the menu opens as a sheet', async ({ watch }) => {
   const page = await watch.open('/', { viewport: { width: 390, height: 844 } });
@@ -49,7 +67,7 @@ test('on a phone the menu opens as a sheet', async ({ watch }) => {
   await expect(page.getByRole('navigation', { name: 'Menu' })).toBeHidden();
 });
 
-test('an address can be blocked and unblocked with the keyboard alone', async ({ watch }) => {
+test('an address can be blocked and unblocked with the keyboard alone', EXTRA, async ({ watch }) => {
   const page = await watch.open('/blocks?q=198.51.100.26');
   await expect(page.getByText(/address(es)? found/)).toBeVisible();
   await page.getByRole('button', { name: 'Block an address' }).focus();

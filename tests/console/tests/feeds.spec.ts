@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test';
 import { get } from '../support/api.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
 interface Feed {
@@ -47,7 +48,7 @@ test('a feed is subscribed to, changed and left, and each can be undone', async 
   await expect(row.getByRole('combobox', { name: 'Mode of drop' })).toHaveValue('observe');
 });
 
-test('the page shows where others can read what this cluster blocks', async ({ watch }) => {
+test('the page shows where others can read what this cluster blocks', EXTRA, async ({ watch }) => {
   const page = await watch.open('/settings/feeds');
   const list = page.getByRole('link', { name: 'Open the list' });
   const answer = await get(page.request, (await list.getAttribute('href')) ?? '');

@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test';
 import { forward, read, write } from '../support/api.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, picture, test, undo } from '../support/test.ts';
 
 const SETTINGS = '/settings/firewall';
@@ -34,7 +35,7 @@ test('a change is told in words, saved and undone', async ({ watch }) => {
   await expect(threshold(page)).toHaveValue(before);
 });
 
-test('changes survive a reload, and a wrong value says what is right', async ({ watch }) => {
+test('changes survive a reload, and a wrong value says what is right', EXTRA, async ({ watch }) => {
   const page = await watch.open(SETTINGS);
   await threshold(page).fill('28');
   await page.reload();
@@ -51,7 +52,7 @@ test('changes survive a reload, and a wrong value says what is right', async ({ 
   await expect(bar(page)).toBeHidden();
 });
 
-test('if someone else saves first, the own changes go on top', async ({ watch }) => {
+test('if someone else saves first, the own changes go on top', EXTRA, async ({ watch }) => {
   const page = await watch.open(SETTINGS);
   const before = await settings(page);
   await threshold(page).fill('27');
@@ -110,7 +111,7 @@ test('countries that would lock the user out are tried for two minutes', async (
   await picture(page, 'settings-trial');
 });
 
-test('a country database is uploaded, and asked about if many addresses change', async ({ watch }) => {
+test('a country database is uploaded, and asked about if many addresses change', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 409/);
   const page = await watch.open(`${SETTINGS}?part=countries`);
   const sent: string[] = [];

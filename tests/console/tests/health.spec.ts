@@ -1,5 +1,6 @@
 import { forward } from '../support/api.ts';
 import { HOSTS } from '../support/environment.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, loaded, picture, test } from '../support/test.ts';
 
 test('health begins with one sentence, and shows every member', async ({ watch }) => {
@@ -28,7 +29,7 @@ test('leadership moves to another host and back', async ({ watch }) => {
   await expect(leader).toContainText(before);
 });
 
-test('a rebuild confirms what the host derived from the log', async ({ watch }) => {
+test('a rebuild confirms what the host derived from the log', EXTRA, async ({ watch }) => {
   const page = await watch.open('/cluster');
   await loaded(page);
   await page.getByRole('button', { name: 'Rebuild' }).click();
@@ -36,7 +37,7 @@ test('a rebuild confirms what the host derived from the log', async ({ watch }) 
   await expect(states.getByText('rebuilt: it was right')).toHaveCount(2, { timeout: 60_000 });
 });
 
-test('without a leader the page says what still works', async ({ watch }) => {
+test('without a leader the page says what still works', EXTRA, async ({ watch }) => {
   const page = await watch.open('about:blank');
   // The stream would bring the real hosts back.
   await page.route('**/api/v1/events', (route) => route.fulfill({ contentType: 'text/event-stream', body: ': nothing\n\n' }));

@@ -1,4 +1,5 @@
 import { ENFORCING, HOSTS } from '../support/environment.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, loaded, picture, test, watchFor } from '../support/test.ts';
 
 test('each host shows what its firewall does, and opens in place for the rest', async ({ watch }) => {
@@ -31,7 +32,7 @@ test('a host can be excluded from protection, and taken back', async ({ watch })
   if (ENFORCING === HOSTS) await expect(row.getByText('blocking', { exact: true })).toBeVisible();
 });
 
-test('a test shows whether the telephone systems of a host are protected', async ({ watch }) => {
+test('a test shows whether the telephone systems of a host are protected', EXTRA, async ({ watch }) => {
   // A host tests itself five minutes after its start, and refuses a second test meanwhile.
   watch.expectError(/status of 409/);
   const page = await watch.open('/hosts?open=2');
@@ -68,7 +69,7 @@ test('a new host gets the whole command, and its token can be revoked', async ({
   await expect(revoke).toBeHidden();
 });
 
-test('without a secure context the token comes from a command', async ({ watch }) => {
+test('without a secure context the token comes from a command', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
   await page.evaluate(() => Object.defineProperty(crypto, 'subtle', { value: undefined }));
   // The command needs the hosts and the authority of the cluster.

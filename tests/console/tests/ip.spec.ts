@@ -1,4 +1,5 @@
 import { ATTACKER, ENFORCING } from '../support/environment.ts';
+import { EXTRA } from '../support/share.ts';
 import { blockByHand, expect, holdUndo, loaded, picture, rowOf, test } from '../support/test.ts';
 
 /** Hosts report every two seconds; the rest is for a busy machine. */
@@ -33,7 +34,7 @@ test('a blocked customer is let in for good with three clicks', async ({ watch }
   await expect(page.getByRole('heading', { name: 'Not blocked' })).toBeVisible();
 });
 
-test('the page follows what others do with the address', async ({ watch }) => {
+test('the page follows what others do with the address', EXTRA, async ({ watch }) => {
   const reader = await watch.open('/ip/198.51.100.46');
   await expect(reader.getByRole('heading', { name: 'Not blocked' })).toBeVisible();
   const actor = await watch.open('/blocks?q=198.51.100.46');
@@ -43,7 +44,7 @@ test('the page follows what others do with the address', async ({ watch }) => {
   await expect(reader.getByRole('heading', { name: 'Not blocked' })).toBeVisible(SOON);
 });
 
-test('an unknown address and a mistyped one are explained', async ({ watch }) => {
+test('an unknown address and a mistyped one are explained', EXTRA, async ({ watch }) => {
   const page = await watch.open('/ip/2001:db8::5');
   await expect(page.getByText('Nothing is known of this address')).toBeVisible();
   await page.goto('/ip/203.0.113.999');

@@ -1,9 +1,10 @@
+import { EXTRA } from '../support/share.ts';
 import { expect, picture, test } from '../support/test.ts';
 
 const times = { issued_at: '2030-01-01T00:00:00Z', applied_at: '2030-01-01T00:00:00Z', expires_at: '2030-10-11T23:59:59Z', grace_until: '2030-10-25T23:59:59Z' };
 const license = { key: 'D14D7D0E', customer: '<b>Example</b>', authority: '00', host_limit: 4, state: 'expiring', by: 'ana', ...times };
 
-test('the hosts say that a cluster needs no licence', async ({ watch }) => {
+test('the hosts say that a cluster needs no licence', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
   await expect(page.getByRole('region', { name: 'Licence' })).toContainText('No licence: the cluster needs none');
 });

@@ -1,4 +1,5 @@
 import type { Page } from '@playwright/test';
+import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
 /** Opens the form and types lines; the host has compared them when this returns. */
@@ -33,7 +34,7 @@ test('pasted lines are denied, and the form says first which ones cannot be', as
   await removeFound(page);
 });
 
-test('an entry can be changed and removed, and each can be undone', async ({ watch }) => {
+test('an entry can be changed and removed, and each can be undone', EXTRA, async ({ watch }) => {
   const page = await watch.open('/deny?q=198.51.100.50');
   const dialog = await typeLines(page, '198.51.100.50 # before', /^1 new$/);
   await dialog.getByRole('button', { name: 'Deny', exact: true }).click();
@@ -58,7 +59,7 @@ test('an entry can be changed and removed, and each can be undone', async ({ wat
   await expect(row).toContainText('removed');
 });
 
-test('an entry says which one of the other list decides instead', async ({ watch }) => {
+test('an entry says which one of the other list decides instead', EXTRA, async ({ watch }) => {
   const allowlist = await watch.open('/allow?q=198.51.100.56');
   const allowing = await typeLines(allowlist, '198.51.100.56', /^1 new$/);
   await allowing.getByRole('button', { name: 'Always allow' }).click();
@@ -86,7 +87,7 @@ test('a file is compared with the list before it is imported', async ({ watch })
   await removeFound(page);
 });
 
-test('a file with a private network asks before it counts that', async ({ watch }) => {
+test('a file with a private network asks before it counts that', EXTRA, async ({ watch }) => {
   const page = await watch.open('/deny');
   await page.getByRole('button', { name: 'Import a file' }).click();
   const dialog = page.getByRole('dialog', { name: 'Import networks to deny' });
@@ -99,7 +100,7 @@ test('a file with a private network asks before it counts that', async ({ watch 
   await expect(dialog.getByRole('status')).toHaveText('2 new');
 });
 
-test('denying your own address is asked about first', async ({ watch }) => {
+test('denying your own address is asked about first', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 409/);
   const page = await watch.open('/deny?q=198.51.100.70');
   // A client on loopback cannot lock itself out, so the first response is made here.

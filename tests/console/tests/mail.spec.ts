@@ -5,6 +5,7 @@ import type { APIRequestContext, Locator, Page } from '@playwright/test';
 import { get, ONCE } from '../support/api.ts';
 import { SESSION_FILE } from '../support/environment.ts';
 import { checkLooks } from '../support/looks.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, test } from '../support/test.ts';
 
 const PAGE = '/settings/notifications';
@@ -102,7 +103,7 @@ test('the dashboard leads to a failed mail, which is read and retried', async ({
   await expect(row).toContainText('sent');
 });
 
-test('the link of a new user stays in sight when it cannot be mailed', async ({ watch }) => {
+test('the link of a new user stays in sight when it cannot be mailed', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 409/);
   const page = await watch.open(EMPTY);
   const link = { path: '/set-password#secret', expires_at: new Date().toISOString() };
@@ -125,7 +126,7 @@ test('the link of a new user stays in sight when it cannot be mailed', async ({ 
   expect(mailed).toEqual([{ link: link.path }, { link: link.path }]);
 });
 
-test('the link in a summary shows its day after signing in', async ({ watch, request }) => {
+test('the link in a summary shows its day after signing in', EXTRA, async ({ watch, request }) => {
   watch.expectError(/status of 401/);
   const day = '/attacks?since=2026-12-24T00:00:00%2B01:00&until=2026-12-25T00:00:00%2B01:00';
   const page = await watch.open(day, { storageState: { cookies: [], origins: [] }, timezoneId: 'Europe/Berlin' });

@@ -1,7 +1,8 @@
-import { AxeBuilder } from '@axe-core/playwright';
 import type { Page } from '@playwright/test';
 import { write } from '../support/api.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { checkLooks } from '../support/looks.ts';
+import { EXTRA } from '../support/share.ts';
+import { expect, test } from '../support/test.ts';
 
 /** What a host with two devices answers: that of a test has none of its own to speak of. */
 const FOUND = {
@@ -36,9 +37,7 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await page.goForward();
   await next(page);
   await expect(page.getByText('192.0.2.78, 192.0.2.77')).toBeVisible();
-  await picture(page, 'setup-summary');
-  const { violations } = await new AxeBuilder({ page }).analyze();
-  expect(violations.map(({ id }) => id)).toEqual([]);
+  await checkLooks(page, 'setup-summary');
 
   await page.getByRole('button', { name: 'Apply' }).click();
   await expect(page.getByRole('heading', { name: 'All set' })).toBeVisible();
@@ -48,7 +47,7 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
 });
 
-test('on a phone the first run fits, and one tap skips it', async ({ watch }) => {
+test('on a phone the first run fits, and one tap skips it', EXTRA, async ({ watch }) => {
   const page = await watch.open('about:blank', { viewport: { width: 390, height: 844 } });
   await page.route('**/api/v1/setup', (route) => route.fulfill({ json: FOUND }));
   await page.goto('/setup?step=devices');
