@@ -110,6 +110,7 @@ advisories:
 seeds:
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --servers
+	cargo test --locked --profile simulation -p simulation --lib -- --ignored all_seeds
 
 # In a folder of its own: no other build may contain a planted defect.
 bugs:

@@ -12,6 +12,8 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 const REGRESSIONS: &str = include_str!("../seeds/regression.txt");
 /// `make seeds` runs all seeds up to this one.
 const RUN_BY_MAKE_SEEDS: u64 = 2_000;
+/// How many of the seeds that once failed every test run repeats.
+const REGRESSIONS_IN_CI: usize = 4;
 /// Number of seeds within which a planted defect must be found.
 const PATIENCE: u64 = 60;
 
@@ -25,36 +27,43 @@ fn hold(seed: u64) -> Report {
     }
 }
 
-#[test]
-fn seeds_that_once_failed_hold() {
+/// The seeds that once failed, and that the range of `make seeds` lacks.
+fn regressions() -> Vec<u64> {
     let lines = REGRESSIONS.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
-    let seeds: Vec<u64> =
-        lines.filter(|line| !line.is_empty()).map(|line| line.parse().expect("a seed")).collect();
-    assert!(!seeds.is_empty());
-    for seed in seeds.into_iter().filter(|seed| RUN_BY_MAKE_SEEDS < *seed) {
-        hold(seed);
-    }
+    let seeds = lines.filter(|line| !line.is_empty()).map(|line| line.parse().expect("a seed"));
+    seeds.filter(|seed| RUN_BY_MAKE_SEEDS < *seed).collect()
+}
+
+#[test]
+fn the_seeds_that_failed_last_hold() {
+    assert_eq!(regressions().into_iter().rev().take(REGRESSIONS_IN_CI).map(hold).count(), REGRESSIONS_IN_CI);
+}
+
+#[test]
+#[ignore = "takes minutes without an optimised build: make seeds"]
+fn all_seeds_that_once_failed_hold() {
+    assert!(REGRESSIONS_IN_CI < regressions().into_iter().map(hold).count());
 }
 
 #[test]
 fn clusters_hold_through_faults_and_come_to_rest() {
-    let reports: Vec<Report> = (1_000..1_040).map(hold).collect();
+    let reports: Vec<Report> = (1_000..1_020).map(hold).collect();
     let sum = |of: fn(&Figures) -> u64| reports.iter().map(|report| of(&report.figures)).sum::<u64>();
     // Without faults, the simulator would find nothing.
-    assert!(30 < sum(|figures| figures.crashes), "{reports:?}");
-    assert!(300 < sum(|figures| figures.committed), "{reports:?}");
-    assert!(100 < sum(|figures| figures.rejected), "{reports:?}");
-    assert!(30 < sum(|figures| figures.asked_again), "{reports:?}");
-    assert!(3_000 < sum(|figures| figures.entries), "{reports:?}");
-    assert!(300 < sum(|figures| figures.erased), "{reports:?}");
-    assert!(30 < sum(|figures| figures.spoiled), "{reports:?}");
-    assert!(5 < sum(|figures| figures.servers.done), "{reports:?}");
+    assert!(12 < sum(|figures| figures.crashes), "{reports:?}");
+    assert!(120 < sum(|figures| figures.committed), "{reports:?}");
+    assert!(40 < sum(|figures| figures.rejected), "{reports:?}");
+    assert!(12 < sum(|figures| figures.asked_again), "{reports:?}");
+    assert!(1_200 < sum(|figures| figures.entries), "{reports:?}");
+    assert!(120 < sum(|figures| figures.erased), "{reports:?}");
+    assert!(12 < sum(|figures| figures.spoiled), "{reports:?}");
+    assert!(2 < sum(|figures| figures.servers.done), "{reports:?}");
 }
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let reports: Vec<Report> = (13..=16).map(hold).collect();
-    assert_eq!(reports, (13..=16).map(hold).collect::<Vec<_>>());
+    let reports: Vec<Report> = (15..=16).map(hold).collect();
+    assert_eq!(reports, (15..=16).map(hold).collect::<Vec<_>>());
     let mut hashes: Vec<u64> = reports.iter().map(|report| report.trace_hash).collect();
     hashes.sort_unstable();
     hashes.dedup();

@@ -88,6 +88,7 @@ fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
         | Failure::Usage(_)
         | Failure::Refused(_)
         | Failure::NoLeader
+        | Failure::Command(_)
         | Failure::Removed => failure,
     })?;
     let database = answer.get("database").unwrap_or(&Value::Null);

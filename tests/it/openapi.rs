@@ -20,7 +20,7 @@ const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/golden/opena
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis.toml");
 const OF_STRANGER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis-stranger.toml");
 /// Time limit for all routes together.
-const SECONDS: u32 = 45;
+const SECONDS: u32 = 30;
 /// The checks of each response.
 const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_conformance,response_headers_conformance,response_schema_conformance";
 

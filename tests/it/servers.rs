@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
 
 mod copies;
+mod inside;
 mod kills;
 mod lab;
 mod life;

@@ -1,18 +1,21 @@
 //! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has
 //! real engines; here the test reports for the host.
 
+use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Process, Progress, Space, Usage};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
+use log_format::event::Problem;
 use log_format::event::*;
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
+use tokio::sync::mpsc;
 
 use super::host::Host;
 use crate::dto::compute::{TransferRate, VpsWithUsage};
-use crate::ports::{Engines, Reads};
+use crate::ports::{Engines, GuestSession, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
 
@@ -20,6 +23,28 @@ const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, 
 pub(super) struct Figures;
 
 impl Engines for Figures {
+    /// A guest that sends back its input. Its files and its output are the word `data`.
+    fn open_session(
+        &self,
+        _: HostId,
+        request: SessionRequest,
+    ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
+        let ((input, mut inputs), (outputs, output)) = (mpsc::channel(1), mpsc::channel(4));
+        tokio::spawn(async move {
+            match request {
+                SessionRequest::Exec(..) => {
+                    while let Some(frame @ Frame::Data(_)) = inputs.recv().await {
+                        outputs.send(frame).await?;
+                    }
+                }
+                SessionRequest::Upload(_) => while let Some(Frame::Data(_)) = inputs.recv().await {},
+                _ => outputs.send(Frame::Data(b"data".to_vec())).await?,
+            }
+            outputs.send(Frame::Exit(0)).await
+        });
+        async { Ok(GuestSession { input, output }) }.boxed()
+    }
+
     fn progress(&self, _: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
         async { Vec::new() }.boxed()
     }
@@ -54,13 +79,14 @@ fn report(host: &Host, report: Report) {
 }
 
 /// Does every step that is due.
-fn work(host: &Host) {
+pub(super) fn work(host: &Host) {
     loop {
         report(host, Report::Due);
         let due = host.world.views().compute.open_jobs().find_map(|job| Some((job.id, job.step()?)));
         let Some((job, step)) = due else { return };
         let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate: SLOW });
-        let output = if step == Step::Send { sent } else { Output::Done };
+        let done = if step == Step::Unpack { Output::Unpacked(1 << 20) } else { Output::Done };
+        let output = if step == Step::Send { sent } else { done };
         report(host, Report::Step { job, step, failures: 0, result: Ok(output) });
     }
 }
@@ -78,7 +104,9 @@ pub(super) async fn set_up(host: &Host) {
         engines: vec![(EngineKind::Lxc, None)],
         stores: vec![(StoreKind::Btrfs, None)],
         virtualization: Virtualization::CpuFlagMissing,
-        templates: vec![Template { name, engine: EngineKind::Lxc, about, lack: None }],
+        templates: [name, "asterisk".to_owned()]
+            .map(|name| Template { name, engine: EngineKind::Lxc, about: about.clone(), lack: None })
+            .into(),
         pools: ["btrfs", "second"].map(pool).into(),
     };
     report(host, Report::Survey(Some(survey), 20));

@@ -33,13 +33,18 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "roles" => (by_method(ALL, "AP"), false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
-        "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" if is_read => (VIEW, false),
+        "vps" if enters_a_server(route) => ("AP", false),
+        "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" | "images" if is_read => {
+            (VIEW, false)
+        }
         "vps" | "vps-tasks" | "points" => match route.path.rsplit('/').next().unwrap() {
-            "start" | "stop" | "cancel" => (OPERATE, false),
+            "start" | "stop" | "restart" | "cancel" => (OPERATE, false),
             "move" | "failback" | "takeover" | "drill" | "{point}" => ("A", true),
             _ => ("AP", false),
         },
-        "networks" | "storage" | "schedules" | "links" | "datasets" => (by_method(VIEW, "A"), true),
+        "networks" | "storage" | "schedules" | "links" | "datasets" | "images" => {
+            (by_method(VIEW, "A"), true)
+        }
         "license" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
@@ -50,6 +55,10 @@ fn expected(route: &Route) -> (&'static str, bool) {
         | "webhook" => (by_method(VIEW, "A"), true),
         other => panic!("say who may call /{other}"),
     }
+}
+
+fn enters_a_server(route: &Route) -> bool {
+    ["/vps/{vps}/exec", "/vps/{vps}/logs", "/vps/{vps}/files"].contains(&route.path)
 }
 
 /// The route's path with objects that exist in `system`, as far as rights depend on them.
@@ -97,7 +106,8 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}"];
         (is_foreign_token
             || of_servers.iter().any(|name| path.contains(name))
-            || (route.method == Method::DELETE && path == "/networks/{name}")
+            || (route.method == Method::DELETE && ["/networks/{name}", "/images/{image}"].contains(&path))
+            || (route.method == Method::PATCH && path == "/networks/{name}")
             || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path))
         .then_some(404)
     }

@@ -12,6 +12,7 @@ mod explain;
 mod feeds;
 mod files;
 mod geo;
+mod guests;
 mod host;
 mod hostile;
 mod import;

@@ -1,7 +1,7 @@
 //! One event of every kind about virtual servers, and of every variant inside.
 
 use log_format::event::*;
-use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, SecretId, VpsId};
+use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 
 const VPS: VpsId = VpsId::new([0xe1; 16]);
@@ -14,9 +14,18 @@ const STOP: Stop = Stop { is_graceful: true, grace_seconds: 60, took_millis: 4_2
 
 /// The events of one kind and schema are numbered from the second on.
 pub(super) fn events() -> Vec<(String, Event)> {
-    let events =
-        [surveys(), servers(), works(), steps(), schedules(), findings(), wide_specs(), later_steps()]
-            .concat();
+    let events = [
+        surveys(),
+        servers(),
+        works(),
+        steps(),
+        schedules(),
+        findings(),
+        wide_specs(),
+        later_steps(),
+        guests(),
+    ]
+    .concat();
     let case = |place: usize, event: &Event| match events
         .iter()
         .take(place)
@@ -259,4 +268,49 @@ fn findings() -> Vec<Event> {
         SlotsReset { schedule: "offsite".to_owned(), after: AT, first: Some(AT) }.into(),
     ];
     bridges.into_iter().chain(others).collect()
+}
+
+/// The kinds and variants of level 8.
+fn guests() -> Vec<Event> {
+    let (image, text) = (ImageId::new([0xe5; 16]), str::to_owned);
+    let (name, source) = (text("freepbx"), text("/srv/images/pbx.tar.zst"));
+    let works = [
+        JobKind::Create { source: Source::Added(image), password: None, may_move: true },
+        JobKind::AddImage { name: name.clone(), source: source.clone(), offer: ImageOffer::All },
+        JobKind::Snapshot { label: text("monday") },
+        JobKind::Rollback { point: POINT, from: place(2), label: text("before-rollback-1") },
+        JobKind::Restart,
+    ];
+    let started = works.map(|work| {
+        JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System }.into()
+    });
+    let accesses = [
+        GuestAccess::Command { program: text("asterisk"), user: text("root") },
+        GuestAccess::Shell { user: text("root") },
+        GuestAccess::Output,
+        GuestAccess::Download { path: text("/etc/hosts"), point: Some(POINT) },
+        GuestAccess::Upload { path: text("/etc/hosts") },
+    ];
+    let entered = accesses.map(|access| VpsEntered { subject: subject(), access }.into());
+    let (plain, keeper) = (profile(BackupExclusion::Never), SnapshotPurpose::Labelled(text("monday")));
+    let after = VpsSpec { options: vec![VpsOption::TimeZone(text("Europe/Berlin"))], ..plain.clone() };
+    let services = NetworkServices { name_servers: vec![[10, 1, 0, 53].into()], has_nat: true };
+    let offer = ImageOffer::Partitions(vec![text("city-bank")]);
+    let others = [
+        VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into(),
+        PointKept {
+            point: Point { vps: VPS, id: POINT, place: place(1), keeper, taken_at: AT, profile: plain },
+        }
+        .into(),
+        JobStepDone { job: JOB, step: Step::Unpack, output: Output::Unpacked(541 << 20) }.into(),
+        JobPlanned { job: JOB, steps: vec![Step::ReplaceVolume, Step::RecoverVolume], cause: None }.into(),
+        GuestSetupSealed { job: JOB, setup: Sealed { key: SecretId::new([0xe6; 16]), bytes: vec![1, 2, 3] } }
+            .into(),
+        NetworkServicesSet { name: text("LAN"), services }.into(),
+        ImageDefined { image: Image { id: image, name: name.clone(), source, bytes: 541 << 20, offer } }
+            .into(),
+        ImageUnpacked { image, place: place(2) }.into(),
+        ImageRemoved { name }.into(),
+    ];
+    started.into_iter().chain(entered).chain(others).collect()
 }

@@ -4,10 +4,12 @@ mod addresses;
 mod bridges;
 mod commands;
 mod copies;
+mod images;
 mod jobs;
 mod moves;
 mod points;
 mod servers;
+mod snapshots;
 
 use copies::expect;
 use engine_protocol::Running;

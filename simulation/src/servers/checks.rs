@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::envelope::Envelope;
-use log_format::event::{ComputeEvent, Event, JobKind as Kind, JobOutcome, Output, Point, SnapshotPurpose};
+use log_format::event::{
+    ComputeEvent, Event, JobKind as Kind, JobOutcome, Output, Point, SnapshotPurpose, Step,
+};
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
@@ -82,7 +84,7 @@ impl Checks {
                 self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
             } else if let ComputeEvent::JobEnded(ended) = event {
                 holds(self.ended.insert(ended.job), || format!("a job ends twice: {ended:?}"))?;
-                self.check_end(ended.job, &ended.ending)?;
+                self.check_end(ended.job, &ended.ending, engines)?;
             }
         }
         if events.is_empty() {
@@ -99,12 +101,18 @@ impl Checks {
     }
 
     /// Checks that a job which ends has its full effect if it completed, and none otherwise.
-    fn check_end(&mut self, id: JobId, outcome: &JobOutcome) -> Result<(), Violation> {
+    fn check_end(&mut self, id: JobId, outcome: &JobOutcome, engines: &Engines) -> Result<(), Violation> {
         let (state, is_done) = (self.model.compute(), *outcome == JobOutcome::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
         let vps = job.vps().and_then(|id| state.vps(id));
         let has_effect = match &job.work {
-            Kind::MakePool { .. } | Kind::Drill { .. } => is_done,
+            Kind::MakePool { .. } | Kind::Drill { .. } | Kind::AddImage { .. } | Kind::Restart => is_done,
+            Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
+            Kind::Rollback { .. } if is_interrupted(job) => is_done,
+            Kind::Rollback { .. } => {
+                let volume = job.vps().and_then(|vps| engines.get(&job.at.host)?.volumes.get(&vps));
+                job.cause.is_none() && volume.is_some_and(|volume| volume.epoch == job.epoch)
+            }
             Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } => vps.is_some(),
             Kind::Delete => vps.is_none(),
             Kind::Copy { to, .. } => job.vps().and_then(|vps| state.point(vps, job.point(), to)).is_some(),
@@ -157,7 +165,9 @@ impl Checks {
         let left = state.leftovers().next().map(|(left, _)| format!("{left:?} stays"));
         let open = || state.plans().find_map(|plan| plan.open_run()).map(|run| format!("{run:?} stays open"));
         let astray = || {
-            let vps = state.servers().find(|vps| !is_as_wanted(state, vps, engines))?;
+            let vps = state
+                .servers()
+                .find(|vps| !is_as_wanted(state, vps, engines) && !awaits_rollback(state, vps))?;
             Some(format!("not as wanted: {vps:?}"))
         };
         let stray = || {
@@ -170,6 +180,20 @@ impl Checks {
             .or_else(stray)
             .or_else(|| Some(check_data(state, engines).err()?.detail))
     }
+}
+
+/// Whether a job is a rollback that has ended in the middle of its replacement: a takeover has
+/// cancelled it, or the volume could not be made again. A person then has to roll back once more.
+fn is_interrupted(job: &Job) -> bool {
+    let is_open = |step: &Step| job.result_of(*step).is_none();
+    let next = job.steps().iter().copied().find(is_open);
+    job.end.is_some() && matches!(next, Some(Step::ReplaceVolume | Step::RecoverVolume))
+}
+
+/// Whether a server may lack its volume because of a rollback.
+fn awaits_rollback(state: &Compute, vps: &Vps) -> bool {
+    let mut own = state.jobs().filter(|job| job.vps() == Some(vps.id) && job.at == vps.place);
+    own.any(|job| job.is_replacing_volume() || is_interrupted(job))
 }
 
 fn is_as_wanted(state: &Compute, vps: &Vps, engines: &Engines) -> bool {
@@ -232,7 +256,9 @@ fn check_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
             |job: &Job| job.vps() == Some(vps.id) && (job.creates_server() || job.work == Kind::Delete);
         let volume = engines.get(&vps.place.host).and_then(|engine| engine.volumes.get(&vps.id));
         let is_there = volume.is_some_and(|volume| volume.pool == vps.place.pool);
-        holds(is_there || state.open_jobs().any(excuses), || format!("no volume: {vps:?}"))?;
+        holds(is_there || state.open_jobs().any(excuses) || awaits_rollback(state, vps), || {
+            format!("no volume: {vps:?}")
+        })?;
     }
     Ok(())
 }

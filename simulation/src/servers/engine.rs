@@ -23,7 +23,7 @@ pub(super) type Key = (String, VpsId, PointId);
 #[derive(Debug, Clone)]
 pub(super) struct Volume {
     pub(super) pool: String,
-    epoch: Epoch,
+    pub(super) epoch: Epoch,
     pub(super) writes: u64,
 }
 
@@ -131,6 +131,9 @@ impl Engine {
                 self.drafts.extend((!self.volumes.contains_key(&fence.vps)).then_some(fence.vps));
                 Ok(())
             }
+            EngineRequest::ReplaceVolume { fence, pool, point } => {
+                self.remove_replaced_volume(*fence, pool, *point)
+            }
             EngineRequest::Wipe(fence) => {
                 self.pass_fence(*fence, true).map(|()| _ = self.guests.remove(&fence.vps))
             }
@@ -150,6 +153,7 @@ impl Engine {
             | EngineRequest::Check(_)
             | EngineRequest::Probe(..)
             | EngineRequest::MakePool { .. }
+            | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
             | EngineRequest::Lease { .. } => Ok(()),
         }
@@ -168,6 +172,7 @@ impl Engine {
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Points { .. }
+            | EngineRequest::AddImage { .. }
             | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Check(needs) => {
                 let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));
@@ -179,6 +184,9 @@ impl Engine {
             EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
             EngineRequest::MakeVolume { fence, pool, contents, .. } => {
                 self.make_volume(*fence, pool, contents)?;
+            }
+            EngineRequest::ReplaceVolume { fence, pool, point } => {
+                self.make_volume(*fence, pool, &Contents::Point { of: fence.vps, point: *point })?;
             }
             EngineRequest::Start(Fence { vps, .. }, definition) => {
                 if self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
@@ -227,6 +235,27 @@ impl Engine {
         Ok(EngineResponse::Done)
     }
 
+    /// The first half of a replacement, after which the server has no volume.
+    fn remove_replaced_volume(&mut self, fence: Fence, pool: &str, point: PointId) -> Result<(), Problem> {
+        self.admit(fence)?;
+        if self.volumes.get(&fence.vps).is_some_and(|volume| volume.epoch == fence.epoch) {
+            return Ok(());
+        }
+        if self.guests.contains_key(&fence.vps) {
+            return Err(problem(ProblemCode::Invalid));
+        }
+        self.snapshots
+            .get(&(pool.to_owned(), fence.vps, point))
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
+        self.volumes.remove(&fence.vps);
+        Ok(())
+    }
+
+    /// Lets a dropped snapshot be received again, for a rollback.
+    pub(super) fn reopen(&mut self, key: &Key) {
+        self.dropped.remove(key);
+    }
+
     fn snapshot(&mut self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         let volume = self.volumes.get(&vps).ok_or_else(|| problem(ProblemCode::Missing))?;
         let (key, writes) = ((volume.pool.clone(), vps, point), volume.writes);
@@ -244,7 +273,7 @@ impl Engine {
             return if is_same { Ok(()) } else { Err(problem(ProblemCode::Invalid)) };
         }
         let writes = match contents {
-            Contents::Template(_) | Contents::Image(_) => Some(0),
+            Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => Some(0),
             Contents::Point { of, point } => self.snapshots.get(&(pool.to_owned(), *of, *point)).copied(),
         };
         let writes = writes.ok_or_else(|| problem(ProblemCode::Missing))?;

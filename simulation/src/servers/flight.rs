@@ -163,6 +163,9 @@ impl Site {
         let writes = *source.snapshots.get(&key(&sent.from_pool)).ok_or_else(missing)?;
         let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
         target.admit(sent.fence)?;
+        if sent.is_return && !flight.has_begun {
+            target.reopen(&key);
+        }
         target.refuse_dropped(&key)?;
         if !flight.has_begun {
             target.spools.extend((!target.snapshots.contains_key(&key)).then_some(key));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{BackupExclusion, Destination, JobOutcome, SnapshotPurpose, Step};
-use log_format::ids::{HostId, JobId};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
 use projections::decide::{ComputeCommand, Job, NicRequest};
 use projections::plan::servers::ActionKey;
 
@@ -39,9 +39,15 @@ enum Kind {
     /// The source has no power.
     ForcedTakeover,
     Drill,
+    Snapshot,
+    Restart,
+    /// To a snapshot in the server's own pool.
+    Rollback,
+    /// To a recovery point on another host, which the server's pool has dropped.
+    Replace,
 }
 
-const KINDS: [Kind; 13] = [
+const KINDS: [Kind; 17] = [
     Kind::Pool,
     Kind::Create,
     Kind::Clone,
@@ -55,6 +61,10 @@ const KINDS: [Kind; 13] = [
     Kind::TakeoverAfterLease,
     Kind::ForcedTakeover,
     Kind::Drill,
+    Kind::Snapshot,
+    Kind::Restart,
+    Kind::Rollback,
+    Kind::Replace,
 ];
 
 #[derive(Debug, Clone, Copy)]
@@ -183,9 +193,27 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
             takeover(true)
         }
         Kind::Drill => ComputeCommand::Drill(vps, STANDBY),
+        Kind::Snapshot => ComputeCommand::Snapshot(vps, name),
+        Kind::Restart => ComputeCommand::Restart(vps),
+        Kind::Rollback => {
+            submit(plain, ComputeCommand::Snapshot(vps, name.clone()))?;
+            ComputeCommand::Rollback(until(plain, |plain| Some(plain.state().labelled(vps, &name)?.id))?)
+        }
+        Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, vps)?),
     };
     submit(plain, command)?;
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
+}
+
+/// Makes recovery points until the oldest one is left only on the standby host, and returns that.
+fn replica_without_base(plain: &mut Plain, vps: VpsId) -> Result<PointId, Violation> {
+    submit(plain, ComputeCommand::ChangeSchedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
+    for _ in 0..2 {
+        submit(plain, ComputeCommand::Run("geo".to_owned()))?;
+        plain.settle()?;
+    }
+    let oldest = plain.state().points_of(vps).iter().find(|point| point.place.host == STANDBY);
+    oldest.map(|point| point.id).ok_or_else(|| absent("the recovery point"))
 }
 
 /// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out.

@@ -148,6 +148,9 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
         9..=11 => ComputeCommand::Move(vps.id, Some(host)),
         12 => ComputeCommand::Move(vps.id, None),
         13 => ComputeCommand::Drill(vps.id, replica?.0),
+        14 if prng.chance(500) => ComputeCommand::Restart(vps.id),
+        14 => ComputeCommand::Snapshot(vps.id, name(prng)),
+        15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(vps.id))?.id),
         _ => {
             let (to, point) = replica?;
             let point = prng.chance(300).then_some(point);

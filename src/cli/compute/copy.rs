@@ -136,7 +136,9 @@ fn pack(found: &Path, typed: &Path, out: impl Write) -> io::Result<()> {
         kind if kind.is_dir() => archive.append_dir_all(name, found)?,
         kind if kind.is_file() => archive.append_path_with_name(found, name)?,
         _ => {
-            return Err(io::Error::other("it is no file and no folder; give its data as - on standard input"));
+            return Err(io::Error::other(
+                "it is no file and no folder; give its data as - on standard input",
+            ));
         }
     }
     archive.finish()

@@ -44,7 +44,7 @@ impl EngineHost {
             return Ok(());
         }
         let looking = tokio::task::spawn_blocking(|| {
-            networks.into_iter().map(inspect_bridge).collect::<Result<Vec<_>, _>>()
+            networks.into_iter().map(with_bridge_state).collect::<Result<Vec<_>, _>>()
         });
         let mut seen = looking.await.map_err(|error| error.to_string())??;
         {
@@ -61,7 +61,7 @@ impl EngineHost {
     }
 }
 
-fn inspect_bridge(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
+fn with_bridge_state(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
     let view = inspect_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {

@@ -27,11 +27,12 @@ impl EngineHost {
         let added = self.host.views().compute.image(id).cloned();
         let AddedImage { image, places } =
             added.ok_or_else(|| missing("the image was removed".to_owned()))?;
-        let mut sources =
-            Vec::from_iter(places.into_iter().filter(|at| (at.host, &*at.pool) != (self.this(), pool)));
+        let mut sources = Vec::from_iter(
+            places.into_iter().filter(|at| (at.host, &*at.pool) != (self.local_host_id(), pool)),
+        );
         let is_silent =
             |host| self.host.views().hosts.get(host).is_none_or(|row| row.state != HostState::Active);
-        sources.sort_by_key(|at| (at.host != self.this(), is_silent(at.host)));
+        sources.sort_by_key(|at| (at.host != self.local_host_id(), is_silent(at.host)));
         let mut result = Err(missing(format!(
             "no pool holds the image {} any more; remove it and add it again",
             image.name
@@ -60,8 +61,9 @@ impl EngineHost {
         report: &impl Fn(u64),
     ) -> Result<(), Problem> {
         let mut export = self.open_session_at(from.host, SessionRequest::ExportImage(id, from.pool)).await?;
-        let GuestSession { input, mut output } =
-            self.open_session_at(self.this(), SessionRequest::ImportImage(id, pool.to_owned())).await?;
+        let GuestSession { input, mut output } = self
+            .open_session_at(self.local_host_id(), SessionRequest::ImportImage(id, pool.to_owned()))
+            .await?;
         let forwarding = async {
             let mut done_bytes = 0;
             loop {

@@ -51,7 +51,7 @@ impl EngineHost {
         };
         let opening = async {
             let interrupted = lost("has lost the session; its engine service or the connection has ended");
-            if host == self.this() {
+            if host == self.local_host_id() {
                 return Ok(connect_channels(self.client.open_session(request).await?, interrupted));
             }
             let mut stream = self.open_stream_to(host).await?;

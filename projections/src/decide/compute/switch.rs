@@ -66,11 +66,11 @@ impl<'a> Rules<'a> {
         let gives_way = |job: &Job| match job.work {
             JobKind::Takeover { .. } => is_forced,
             JobKind::Clone { original } => original == id,
-            JobKind::Copy { .. }
-            | JobKind::Move { .. }
-            | JobKind::Snapshot { .. }
-            | JobKind::Rollback { .. }
-            | JobKind::Restart => true,
+            // A host that answers finishes the replacement, or the server could be left without data.
+            JobKind::Rollback { .. } => {
+                !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
+            }
+            JobKind::Copy { .. } | JobKind::Move { .. } | JobKind::Snapshot { .. } | JobKind::Restart => true,
             JobKind::MakePool { .. }
             | JobKind::AddImage { .. }
             | JobKind::Create { .. }

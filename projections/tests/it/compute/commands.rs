@@ -46,8 +46,7 @@ fn new_vps() -> NewVps {
     }
 }
 
-/// One of each variant, in their order.
-fn commands() -> Vec<ComputeCommand> {
+fn commands_up_to_level_7() -> Vec<ComputeCommand> {
     let new = new_vps();
     let rules =
         Some(OwnRules { modes: vec![(Rule::NotSip, RuleMode::Off)], bad_registrations_per_minute: Some(7) });
@@ -110,6 +109,48 @@ fn commands() -> Vec<ComputeCommand> {
         ComputeCommand::RemoveAddress(VPS, address),
         ComputeCommand::ChangeAddress(VPS, address, card()),
     ]
+}
+
+/// The variants from level 8 on, in their order.
+fn commands_about_guests() -> Vec<ComputeCommand> {
+    let setup =
+        SealedSetup { sealed: Sealed { key: SecretId::new([6; 16]), bytes: vec![7; 3] }, has_ssh_key: true };
+    let (offer, name_servers) = (ImageOffer::Partitions(vec![text("acme")]), vec![[10, 1, 0, 53].into()]);
+    let services = NetworkServices { name_servers: name_servers.clone(), has_nat: true };
+    let (name, exclusion, pool) = (text("pbx"), BackupExclusion::Next, Some(text("main")));
+    let change = NetworkChange { has_decoys: None, name_servers: Some(name_servers), has_nat: Some(false) };
+    vec![
+        ComputeCommand::CreateWithSetup(new_vps(), vec![VpsOption::TimeZone(text("UTC"))], setup),
+        ComputeCommand::CloneWith(NewClone {
+            original: VPS,
+            name,
+            card: card(),
+            replicate: None,
+            exclusion,
+            is_on: false,
+        }),
+        ComputeCommand::Enter(VPS, GuestAccess::Shell { user: text("root") }),
+        ComputeCommand::Restart(VPS),
+        ComputeCommand::Snapshot(VPS, text("monday")),
+        ComputeCommand::RemoveSnapshot(VPS, text("monday")),
+        ComputeCommand::Rollback(POINT),
+        ComputeCommand::AddImage(NewImage {
+            name: text("pbx"),
+            source: text("/srv/pbx"),
+            host: TWO,
+            pool,
+            offer,
+        }),
+        ComputeCommand::OfferImage(text("pbx"), ImageOffer::All),
+        ComputeCommand::RemoveImage(text("pbx")),
+        ComputeCommand::AddNetworkWith(network("lan", "10.1.0.0/24", SYSTEM), services),
+        ComputeCommand::ChangeNetwork(text("lan"), change),
+    ]
+}
+
+/// One of each variant, in their order.
+fn commands() -> Vec<ComputeCommand> {
+    [commands_up_to_level_7(), commands_about_guests()].concat()
 }
 
 #[test]

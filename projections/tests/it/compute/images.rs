@@ -1,0 +1,97 @@
+//! Added images, and what a guest is given.
+
+use engine_protocol::{EngineRequest, RunConfig};
+
+use super::*;
+
+fn add(name: &str, source: &str) -> ComputeCommand {
+    let (name, source, offer) = (name.to_owned(), source.to_owned(), ImageOffer::Partitions(Vec::new()));
+    ComputeCommand::AddImage(NewImage { name, source, host: ONE, pool: None, offer })
+}
+
+fn with_key(name: &str, image: ImageId, host: HostId) -> ComputeCommand {
+    let sealed = Sealed { key: SecretId::new([9; 16]), bytes: vec![1] };
+    let new = NewVps { host: Some(host), ..NewVps::named(name, Source::Added(image)) };
+    ComputeCommand::create(new, Vec::new(), Some(SealedSetup { sealed, has_ssh_key: true }))
+}
+
+impl Cluster {
+    fn add_image(&mut self, name: &str) -> ImageId {
+        self.grant(add(name, "/srv/pbx.tar.zst"));
+        self.answer(Ok(Output::Unpacked(1 << 20)));
+        self.state().image_named(name).unwrap().image.id
+    }
+
+    fn next_start(&self) -> RunConfig {
+        let [Action::Request(EngineRequest::Start(_, config), _)] = &self.actions(ONE)[..] else { panic!() };
+        config.clone()
+    }
+}
+
+#[test]
+fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
+    let mut cluster = Cluster::new();
+    let image = cluster.add_image("pbx");
+    cluster.refuse(add("pbx", "/other"), "exists", "image");
+    cluster.refuse(
+        ComputeCommand::Create(NewVps::named("a", Source::Added(image))),
+        "invalid_value",
+        "--ssh-key",
+    );
+    cluster.grant(with_key("a", image, TWO));
+    assert_eq!(cluster.state().secret_keys(), [SecretId::new([9; 16])].into());
+    cluster.refuse(ComputeCommand::RemoveImage("pbx".to_owned()), "in_use", "tasks at work");
+    cluster.work_until(None);
+    assert_eq!(cluster.state().secret_keys(), [].into());
+
+    cluster.lose(ONE);
+    cluster.complete(with_key("b", image, TWO));
+    cluster.lose(TWO);
+    cluster.refuse(with_key("c", image, THREE), "host_inactive", "no host that holds the image pbx answers");
+    cluster.grant(ComputeCommand::RemoveImage("pbx".to_owned()));
+    assert_eq!((cluster.state().images().count(), cluster.state().leftovers().count()), (0, 3));
+}
+
+#[test]
+fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
+    let mut cluster = Cluster::new();
+    cluster.grant(add("pbx", "/srv/cut.tar"));
+    cluster.refuse(add("pbx", "/other"), "exists", "image");
+    cluster.answer(trouble(ProblemCode::Invalid));
+    assert_eq!((cluster.state().images().count(), cluster.state().leftovers().count()), (0, 1));
+}
+
+#[test]
+fn the_password_of_a_registry_is_refused_and_not_quoted() {
+    let mut cluster = Cluster::new();
+    let refusal =
+        cluster.ask(add("pbx", "docker://ada:hunter2@registry.example/pbx")).unwrap_err().to_string();
+    assert!(refusal.contains("skopeo copy") && !refusal.contains("hunter2"), "{refusal}");
+    cluster.grant(add("pbx", "docker://registry.example/pbx@sha256:00"));
+}
+
+#[test]
+fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() {
+    let mut cluster = Cluster::new();
+    let change = |name_servers: &[[u8; 4]]| {
+        let name_servers = Some(name_servers.iter().map(|address| (*address).into()).collect());
+        ComputeCommand::change_network(
+            "LAN".to_owned(),
+            NetworkChange { name_servers, has_nat: Some(true), has_decoys: None },
+        )
+    };
+    cluster.refuse(change(&[[9; 4]; 4]), "invalid_value", "at most 3 name servers");
+    cluster.refuse(change(&[[0; 4]]), "invalid_value", "such as 9.9.9.9");
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.grant(change(&[[9; 4]]));
+    assert!(cluster.vps("pbx").is_outdated, "a running container gets them at once");
+    let zone = |name: &str| {
+        ComputeCommand::change(cluster.pbx, VpsChange::default(), vec![VpsOption::TimeZone(name.to_owned())])
+    };
+    let (wrong, right) = (zone("../../etc/shadow"), zone("Europe/Berlin"));
+    cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");
+    cluster.grant(right);
+    let config = cluster.next_start();
+    assert_eq!((config.name_servers, config.card.unwrap().has_nat), (vec![[9; 4].into()], true));
+    assert_eq!(VpsOption::time_zone(&config.options).unwrap(), "Europe/Berlin");
+}

@@ -1,0 +1,166 @@
+//! Snapshots that users take, rollbacks, and restarts.
+
+use engine_protocol::EngineRequest;
+
+use super::*;
+
+impl Cluster {
+    fn snapshot(&mut self, label: &str) -> PointId {
+        self.complete(ComputeCommand::Snapshot(self.pbx, label.to_owned()));
+        self.state().labelled(self.pbx, label).unwrap().id
+    }
+
+    /// The point and the epoch with which the first host is to replace the volume.
+    fn replacement(&self) -> (PointId, Epoch) {
+        let found = self.actions(ONE).into_iter().find_map(|action| {
+            let Action::Request(EngineRequest::ReplaceVolume { fence, point, .. }, _) = action else {
+                return None;
+            };
+            Some((point, fence.epoch))
+        });
+        found.unwrap()
+    }
+}
+
+#[test]
+fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
+    let mut cluster = Cluster::new();
+    cluster.observe("pbx", Condition::Running(None));
+    let (monday, before) = (cluster.snapshot("monday"), cluster.vps("pbx").clone());
+    cluster.grant(ComputeCommand::Rollback(monday));
+    assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Stopping);
+    cluster.work_until(Some(Step::ReplaceVolume));
+    assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
+    assert_eq!(cluster.replacement(), (monday, before.epoch.next()));
+
+    cluster.refuse(ComputeCommand::Cancel(cluster.job().id), "cannot_cancel", "replacing the data");
+    for label in ["monday", "before-rollback-1"] {
+        cluster.refuse(
+            ComputeCommand::RemoveSnapshot(cluster.pbx, label.to_owned()),
+            "in_use",
+            "tasks at work",
+        );
+    }
+    cluster.work_until(None);
+    let after = cluster.vps("pbx");
+    assert_eq!((after.id, &after.profile), (before.id, &before.profile));
+    assert_eq!(cluster.state().state_of(after), VpsState::Starting, "it does not run yet");
+    assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, 0));
+}
+
+#[test]
+fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
+    for (recovery, words) in [
+        (Ok(Output::Done), "pbx goes on with the data that it had"),
+        (trouble(ProblemCode::NoSpace), "run `palisade vps rollback pbx before-rollback-1`"),
+    ] {
+        let mut cluster = Cluster::mailing();
+        let monday = cluster.snapshot("monday");
+        cluster.grant(ComputeCommand::Rollback(monday));
+        cluster.work_until(Some(Step::ReplaceVolume));
+        let (_, failed_epoch) = cluster.replacement();
+        cluster.answer(trouble(ProblemCode::EngineFailed));
+        let kept = cluster.state().labelled(cluster.pbx, "before-rollback-1").unwrap().id;
+        assert_eq!(cluster.replacement(), (kept, failed_epoch.next()));
+        cluster.answer(recovery);
+        assert!(cluster.why_failed().contains(words), "{}", cluster.why_failed());
+        expect(&cluster.new_letters(), &["The rollback of pbx has failed"]);
+    }
+}
+
+#[test]
+fn a_server_that_has_lost_its_volume_can_be_rolled_back() {
+    let mut cluster = Cluster::new();
+    let monday = cluster.snapshot("monday");
+    cluster.grant(ComputeCommand::Rollback(monday));
+    cluster.work_until(Some(Step::LastSnapshot));
+    cluster.answer(trouble(ProblemCode::Missing));
+    assert_eq!(cluster.replacement().0, monday);
+    cluster.work_until(None);
+    assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
+    assert_eq!(cluster.state().points().count(), 1);
+}
+
+#[test]
+fn a_replacement_waits_for_its_silent_host_and_gives_way_only_then() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    let monday = cluster.snapshot("monday");
+    cluster.grant(ComputeCommand::Rollback(monday));
+    cluster.work_until(Some(Step::ReplaceVolume));
+    cluster.refuse(cluster.takeover(false), "vps_busy", "rollback");
+    cluster.lose(ONE);
+    assert_eq!(cluster.report(TWO, Report::Due), []);
+    cluster.grant(cluster.takeover(true));
+    assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
+}
+
+#[test]
+fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterwards() {
+    let mut cluster = Cluster::new();
+    backups(last(3), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+    (0..3).for_each(|_| cluster.run("nightly"));
+    let held = cluster.points(THREE);
+    cluster.grant(ComputeCommand::Rollback(held[2]));
+    assert_eq!(cluster.job().step(), Some(Step::Stop), "the server's pool has the newest one as a base");
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+
+    cluster.grant(ComputeCommand::Rollback(held[0]));
+    let [Action::Transfer(sent)] = &cluster.actions(THREE)[..] else {
+        panic!("{:?}", cluster.actions(THREE))
+    };
+    assert_eq!((sent.point, sent.to_host, sent.is_return), (held[0], ONE, true));
+    assert!(!cluster.job().controls_start_and_stop());
+    let drops_it = |cluster: &Cluster| {
+        let is_drop = |action| matches!(action, Action::Request(EngineRequest::DropSnapshot { point, .. }, _) if point == held[0]);
+        cluster.actions(ONE).into_iter().any(is_drop)
+    };
+    cluster.work_until(Some(Step::ReplaceVolume));
+    assert!(!drops_it(&cluster), "the removal of the old base waits");
+    cluster.work_until(None);
+    assert!(drops_it(&cluster));
+    assert_eq!(cluster.points(THREE), held);
+
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    assert_eq!(cluster.points(ONE), [], "snapshots go with their server");
+    cluster.refuse(ComputeCommand::Rollback(held[0]), "vps_deleted", "restore it as a new server");
+}
+
+#[test]
+fn labels_are_names_and_unique_and_snapshots_are_bounded() {
+    let mut cluster = Cluster::new();
+    let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot(cluster.pbx, label.to_owned());
+    cluster.refuse(take(&cluster, "Before Upgrade"), "invalid_value", "as in pbx-1");
+    cluster.grant(take(&cluster, "s0"));
+    cluster.refuse(take(&cluster, "s0"), "exists", "snapshot");
+    cluster.work_until(None);
+    let points: Vec<_> = (1..50).map(|number| cluster.snapshot(&format!("s{number}"))).collect();
+    cluster.refuse(take(&cluster, "s50"), "too_many_snapshots", "--remove");
+    (0..14).for_each(|_| cluster.complete(ComputeCommand::Rollback(points[0])));
+    cluster.refuse(ComputeCommand::Rollback(points[0]), "too_many_snapshots", "pbx has 64 snapshots");
+}
+
+#[test]
+fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
+    let mut cluster = Cluster::new();
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.complete(ComputeCommand::Restart(cluster.pbx));
+    assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Starting);
+    assert!(matches!(cluster.actions(ONE)[..], [Action::Request(EngineRequest::Start(..), _)]));
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Restart(cluster.pbx));
+    assert!(cluster.vps("pbx").is_on && cluster.state().open_jobs().next().is_none());
+}
+
+#[test]
+fn none_of_it_is_written_while_a_host_cannot_read_it() {
+    let mut cluster = Cluster::at_level(Level::new(7));
+    let (pbx, label) = (cluster.pbx, "monday".to_owned());
+    for command in [
+        ComputeCommand::Snapshot(pbx, label),
+        ComputeCommand::Restart(pbx),
+        ComputeCommand::Enter(pbx, GuestAccess::Output),
+    ] {
+        cluster.refuse(command, "older_host", "");
+    }
+}

@@ -1,0 +1,159 @@
+//! Life inside a server, through a host that does not run it: commands, files, images, snapshots.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use traffic::namespaces::Place::{Host1, Host2, Host3};
+
+use super::Lab;
+use crate::support::{Scratch, output_of, wait_until};
+
+/// A public key whose private one was never kept.
+const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH ada";
+
+impl Lab {
+    fn shell_line(&self, name: &str, line: &str) -> Command {
+        let mut command = self.command(Host3, &format!("vps exec {name} --env WORD=given"));
+        command.args(["--", "sh", "-c", line]);
+        command
+    }
+
+    /// What a line of shell prints in a server.
+    fn inside(&self, name: &str, line: &str) -> String {
+        output_of(&mut self.shell_line(name, line)).trim_end().to_owned()
+    }
+}
+
+/// Runs a command with this input.
+fn with_input(mut command: Command, input: &[u8]) -> Output {
+    let mut child =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut stdin = child.stdin.take().unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(move || stdin.write_all(input).unwrap());
+        child.wait_with_output().unwrap()
+    })
+}
+
+/// Packs a root file system whose first process prints a variable, and returns the archive.
+fn pack_image(folder: &Path) -> String {
+    let script = r#"mkdir -p root/bin root/sbin root/etc root/tmp && cp "$(command -v busybox)" root/bin
+        for tool in $(busybox --list); do [ -e "root/bin/$tool" ] || ln -s busybox "root/bin/$tool"; done
+        echo root:x:0:0::/root:/bin/sh >root/etc/passwd
+        printf '#!/bin/sh\ntrap exit TERM PWR\necho "up with $GREETING"\nsleep 999 & wait\n' >root/sbin/init
+        chmod 755 root/sbin/init && tar -C root -czf root.tar.gz . && head -c 100000 root.tar.gz >cut.tar.gz"#;
+    output_of(Command::new("sh").args(["-ec", script]).current_dir(folder));
+    folder.join("root.tar.gz").display().to_string()
+}
+
+#[test]
+fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_host() {
+    let test = "a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_host";
+    let Some(lab) = Lab::start(test) else { return };
+    let scratch = Scratch::new("inside");
+    let (archive, here) = (pack_image(scratch.path()), scratch.path().display().to_string());
+    lab.refused(&format!("image add pbx {here}/cut.tar.gz"), 2, "cut.tar.gz");
+    lab.run(&format!("image add pbx {archive}"));
+    lab.refused("vps create pbx1 --image pbx", 2, "--ssh-key");
+    fs::write(scratch.path().join("key"), format!("\u{feff}{KEY}\r\n")).unwrap();
+    lab.run(&format!(
+        "vps create pbx1 --image pbx --on host2 --ssh-key {here}/key --env GREETING=hello --grace 2"
+    ));
+    assert_eq!(
+        lab.rows("image list")[0]["places"].as_array().unwrap().len(),
+        2,
+        "the second host has fetched it"
+    );
+    lab.run("image remove pbx");
+    assert_eq!(lab.inside("pbx1", "cat /root/.ssh/authorized_keys"), KEY);
+
+    a_command_passes_its_input_its_output_and_its_exit_code(&lab);
+    folders_travel_in_both_directions_and_links_stay_in_the_guest(&lab, scratch.path());
+    a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(&lab);
+    assert_eq!(lab.run_at(Host3, "vps logs pbx1").matches("up with hello").count(), 4);
+    assert!(lab.run("audit list").contains("vps.enter"));
+
+    assert!(lab.run("vps clone pbx1 copy --no-start").contains("stopped"));
+    assert!(lab.attempt(Host2, "vps shell copy").1.contains("run"));
+    for line in [
+        "vps delete copy",
+        "vps delete pbx1",
+        "backup job remove nightly",
+        "backup dataset remove vault --with-backups",
+    ] {
+        lab.run(line);
+    }
+    wait_until("both pools are empty", || {
+        lab.subvolumes(Host1).is_empty() && lab.subvolumes(Host2).is_empty()
+    });
+}
+
+fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
+    let input: Vec<u8> = (0..=u8::MAX).cycle().take(3 << 20).collect();
+    let output = with_input(lab.shell_line("pbx1", "cat; echo $WORD >&2; exit 7"), &input);
+    assert!(output.stdout == input);
+    assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(7), &b"given\n"[..]));
+    assert_eq!(with_input(lab.command(Host2, "vps shell pbx1"), b"hostname").stdout, b"pbx1\n");
+
+    let mut cut = lab
+        .shell_line("pbx1", "echo; exec sleep 777")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    cut.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+    cut.kill().unwrap();
+    cut.wait().unwrap();
+    wait_until("the command ends with its session", || {
+        lab.inside("pbx1", "pgrep -f 'sleep 7[7]7' || true").is_empty()
+    });
+}
+
+fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here: &Path) {
+    fs::create_dir_all(here.join("conf/deep")).unwrap();
+    fs::write(here.join("conf/deep/ä b"), "text").unwrap();
+    let (conf, back) = (here.join("conf"), here.join("back"));
+    lab.run_at(Host3, &format!("vps cp {} pbx1:/tmp", conf.display()));
+    lab.run_at(Host3, &format!("vps cp pbx1:/tmp/conf {}", back.display()));
+    assert_eq!(fs::read_to_string(back.join("deep/ä b")).unwrap(), "text");
+
+    lab.inside(
+        "pbx1",
+        &format!("ln -s /etc/passwd /tmp/own; ln -s {} /tmp/hosts", here.join("key").display()),
+    );
+    assert_eq!(lab.run("vps cp pbx1:/tmp/own -"), "root:x:0:0::/root:/bin/sh\n");
+    let before = fs::read_dir(here).unwrap().count();
+    lab.refused(&format!("vps cp pbx1:/tmp/hosts {}/got", here.display()), 3, "/tmp/hosts");
+    assert_eq!(fs::read_dir(here).unwrap().count(), before);
+}
+
+fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
+    lab.run("backup dataset add vault --on host1");
+    lab.run("backup job add nightly --dataset vault");
+    lab.run("backup job pause nightly");
+    for text in ["first", "second", "third"] {
+        lab.inside("pbx1", &format!("echo {text} >/mark"));
+        lab.run("backup job run nightly");
+    }
+    let before = lab.vps("pbx1");
+    lab.run("vps snapshot pbx1 monday");
+    lab.inside("pbx1", "echo broken >/mark");
+    assert_eq!(lab.run("vps cp pbx1:/mark - --from monday"), "third\n");
+    assert!(lab.run("vps rollback pbx1 monday --yes").contains("before-rollback-1"));
+    assert_eq!(lab.inside("pbx1", "cat /mark"), "third");
+    assert_eq!(lab.run("vps cp pbx1:/mark - --from before-rollback-1"), "broken\n");
+
+    // The server's own pool has dropped the oldest backup, which was the base of the second.
+    let oldest = lab.rows("backup list")[2]["id"].as_str().unwrap().to_owned();
+    assert_eq!(lab.run_at(Host3, &format!("vps cp pbx1:/mark - --from {oldest}")), "first\n");
+    lab.run(&format!("backup restore {oldest} --replace"));
+    assert_eq!(lab.inside("pbx1", "cat /mark; echo fourth >/mark"), "first");
+    let after = lab.vps("pbx1");
+    assert!(["id", "address", "mac", "backup_jobs"].iter().all(|member| after[member] == before[member]));
+    lab.run("backup job run nightly");
+    let newest = lab.rows("backup list")[0]["id"].as_str().unwrap().to_owned();
+    lab.run("vps restart pbx1");
+    assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {newest}")), "fourth\n");
+}
