@@ -3,13 +3,14 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
 	@echo 'make quick    the tests of what has changed (BASE=main: since that commit; ONLY=word: the tests with that word)'
 	@echo 'make test     everything that CI runs'
-	@echo 'make test-long  that, then make seeds and make bugs'
+	@echo 'make test-long  that, then make test-console, make seeds and make bugs'
+	@echo 'make test-console  all tests in the browser, of which CI runs a share'
 	@echo 'make build    the binary, optimised: target/release/palisade'
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
@@ -29,6 +30,7 @@ help:
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
+	@echo 'make bench-guests  a further server from an image, a command and a snapshot, beside LXD'
 	@echo 'make fuzz     10 minutes of fuzzing for each of 12 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
@@ -92,7 +94,10 @@ quick: setup-test
 	scripts/test.sh $(if $(ONLY),named $(ONLY),changed $(BASE))
 
 # Thousands of simulated clusters need an optimised build of their own, which takes minutes.
-test-long: test seeds bugs
+test-long: test test-console seeds bugs
+
+test-console: setup-test
+	PALISADE_ALL_BROWSER_TESTS=1 scripts/test.sh named browser::
 
 check:
 	scripts/setup.sh check
@@ -195,6 +200,11 @@ bench-replication: measured setup-test
 bench-start: measured
 	scripts/packages.sh lxc busybox-static btrfs-progs
 	tests/bench/start.py --palisade $(MEASURED)
+
+# Needs root. A further server from an image, a command in it and a snapshot, beside LXD.
+bench-guests: measured setup-test
+	scripts/packages.sh lxd lxd-client
+	tests/bench/guests.py --palisade $(MEASURED) --guest target/tools/reference-guest
 
 # Pages of long lists, and writes beside 40 readers.
 bench-lists: measured

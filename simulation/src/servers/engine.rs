@@ -160,6 +160,7 @@ impl Engine {
     }
 
     /// Carries a request out. A later epoch may have come since its beginning.
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each request")]
     pub(super) fn finish(&mut self, order: &EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
         self.begin(order)?;
         let missing = || problem(ProblemCode::Missing);
