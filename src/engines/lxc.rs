@@ -11,6 +11,7 @@
 
 mod cgroup;
 mod config;
+mod groups;
 pub(crate) mod launch;
 mod live;
 mod lxcfs;
@@ -25,6 +26,7 @@ use log_format::event::{Mac, MissingPrerequisite, Problem};
 use log_format::ids::PointId;
 
 use self::cgroup::Cgroups;
+use self::groups::FirstProcess;
 use self::launch::Launch;
 use crate::engine::{Guest, InstanceDir, KILL_LIMIT, Load, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
@@ -72,11 +74,13 @@ impl VpsEngine for Lxc {
     ) -> Result<Box<dyn Guest>, Problem> {
         let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
         crate::guest::update(volume, definition);
-        let config = config::render(&place.name, definition, &launch, &config::Machine::probe());
+        let first = FirstProcess::of(&launch)?;
+        let config = config::render(&place.name, definition, &first.launch, &config::Machine::probe())
+            + &config::text_of(&[first.config_lines, lxcfs::config_lines()].concat());
         let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),
-            ("config", config + &config::text_of(&lxcfs::config_lines())),
+            ("config", config),
             (mounts::FILE, mounts::render(&place.name, &mounts::Machine::probe())),
         ] {
             records::provide(&place.folder.join(file), text.as_bytes())?;
@@ -99,7 +103,7 @@ impl VpsEngine for Lxc {
             include_str!("lxc/start.sh"),
             "start",
         ]);
-        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&launch.command);
+        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&first.launch.command);
         let started = program::run(&mut command, &CallContext::default());
         Container::find(place).filter(|container| container.init().is_some()).map_or_else(
             || Err(why_not_running(place, started.err())),

@@ -65,10 +65,6 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
     ];
     // LXC trims a value and then removes one pair of quotes, so the quotes keep trailing spaces.
     lines.extend(launch.environment.iter().map(|variable| format!("environment = \"{variable}\"")));
-    if !launch.groups.is_empty() {
-        let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();
-        lines.push(format!("init.groups = {}", groups.join(",")));
-    }
     if machine.has_seccomp_profile {
         lines.push(format!("seccomp.profile = {SECCOMP}"));
     }

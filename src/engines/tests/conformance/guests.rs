@@ -48,6 +48,7 @@ fn a_container_gets_its_basics_and_keeps_what_was_changed_by_hand() {
     a_running_server_follows_its_settings_until_a_change_by_hand(&host);
     a_clone_gets_its_own_identity_and_a_restored_server_does_not(&host);
     an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(&host);
+    the_first_process_has_its_groups_and_its_console(&host);
 }
 
 fn bad_values_are_refused(host: &Host) {
@@ -207,6 +208,21 @@ fn an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(host: &Hos
         "directory\nfifo\nsymbolic link\n"
     );
     assert_eq!(fs::read_to_string(outside).unwrap(), "untouched");
+}
+
+fn the_first_process_has_its_groups_and_its_console(host: &Host) {
+    let script = "echo >/dev/stdout && : <>/dev/net/tun && echo $$ $LANG $A $(busybox grep -E \
+                  '^(Uid|Gid|Groups|CapPrm)' /proc/1/status) >/dev/shm/seen; exec sleep 999";
+    let launch = json!({
+        "command": ["sh", "-c", script], "environment": ["LANG=xx=y", "A=b"], "uid": 5, "gid": 6, "groups": [7, 8]
+    });
+    host.stop(3, 0);
+    fs::write(host.volume(3).join("launch.json"), launch.to_string()).unwrap();
+    host.start(3);
+    let seen = || host.shell(3, "cat /dev/shm/seen; :");
+    wait_until("the first process has run", || seen().ends_with('\n'));
+    let none = "0".repeat(16);
+    assert_eq!(seen(), format!("1 xx=y b Uid: 5 5 5 5 Gid: 6 6 6 6 Groups: 6 7 8 CapPrm: {none}\n"));
 }
 
 /// An lxcfs that is killed when its test ends.

@@ -1,0 +1,68 @@
+//! Gives a container's first process its supplementary groups.
+//!
+//! LXC ignores `lxc.init.groups` in a container with an id map, and an image need not have any
+//! program that sets groups. So the host's Perl, which every Debian has, is mounted into the
+//! container with its libraries. It starts there as the container's root, changes to the image's
+//! user, and replaces itself by the image's command.
+
+use std::path::Path;
+
+use log_format::event::Problem;
+
+use super::launch::Launch;
+use crate::problem::missing;
+use crate::stores::{CallContext, program};
+
+const PERL: &str = "/usr/bin/perl";
+/// The folder of the container in which Perl and its libraries are mounted.
+const FOLDER: &str = "dev/.palisade";
+/// Variables whose names begin like this would change how Perl starts, so Perl sets them itself.
+const LATE_VARIABLES: [&str; 4] = ["LD_", "PERL", "LANG", "LC_"];
+
+/// How LXC is to start the first process.
+pub(super) struct FirstProcess {
+    pub(super) launch: Launch,
+    /// Further lines for LXC's configuration.
+    pub(super) config_lines: Vec<String>,
+}
+
+impl FirstProcess {
+    pub(super) fn of(launch: &Launch) -> Result<Self, Problem> {
+        // Root may use every file of the container, whatever its groups are.
+        if launch.groups.is_empty() || launch.uid == 0 {
+            return Ok(Self { launch: launch.clone(), config_lines: Vec::new() });
+        }
+        if !Path::new(PERL).exists() {
+            return Err(missing("the groups of the image's user need Perl; run `apt-get install perl-base`"));
+        }
+        // A line is `NAME => PATH (ADDRESS)` for a library, and `PATH (ADDRESS)` for the loader.
+        let listed = program::run(program::command("ldd").arg(PERL), &CallContext::default())?;
+        let mut config_lines = vec![mount_line(PERL, "perl")];
+        for line in listed.lines() {
+            match line.split_whitespace().collect::<Vec<_>>()[..] {
+                [name, "=>", path, _] if !name.starts_with('/') => config_lines.push(mount_line(path, name)),
+                [path, ..] if path.starts_with('/') => config_lines.push(mount_line(path, "loader")),
+                _ => {}
+            }
+        }
+        let is_late = |variable: &String| LATE_VARIABLES.iter().any(|start| variable.starts_with(start));
+        let (late, environment): (Vec<_>, _) = launch.environment.iter().cloned().partition(is_late);
+        let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();
+        let mut command =
+            vec![format!("/{FOLDER}/loader"), "--library-path".to_owned(), format!("/{FOLDER}")];
+        command.push(format!("/{FOLDER}/perl"));
+        command.extend(["-f", "-e", include_str!("groups.pl"), "--"].map(str::to_owned));
+        command.extend([
+            launch.uid.to_string(),
+            launch.gid.to_string(),
+            groups.join(" "),
+            late.len().to_string(),
+        ]);
+        command.extend(late.into_iter().chain(launch.command.iter().cloned()));
+        Ok(Self { launch: Launch { command, environment, uid: 0, gid: 0, ..launch.clone() }, config_lines })
+    }
+}
+
+fn mount_line(path: &str, name: &str) -> String {
+    format!("mount.entry = {path} {FOLDER}/{name} none bind,ro,create=file 0 0")
+}
