@@ -11,7 +11,7 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use super::call::{call_on, zfs};
-use super::family::{CleanupStep, ROLE, ServerDatasets};
+use super::family::{CleanupStep, ROLE, Role, ServerDatasets};
 use super::{MAX_CLEANUP_STEPS, Zfs, mount};
 use crate::records::held;
 use crate::stores::files;
@@ -56,6 +56,11 @@ impl Zfs {
             return false;
         };
         let done = match &chore {
+            CleanupStep::Destroy(name)
+                if family.dataset_named(name).is_some_and(|line| line.role == Role::Reader) =>
+            {
+                self.destroy_reader(vps, name)
+            }
             CleanupStep::Destroy(name) => zfs(&["destroy", name]).map(drop),
             CleanupStep::Promote(name) => zfs(&["promote", name]).map(drop),
             CleanupStep::Empty(name) => self.empty(name),

@@ -27,6 +27,8 @@ pub(super) enum Role {
     /// The dataset was emptied, and stays only for other programs' snapshots, bookmarks or
     /// children.
     Spent,
+    /// The dataset is a short-lived clone, through which a snapshot's files are read.
+    Reader,
 }
 
 #[derive(Debug)]
@@ -219,7 +221,7 @@ impl ServerDatasets {
         }))
     }
 
-    fn dataset_named(&self, name: &str) -> Option<&Dataset> {
+    pub(super) fn dataset_named(&self, name: &str) -> Option<&Dataset> {
         self.lines.iter().find(|line| line.name == name)
     }
 
@@ -255,6 +257,7 @@ fn role_of(parent: &str, name: &str, property: Option<&str>) -> Option<Role> {
         "draft" => Some(Role::Draft),
         "volume" => Some(Role::Volume),
         "spent" => Some(Role::Spent),
+        "reader" => Some(Role::Reader),
         "-" => Some(Role::Carrier),
         _ => None,
     }

@@ -1,38 +1,47 @@
 //! Reads a snapshot's files. zfs-fuse cannot mount a snapshot, so a clone is mounted for a moment.
 
+use std::path::PathBuf;
+
 use log_format::event::Problem;
 use log_format::ids::{PointId, VpsId};
 
 use super::call::zfs;
+use super::family::{ROLE, Role};
 use super::{Zfs, chores, mount};
-use crate::problem::failed;
+use crate::stores::ReadFolder;
 use crate::stores::tree::no_snapshot;
-use crate::stores::{ReadFolder, files};
 
 impl Zfs {
-    /// The clone has no role and no snapshot, so any later cleanup destroys it, also after a crash.
+    /// Calls `read` with a clone of the snapshot. After a crash, any cleanup destroys the clone.
     pub(super) fn read_through_clone(
         &self,
         vps: VpsId,
         point: PointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
-        let folder = self.mounts.join(format!("reading-{vps}"));
-        if files::is_mounted(&folder) {
-            self.clean_up(vps);
-        }
-        let result = self.with_datasets(vps, |family| {
-            if files::is_mounted(&folder) {
-                return Err(failed(format!("{} is still mounted; try again later", folder.display())));
-            }
+        self.with_datasets(vps, |family| {
+            let mut left_over = family.lines.iter().filter(|line| line.role == Role::Reader);
+            left_over.try_for_each(|line| self.destroy_reader(vps, &line.name))?;
             let origin = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let clone = self.new_dataset_name(vps, family)?;
-            let mountpoint = format!("mountpoint={}", folder.display());
-            zfs(&["clone", "-o", "canmount=noauto", "-o", &mountpoint, &origin.name, &clone])?;
+            let (clone, folder) = (self.new_dataset_name(vps, family)?, self.reader_folder(vps));
+            let (role, mountpoint) = (format!("{ROLE}=reader"), format!("mountpoint={}", folder.display()));
+            zfs(&["clone", "-o", &role, "-o", "canmount=noauto", "-o", &mountpoint, &origin.name, &clone])?;
             let result = mount(&clone, &folder).and_then(|()| read(&folder));
-            result.and(chores::unmount(&clone, &folder))
-        });
-        self.clean_up(vps);
-        result
+            if let Err(problem) = self.destroy_reader(vps, &clone) {
+                self.warn(vps, problem.detail);
+            }
+            result
+        })
+    }
+
+    /// Destroys a clone that was made for reading. `zfs destroy` alone would leave the clone
+    /// mounted in other mount namespaces, and so fail.
+    pub(super) fn destroy_reader(&self, vps: VpsId, clone: &str) -> Result<(), Problem> {
+        chores::unmount(clone, &self.reader_folder(vps))?;
+        zfs(&["destroy", clone]).map(drop)
+    }
+
+    fn reader_folder(&self, vps: VpsId) -> PathBuf {
+        self.mounts.join(format!("reader-{vps}"))
     }
 }
