@@ -103,7 +103,7 @@ impl VpsEngine for Lxc {
             include_str!("lxc/start.sh"),
             "start",
         ]);
-        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&first.launch.command);
+        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&first.arguments);
         let started = program::run(&mut command, &CallContext::default());
         Container::find(place).filter(|container| container.init().is_some()).map_or_else(
             || Err(why_not_running(place, started.err())),

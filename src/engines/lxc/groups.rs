@@ -21,7 +21,10 @@ const LATE_VARIABLES: [&str; 4] = ["LD_", "PERL", "LANG", "LC_"];
 
 /// How LXC is to start the first process.
 pub(super) struct FirstProcess {
+    /// The settings from which LXC's configuration is written.
     pub(super) launch: Launch,
+    /// The last arguments of `lxc-start`: options, `--`, and the command.
+    pub(super) arguments: Vec<String>,
     /// Further lines for LXC's configuration.
     pub(super) config_lines: Vec<String>,
 }
@@ -30,7 +33,8 @@ impl FirstProcess {
     pub(super) fn of(launch: &Launch) -> Result<Self, Problem> {
         // Root may use every file of the container, whatever its groups are.
         if launch.groups.is_empty() || launch.uid == 0 {
-            return Ok(Self { launch: launch.clone(), config_lines: Vec::new() });
+            let arguments = [vec!["--".to_owned()], launch.command.clone()].concat();
+            return Ok(Self { launch: launch.clone(), config_lines: Vec::new(), arguments });
         }
         if !Path::new(PERL).exists() {
             return Err(missing("the groups of the image's user need Perl; run `apt-get install perl-base`"));
@@ -45,22 +49,30 @@ impl FirstProcess {
                 _ => {}
             }
         }
-        let is_late = |variable: &String| LATE_VARIABLES.iter().any(|start| variable.starts_with(start));
-        let (late, environment): (Vec<_>, _) = launch.environment.iter().cloned().partition(is_late);
-        let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();
-        let mut command =
-            vec![format!("/{FOLDER}/loader"), "--library-path".to_owned(), format!("/{FOLDER}")];
-        command.push(format!("/{FOLDER}/perl"));
-        command.extend(["-f", "-e", include_str!("groups.pl"), "--"].map(str::to_owned));
-        command.extend([
-            launch.uid.to_string(),
-            launch.gid.to_string(),
-            groups.join(" "),
-            late.len().to_string(),
-        ]);
-        command.extend(late.into_iter().chain(launch.command.iter().cloned()));
-        Ok(Self { launch: Launch { command, environment, uid: 0, gid: 0, ..launch.clone() }, config_lines })
+        let launch_as_root = Launch { uid: 0, gid: 0, ..launch.clone() };
+        Ok(Self { launch: launch_as_root, config_lines, arguments: arguments_with_perl(launch) })
     }
+}
+
+fn arguments_with_perl(launch: &Launch) -> Vec<String> {
+    let is_late = |variable: &&String| LATE_VARIABLES.iter().any(|start| variable.starts_with(start));
+    let late: Vec<String> = launch.environment.iter().filter(is_late).cloned().collect();
+    // The late variables are emptied for this start alone. They stay in LXC's configuration, from
+    // which commands that are run in the container get them.
+    let names = late.iter().filter_map(|variable| variable.split('=').next());
+    let mut arguments: Vec<String> = names.map(|name| format!("--define=lxc.environment={name}=")).collect();
+    let (folder, loader, perl) =
+        (format!("/{FOLDER}"), format!("/{FOLDER}/loader"), format!("/{FOLDER}/perl"));
+    arguments.extend(["--", &loader, "--library-path", &folder, &perl].map(str::to_owned));
+    arguments.extend(["-f", "-e", include_str!("groups.pl"), "--"].map(str::to_owned));
+    let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();
+    arguments.extend([
+        launch.uid.to_string(),
+        launch.gid.to_string(),
+        groups.join(" "),
+        late.len().to_string(),
+    ]);
+    [arguments, late, launch.command.clone()].concat()
 }
 
 fn mount_line(path: &str, name: &str) -> String {

@@ -1,4 +1,5 @@
-# Starts a container from a new mount namespace: sh start.sh NAME DEFINITION ROOTFS COMMAND...
+# Starts a container from a new mount namespace: sh start.sh NAME DEFINITION ROOTFS -- COMMAND...
+# Further options for lxc-start may come before the `--`.
 # Its monitor stays in that namespace, so the machine sees none of these mounts.
 # shellcheck shell=sh
 set -eu
@@ -13,7 +14,7 @@ exec 3<&- 4<&-
 mknod -m 666 /run/tun c 10 200 || true
 
 lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
-    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR -- "$@" && exit
+    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR "$@" && exit
 
 # A monitor whose container did not start ends a moment later, and leaves its cgroups behind.
 for _ in $(seq 100); do

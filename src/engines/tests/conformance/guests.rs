@@ -214,7 +214,7 @@ fn the_first_process_has_its_groups_and_its_console(host: &Host) {
     let script = "echo >/dev/stdout && : <>/dev/net/tun && echo $$ $LANG $A $(busybox grep -E \
                   '^(Uid|Gid|Groups|CapPrm)' /proc/1/status) >/dev/shm/seen; exec sleep 999";
     let launch = json!({
-        "command": ["sh", "-c", script], "environment": ["LANG=xx=y", "A=b"], "uid": 5, "gid": 6, "groups": [7, 8]
+        "command": ["sh", "-c", script], "environment": ["LANG=xx=y", "A=b", "PERL5OPT=-Mmissing"], "uid": 5, "gid": 6, "groups": [7, 8]
     });
     host.stop(3, 0);
     fs::write(host.volume(3).join("launch.json"), launch.to_string()).unwrap();
