@@ -1,65 +1,148 @@
-//! Fills the volume of a container: from the catalogue, or from an OCI image.
+//! Fills the volume of a container: from the catalogue, or from an image.
+//!
+//! An image or a large template is unpacked once for each pool, as a [`Base`]. A server's draft is
+//! a snapshot of the result, and [`fill`] adds what belongs to that one server.
 
+mod accounts;
+mod attributes;
 pub(crate) mod catalogue;
+mod compression;
+pub(crate) mod export;
+mod folder;
+mod forms;
 mod layer;
-mod oci;
+mod layout;
 mod password;
 mod programs;
+mod registry;
+mod room;
 pub(crate) mod root;
+mod source;
+mod tar;
 
+use std::fmt::Display;
 use std::fs::{self, Permissions};
+use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use engine_protocol::Contents;
-use log_format::event::Problem;
+use log_format::event::{Problem, ProblemCode};
 
+pub(crate) use self::room::RESERVED_BYTES;
 use self::root::Root;
+use self::source::Source;
 use crate::engine::VolumeSource;
 use crate::lxc::ROOTFS;
 use crate::lxc::launch::{self, Launch};
 use crate::problem::{IoContext, invalid};
 use crate::stores::CallContext;
+use crate::user::User;
 use crate::{guest, records};
 
-pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
-    // No user of the host may reach the container's set-user-id programs.
-    std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
-    fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")?;
-    let rootfs = draft.join(ROOTFS);
-    match source.contents {
-        Contents::Template(name) => {
-            catalogue::check_setup(name, source.setup)?;
-            let root = Root::create(&rootfs)?;
-            let launch = match catalogue::archive(name, source.cache, context)? {
-                Some(archive) => archive.unpack(&root, context)?,
-                None => catalogue::build(name, &root, source.cache, context)?,
-            };
-            catalogue::personalise(name, &root, source.setup)?;
-            finish_volume(draft, &root, &launch)?;
-        }
-        Contents::Image(path) => {
-            if source.password.is_none() {
-                return Err(invalid(
-                    "a server from an OCI image needs a root password: the image's own is public",
-                ));
-            }
-            let root = Root::create(&rootfs)?;
-            finish_volume(draft, &root, &oci::unpack(Path::new(path), source.reader, &root, context)?)?;
-        }
-        Contents::Point { .. } | Contents::Added(_) => drop(Launch::read(draft)?),
+/// The files that are the same for all servers from one image or large template.
+pub(crate) struct Base<'a> {
+    origin: Origin<'a>,
+    /// A hash that changes whenever unpacking would give other files.
+    pub(crate) fingerprint: blake3::Hash,
+}
+
+enum Origin<'a> {
+    Image(Source<'a>),
+    Template(catalogue::Archive),
+}
+
+impl<'a> Base<'a> {
+    /// The image at a path or in a registry, which is read with the rights of `reader`.
+    pub(crate) fn of_image(name: &'a str, reader: User, context: &CallContext) -> Result<Self, Problem> {
+        let source = Source::find(name, reader)?;
+        Ok(Self { fingerprint: source.fingerprint(context)?, origin: Origin::Image(source) })
     }
-    set_password(&rootfs, source, context)?;
+
+    /// The base of a new volume; `None`: its contents are a snapshot or a small template.
+    pub(crate) fn of_volume(
+        source: &VolumeSource<'a>,
+        context: &CallContext,
+    ) -> Result<Option<Self>, Problem> {
+        match source.contents {
+            Contents::Image(name) => Self::of_image(name, source.reader, context).map(Some),
+            Contents::Template(name) => {
+                let Some(archive) = catalogue::archive(name, source.cache, context)? else { return Ok(None) };
+                let fingerprint =
+                    blake3::hash(format!("template {name} {}", archive.fingerprint()?).as_bytes());
+                Ok(Some(Self { origin: Origin::Template(archive), fingerprint }))
+            }
+            Contents::Point { .. } | Contents::Added(_) => Ok(None),
+        }
+    }
+
+    /// Fills an empty draft. After an error the draft is unusable.
+    pub(crate) fn unpack(self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+        close_volume(draft)?;
+        let rootfs = draft.join(ROOTFS);
+        let launch = match self.origin {
+            Origin::Template(archive) => archive.unpack(&Root::create(&rootfs)?, context)?,
+            Origin::Image(source) => {
+                let launch = forms::unpack(&source, draft, context)?;
+                if source.fingerprint(context)? != self.fingerprint {
+                    return Err(invalid(
+                        "the image has changed while it was read; try again when it is complete",
+                    ));
+                }
+                launch
+            }
+        };
+        finish_volume(draft, &Root::open(&rootfs)?, &launch)
+    }
+}
+
+/// Refuses a new container whose settings do not suit its contents, before anything is unpacked.
+pub(crate) fn check(source: &VolumeSource<'_>) -> Result<(), Problem> {
+    if let Contents::Template(name) = source.contents {
+        catalogue::check_setup(name, source.setup)?;
+    }
+    if is_image(source.contents) && source.password.is_none() && source.setup.ssh_keys.is_empty() {
+        return Err(invalid(
+            "a server from an image needs a root password or an SSH key: the image's own password is public",
+        ));
+    }
+    source.password.map_or(Ok(()), password::check)
+}
+
+/// Completes a server's draft. The draft is a copy of a snapshot, or empty for a small template.
+pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+    close_volume(draft)?;
+    let rootfs = draft.join(ROOTFS);
+    if let Contents::Template(name) = source.contents {
+        if !layer::is_folder(&rootfs) {
+            let root = Root::create(&rootfs)?;
+            finish_volume(draft, &root, &catalogue::build(name, &root, source.cache, context)?)?;
+        }
+        catalogue::personalise(name, &Root::open(&rootfs)?, source.setup)?;
+    }
+    Launch::read(draft)?;
+    match (source.password, is_image(source.contents)) {
+        (Some(password), true) => password::replace_public(&Root::open(&rootfs)?, password, context)?,
+        (Some(password), false) => password::set(&Root::open(&rootfs)?, password, context)?,
+        (None, true) => password::disable(&Root::open(&rootfs)?)?,
+        (None, false) => {}
+    }
     guest::set_up(draft, source)
 }
 
-fn set_password(rootfs: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
-    let Some(password) = source.password else { return Ok(()) };
-    let root = Root::open(rootfs)?;
-    if matches!(source.contents, Contents::Image(_)) && password::is_current(&root, password, context)? {
-        return Err(invalid("this root password is the image's own, which is public; choose another one"));
-    }
-    password::set(&root, password, context)
+/// The bytes of all files of the container in this volume.
+pub(crate) fn measure(volume: &Path, context: &CallContext) -> Result<u64, Problem> {
+    folder::measure(&folder::open(&volume.join(ROOTFS)).doing("open the image")?, context)
+}
+
+const fn is_image(contents: &Contents) -> bool {
+    matches!(contents, Contents::Image(_) | Contents::Added(_))
+}
+
+/// No user of the host may reach the container's set-user-id programs.
+fn close_volume(draft: &Path) -> Result<(), Problem> {
+    std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
+    fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")
 }
 
 fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {
@@ -68,4 +151,17 @@ fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Probl
         root.folder(Path::new(folder)).doing(format_args!("make the folder {folder} in the image"))?;
     }
     records::write(&draft.join(launch::FILE), launch)
+}
+
+/// Turns an error in reading or unpacking an image into a problem. The image is at fault, unless the
+/// pool is full or the error only wraps a problem.
+fn image_problem(action: impl Display, error: io::Error) -> Problem {
+    if error.get_ref().is_some_and(|inner| inner.is::<Problem>()) {
+        return crate::stores::failed(action)(error);
+    }
+    if error.kind() == io::ErrorKind::UnexpectedEof {
+        return invalid(format!("cannot {action}: the archive is cut short; copy or download it again"));
+    }
+    let problem = crate::stores::failed(action)(error);
+    if problem.code == ProblemCode::NoSpace { problem } else { invalid(problem) }
 }

@@ -13,6 +13,7 @@ mod files;
 mod fitness;
 pub(crate) mod folder;
 mod health;
+mod image_cache;
 mod images;
 mod leases;
 mod locks;
@@ -120,6 +121,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
     service.wipe_temporary_drafts();
+    service.sweep_image_caches();
     let listener = folder::listen(&directory, user)?;
     spawn_background(&service, Service::sweep)?;
     spawn_background(&service, Service::watch_nat)?;
@@ -201,6 +203,7 @@ impl Service {
     fn sweep(self: &Arc<Self>) {
         loop {
             thread::sleep(SWEEP_INTERVAL);
+            self.sweep_image_caches();
             self.pools.sweep();
         }
     }

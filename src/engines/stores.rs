@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
+pub(crate) use btrfs::is_on_btrfs;
 pub(crate) use context::CANCELLED;
 pub use context::CallContext;
 pub(crate) use files::failed;
@@ -123,6 +124,25 @@ pub trait VolumeStore: Send + Sync {
 
     /// Syncs the draft to disk and makes it the volume. Returns the folder, which may have changed.
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem>;
+
+    /// Like [`Self::draft`] from the snapshot of an unpacked image, whose data the draft shares.
+    fn draft_from_image(
+        &self,
+        vps: VpsId,
+        image: (VpsId, PointId),
+        context: &CallContext,
+    ) -> Result<PathBuf, Problem> {
+        self.draft(vps, Some(image), context)
+    }
+
+    /// Like [`Self::finish`] for a draft from an image. It does not wait until the data of the
+    /// pool's other volumes is on the disk.
+    fn finish_from_image(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+        self.finish(vps)
+    }
+
+    /// Waits until the space of removed volumes and snapshots is free, or the call is cancelled.
+    fn await_freed_space(&self, _context: &CallContext) {}
 
     /// Removes the volume and the draft. The snapshots stay.
     fn wipe(&self, vps: VpsId) -> Result<(), Problem>;

@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::process::Command;
 use std::thread;
 
 use log_format::event::Problem;
@@ -41,10 +42,9 @@ impl User {
         Ok(Self { uid, gid: number("-g").unwrap_or(NO_GROUP) })
     }
 
-    /// Opens a regular file with the rights of this user. With root's rights, a request could copy
-    /// any file of the machine into a volume.
-    pub(crate) fn open(self, path: &Path) -> io::Result<File> {
-        let open = || {
+    /// Does `work` with the rights of this user.
+    pub(crate) fn run<T: Send>(self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+        let as_user = || {
             if self.uid != 0 {
                 // Linux keeps user and group ids per thread, so only this short-lived thread
                 // changes.
@@ -52,6 +52,29 @@ impl User {
                 set_thread_res_gid(Gid::ROOT, Gid::from_raw(self.gid), Gid::ROOT)?;
                 set_thread_res_uid(Uid::ROOT, Uid::from_raw(self.uid), Uid::ROOT)?;
             }
+            Ok(work())
+        };
+        thread::scope(|scope| {
+            let thread = thread::Builder::new().spawn_scoped(scope, as_user)?;
+            thread.join().unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
+        })
+    }
+
+    /// A command whose program runs as this user, and is killed when the thread that starts it ends.
+    pub(crate) fn command(self, name: &str) -> Command {
+        let mut command = program::command("setpriv");
+        command.args([format!("--reuid={}", self.uid), format!("--regid={}", self.gid)]);
+        // A change of user clears the signal for the parent's death, so it is set again.
+        command
+            .args(["--clear-groups", "--no-new-privs", "--pdeathsig", "KILL", "--", name])
+            .current_dir("/");
+        command
+    }
+
+    /// Opens a regular file with the rights of this user. With root's rights, a request could copy
+    /// any file of the machine into a volume.
+    pub(crate) fn open(self, path: &Path) -> io::Result<File> {
+        self.run(|| {
             // Refuse the magic links in /proc/self, which would lead to the service's own files.
             let flags = OFlags::PATH | OFlags::CLOEXEC;
             records::reopen_regular_file(&openat2(
@@ -61,20 +84,21 @@ impl User {
                 Mode::empty(),
                 ResolveFlags::NO_MAGICLINKS,
             )?)
-        };
-        thread::scope(|scope| scope.spawn(open).join()).unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
+        })?
     }
 
     /// Like [`Self::open`], with an error message that suits a file of an image.
     pub(crate) fn open_image(self, path: &Path) -> Result<File, Problem> {
-        self.open(path).map_err(|error| {
-            let path = quoted(path.display());
-            if error.kind() == io::ErrorKind::PermissionDenied {
-                let uid = self.uid;
-                invalid(format!("the host's user ({uid}) may not read {path}; put the image where it may"))
-            } else {
-                invalid(format!("cannot read {path} of the image: {error}"))
-            }
-        })
+        self.open(path).map_err(|error| self.unreadable_image(path, &error))
+    }
+
+    /// Explains why this user could not open a file of an image.
+    pub(crate) fn unreadable_image(self, path: &Path, error: &io::Error) -> Problem {
+        let (path, uid) = (quoted(path.display()), self.uid);
+        if error.kind() == io::ErrorKind::PermissionDenied {
+            invalid(format!("the host's user ({uid}) may not read {path}; put the image where it may"))
+        } else {
+            invalid(format!("cannot read {path} of the image: {error}"))
+        }
     }
 }

@@ -1,100 +1,226 @@
-//! Applies one layer of an image: a tar archive with whiteouts.
+//! Unpacks a tar archive into a container's files: one layer of an image, or a whole archive.
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::fs;
+use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::Problem;
 use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat};
-use tar::{Archive, Entry};
 
+use super::accounts::Accounts;
+use super::room::Room;
 use super::root::{Access, Root};
-use crate::problem::{IoContext, invalid, quoted};
+use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
+use super::{attributes, image_problem};
+use crate::engine::IDS;
+use crate::problem::quoted;
 use crate::records;
 use crate::stores::CallContext;
 
-/// Maximum bytes of the headers of one entry, which the reader keeps in memory.
-const MAX_HEADER_BYTES: u64 = 1 << 20;
-/// Maximum bytes of all paths of a layer, which stay in memory for its whiteouts.
-const MAX_PATH_BYTES: usize = 128 << 20;
-/// The most components that a path in a layer may have.
-const MAX_DEPTH: usize = 128;
+/// Maximum bytes of the paths and ACLs of one archive that stay in memory until its end.
+const MAX_REMEMBERED_BYTES: usize = 128 << 20;
+/// The most components that a path in an image may have.
+pub(super) const MAX_DEPTH: usize = 128;
+/// A file is written in pieces of this size.
+const PIECE_BYTES: usize = 256 << 10;
+/// A file system allocates data in blocks of this size.
+const DISK_BLOCK_BYTES: usize = 4 << 10;
+/// The room that is counted for the name and the inode of an entry.
+const METADATA_BYTES: u64 = 1 << 10;
+/// The set-user-id and set-group-id bits of a mode.
+const SET_ID_BITS: u32 = 0o6000;
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE_WHITEOUT: &[u8] = b".wh..opq";
 
-/// A reader that fails once its allowance of bytes is used up, or the call is cancelled.
-struct LimitedReader<'a, R> {
-    source: R,
-    bytes: &'a Cell<u64>,
-    context: &'a CallContext,
+/// What an archive is, which decides how it is unpacked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// A layer: the caller checks its digest, and its whiteouts remove files of lower layers.
+    Layer,
+    /// Any other archive. An owner that no container has is reported only by [`Unpacker::finish`],
+    /// since owners do not matter if the archive turns out to hold a layout.
+    Whole,
 }
 
-struct Layer<'a> {
+/// Unpacks one archive.
+pub(super) struct Unpacker<'a> {
     root: &'a Root,
+    role: Role,
+    room: &'a mut Room,
+    context: &'a CallContext,
+    piece: Vec<u8>,
     /// The paths that this layer has made, with their parents. Whiteouts hide only lower layers.
     own: BTreeSet<PathBuf>,
-    own_bytes: usize,
+    /// ACLs are set last: a text names accounts that may come later in the archive, and files would
+    /// inherit the default ACL of their folder.
+    acls: Vec<(PathBuf, String, Acl)>,
+    remembered_bytes: usize,
+    /// The first entry whose owner no container has.
+    foreign_entry: Option<PathBuf>,
+    /// How many attributes the pool could not store.
+    lost_attributes: u64,
 }
 
+enum Acl {
+    Text(String),
+    Attribute(Vec<u8>),
+}
+
+/// Unpacks an uncompressed archive of a root file system.
 pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<(), Problem> {
-    let allowance = Cell::new(MAX_HEADER_BYTES);
-    let mut archive = Archive::new(LimitedReader { source, bytes: &allowance, context });
-    let mut layer = Layer { root, own: BTreeSet::new(), own_bytes: 0 };
-    let unreadable = |error| invalid(format!("a layer of the image is not a tar archive: {error}"));
-    for entry in archive.entries().map_err(unreadable)? {
-        let mut entry = entry.map_err(unreadable)?;
-        allowance.set(u64::MAX);
-        let name = quoted(String::from_utf8_lossy(&entry.path_bytes()));
-        let added = layer.add(&mut entry).and_then(|()| io::copy(&mut entry, &mut io::sink()));
-        added.doing(format_args!("unpack {name} of the image")).map_err(|problem| {
-            if problem.code == ProblemCode::NoSpace { problem } else { invalid(problem) }
-        })?;
-        allowance.set(MAX_HEADER_BYTES);
-    }
-    Ok(())
+    Unpacker::run(source, Role::Whole, root, &mut Room::around(root)?, context)?.finish(root)
 }
 
-impl Layer<'_> {
-    fn add(&mut self, entry: &mut Entry<'_, impl Read>) -> io::Result<()> {
-        let kind = entry.header().entry_type();
-        // A container gets its devices from LXC.
-        if kind.is_block_special() || kind.is_character_special() || kind.is_pax_global_extensions() {
-            return Ok(());
+impl<'a> Unpacker<'a> {
+    /// Writes all entries. After an error the files are unusable.
+    pub(super) fn run(
+        source: impl Read,
+        role: Role,
+        root: &'a Root,
+        room: &'a mut Room,
+        context: &'a CallContext,
+    ) -> Result<Self, Problem> {
+        let mut unpacker = Self {
+            root,
+            role,
+            room,
+            context,
+            piece: vec![0; PIECE_BYTES],
+            own: BTreeSet::new(),
+            acls: Vec::new(),
+            remembered_bytes: 0,
+            foreign_entry: None,
+            lost_attributes: 0,
+        };
+        let mut archive =
+            Reader::new(source, if role == Role::Layer { Ending::Verified } else { Ending::Marked });
+        while let Some(entry) =
+            archive.next_entry().map_err(|error| image_problem("read the image", error))?
+        {
+            context.check()?;
+            unpacker.add(&entry, &mut archive).map_err(|error| entry_problem(&entry.path, error))?;
         }
-        let path = safe_relative_path(&entry.path()?)?;
+        Ok(unpacker)
+    }
+
+    /// Sets the ACLs. `system` is the root file system whose accounts they name.
+    pub(super) fn finish(mut self, system: &Root) -> Result<(), Problem> {
+        if let Some(path) = &self.foreign_entry {
+            return Err(entry_problem(path, bad_data(format!("its owner is not below {IDS}"))));
+        }
+        let accounts = Accounts::of(system);
+        for (path, name, acl) in std::mem::take(&mut self.acls) {
+            self.context.check()?;
+            let value = match acl {
+                Acl::Text(text) => attributes::parse_acl(&text, &accounts),
+                Acl::Attribute(value) => Ok(value),
+            };
+            value
+                .and_then(|value| self.set_attribute(&path, &name, &value))
+                .map_err(|error| entry_problem(&path, error))?;
+        }
+        if self.lost_attributes != 0 {
+            let count = self.lost_attributes;
+            tracing::warn!(count, "left out extended attributes or ACLs that the pool cannot store");
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
+        let path = safe_relative_path(&entry.path)?;
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
-        match name.as_bytes().strip_prefix(WHITEOUT) {
-            Some(OPAQUE_WHITEOUT) => {
-                return self.record_own_path(folder).and_then(|()| self.hide_all_in(folder));
+        self.room.take(METADATA_BYTES)?;
+        let mut access = entry.access;
+        if self.role == Role::Layer {
+            match name.as_bytes().strip_prefix(WHITEOUT) {
+                Some(OPAQUE_WHITEOUT) => {
+                    return self.record_own_path(folder).and_then(|()| self.hide_all_in(folder));
+                }
+                Some(b"" | b"." | b"..") => return Err(bad_data("it is a whiteout without a name")),
+                Some(hidden) => return self.apply_whiteout(&folder.join(OsStr::from_bytes(hidden))),
+                None => self.record_own_path(&path)?,
             }
-            Some(b"" | b"." | b"..") => return Err(invalid_entry("it is a whiteout without a name")),
-            Some(hidden) => return self.apply_whiteout(&folder.join(OsStr::from_bytes(hidden))),
-            None => self.record_own_path(&path)?,
+        } else if access.uid.max(access.gid) >= IDS {
+            self.foreign_entry.get_or_insert_with(|| path.clone());
+            access = Access::root(0o700);
         }
-        let header = entry.header();
-        let id = |id: u64| u32::try_from(id).unwrap_or(u32::MAX);
-        let access = Access { uid: id(header.uid()?), gid: id(header.gid()?), mode: header.mode()? };
-        let changed = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(header.mtime()?));
-        let target = || entry.link_name()?.ok_or_else(|| invalid_entry("it is a link without a target"));
-        if kind.is_dir() {
-            self.make_folder(&path, access)
-        } else if kind.is_symlink() {
-            self.root.link(&path, access, &target()?)
-        } else if kind.is_hard_link() {
-            let original = self.root.resolve(&safe_relative_path(&target()?)?)?;
-            fs::hard_link(&original.path, &self.root.resolve_and_remove(&path)?.path)
-        } else if kind.is_fifo() {
-            let spot = self.root.resolve_and_remove(&path)?;
-            mknodat(CWD, &spot.path, FileType::Fifo, Mode::empty(), 0)?;
-            access.apply(&spot.path)
-        } else {
-            self.root.write(&path, access, entry)?.set_modified(changed.unwrap_or(SystemTime::UNIX_EPOCH))
+        match &entry.kind {
+            // A container gets its devices from LXC.
+            Kind::Device => return Ok(()),
+            Kind::Symlink(target) => return self.root.link(&path, access, target),
+            Kind::HardLink(target) => {
+                let original = self.root.resolve(&safe_relative_path(target)?)?;
+                return fs::hard_link(&original.path, &self.root.resolve_and_remove(&path)?.path);
+            }
+            Kind::Fifo => {
+                let spot = self.root.resolve_and_remove(&path)?;
+                mknodat(CWD, &spot.path, FileType::Fifo, Mode::empty(), 0)?;
+                return access.apply(&spot.path);
+            }
+            Kind::Folder => self.make_folder(&path, access)?,
+            Kind::File { size, extents } => {
+                let file = self.root.write(&path, access, io::empty())?;
+                extents.iter().try_for_each(|extent| self.write_extent(&file, *extent, data))?;
+                if extents.last().is_none_or(|last| last.length == 0 || last.offset + last.length < *size) {
+                    file.set_len(*size)?;
+                }
+                // On zfs-fuse a write clears these two bits, even if root writes.
+                if access.mode & SET_ID_BITS != 0 {
+                    file.set_permissions(Permissions::from_mode(access.mode & 0o7777))?;
+                }
+                let modified = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(entry.modified));
+                file.set_modified(modified.unwrap_or(SystemTime::UNIX_EPOCH))?;
+            }
         }
+        self.add_attributes(&path, entry)
+    }
+
+    fn write_extent(&mut self, file: &File, extent: Extent, data: &mut impl Read) -> io::Result<()> {
+        for done in (0..extent.length).step_by(PIECE_BYTES) {
+            self.context.check().map_err(io::Error::other)?;
+            let (piece, _) = self.piece.split_at_mut((extent.length - done).min(PIECE_BYTES as u64) as usize);
+            data.read_exact(piece)?;
+            self.room.take(piece.len().next_multiple_of(DISK_BLOCK_BYTES) as u64)?;
+            file.write_all_at(piece, extent.offset + done)?;
+        }
+        Ok(())
+    }
+
+    fn add_attributes(&mut self, path: &Path, entry: &Entry) -> io::Result<()> {
+        for (name, value) in &entry.attributes {
+            self.room.take(value.len() as u64)?;
+            if attributes::is_acl(name) {
+                self.remember(path.as_os_str().len() + name.len() + value.len())?;
+                self.acls.push((path.to_owned(), name.clone(), Acl::Attribute(value.clone())));
+            } else {
+                self.set_attribute(path, name, value)?;
+            }
+        }
+        for (name, text) in &entry.text_acls {
+            self.remember(path.as_os_str().len() + name.len() + text.len())?;
+            self.acls.push((path.to_owned(), (*name).to_owned(), Acl::Text(text.clone())));
+        }
+        Ok(())
+    }
+
+    fn set_attribute(&mut self, path: &Path, name: &str, value: &[u8]) -> io::Result<()> {
+        let is_stored = attributes::set(&self.root.resolve(path)?.path, name, value)?;
+        self.lost_attributes += u64::from(!is_stored);
+        Ok(())
+    }
+
+    /// Counts an item with this many bytes of text that stays in memory until the archive's end.
+    fn remember(&mut self, bytes: usize) -> io::Result<()> {
+        self.remembered_bytes += bytes + size_of::<(PathBuf, Acl)>();
+        if self.remembered_bytes > MAX_REMEMBERED_BYTES {
+            return Err(bad_data("its archive has too many files"));
+        }
+        Ok(())
     }
 
     fn record_own_path(&mut self, path: &Path) -> io::Result<()> {
@@ -102,13 +228,9 @@ impl Layer<'_> {
             if !self.own.insert(part.to_owned()) {
                 break;
             }
-            self.own_bytes += part.as_os_str().len() + size_of::<PathBuf>();
+            self.remember(part.as_os_str().len())?;
         }
-        if self.own_bytes > MAX_PATH_BYTES {
-            Err(invalid_entry("its layer has too many files"))
-        } else {
-            Ok(())
-        }
+        Ok(())
     }
 
     fn make_folder(&self, path: &Path, access: Access) -> io::Result<()> {
@@ -142,30 +264,21 @@ impl Layer<'_> {
 }
 
 /// Makes an archive's path relative. Refuses one that contains `..` or is too deep.
-fn safe_relative_path(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn safe_relative_path(path: &Path) -> io::Result<PathBuf> {
     if path.components().any(|part| part == Component::ParentDir) {
-        return Err(invalid_entry("a path with '..' could lead out of the image"));
+        return Err(bad_data("a path with '..' could lead out of the image"));
     }
     if path.components().count() > MAX_DEPTH {
-        return Err(invalid_entry("its path is too deep"));
+        return Err(bad_data("its path is too deep"));
     }
     Ok(path.components().filter(|part| matches!(part, Component::Normal(_))).collect())
 }
 
-fn is_folder(path: &Path) -> bool {
+/// Whether a path is a folder, and not a link to one.
+pub(super) fn is_folder(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.is_dir())
 }
 
-fn invalid_entry(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
-}
-
-impl<R: Read> Read for LimitedReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.context.check().map_err(io::Error::other)?;
-        let length = self.source.read(buffer)?;
-        let left = self.bytes.get().checked_sub(length as u64);
-        self.bytes.set(left.ok_or_else(|| invalid_entry("an entry has more than 1 MiB of headers"))?);
-        Ok(length)
-    }
+fn entry_problem(path: &Path, error: io::Error) -> Problem {
+    image_problem(format_args!("unpack {} of the image", quoted(path.display())), error)
 }

@@ -19,9 +19,31 @@ const MAX_BYTES: usize = 256;
 /// The script that hashes a password. An image's hash can demand any amount of work, so Perl is
 /// limited to a minute and 2 GiB.
 const CRYPT_SCRIPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp(($salt, $word) = <>); print crypt($word, $salt)' "$0""#;
+/// The hash that no password matches. With the usual `!`, sshd would also refuse root's keys.
+const NO_PASSWORD: &str = "*";
+
+pub(super) fn check(Password(password): &Password) -> Result<(), Problem> {
+    if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
+        return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
+    }
+    Ok(())
+}
+
+/// Sets the root password of a server from an image, and refuses the image's own one.
+pub(super) fn replace_public(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
+    if is_current(root, password, context)? {
+        return Err(invalid("this root password is the image's own, which is public; choose another one"));
+    }
+    set(root, password, context)
+}
+
+/// Leaves root without any password that works.
+pub(super) fn disable(root: &Root) -> Result<(), Problem> {
+    write_hash(root, NO_PASSWORD)
+}
 
 /// Whether `password` is already the root password in the container's files.
-pub(super) fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result<bool, Problem> {
+fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result<bool, Problem> {
     for file in ["etc/shadow", "etc/passwd"] {
         let table = root.read_text(file)?.map(|(table, _)| table).unwrap_or_default();
         let hash = table.lines().find_map(|line| line.strip_prefix("root:")?.split(':').next());
@@ -42,11 +64,15 @@ pub(super) fn set(root: &Root, password: &Password, context: &CallContext) -> Re
     if !hash.starts_with("$6$") {
         return Err(failed("this host's crypt(3) does not know SHA-512"));
     }
+    write_hash(root, &hash)
+}
+
+fn write_hash(root: &Root, hash: &str) -> Result<(), Problem> {
     let (users, access) = root.read_text("etc/passwd")?.unwrap_or((String::new(), Access::root(0o644)));
     root.write_text("etc/passwd", access, &with_root_password(&users, "x", "0:0:root:/root:/bin/sh"))?;
     let (hashes, access) = root.read_text("etc/shadow")?.unwrap_or((String::new(), Access::root(0o600)));
     let access = Access { mode: access.mode & 0o660, ..access };
-    root.write_text("etc/shadow", access, &with_root_password(&hashes, &hash, "::::::"))
+    root.write_text("etc/shadow", access, &with_root_password(&hashes, hash, "::::::"))
 }
 
 /// Rewrites `passwd` or `shadow` so that root's line comes first and has this password field.
@@ -57,10 +83,8 @@ fn with_root_password(table: &str, second: &str, usual_rest: &str) -> String {
     format!("root:{second}:{}\n{others}", rest.unwrap_or(usual_rest))
 }
 
+/// Hashes a password that has passed [`check`].
 fn crypt(Password(password): &Password, salt: &str, context: &CallContext) -> Result<String, Problem> {
-    if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
-        return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
-    }
     if let Some(lack) = first_missing_program(&[("perl", "perl-base")]) {
         return Err(missing(lack));
     }

@@ -32,7 +32,9 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
-        EngineRequest::MakeVolume { contents: Contents::Image(path), .. } if !path.starts_with('/') => {
+        EngineRequest::MakeVolume { contents: Contents::Image(path), .. }
+            if !path.starts_with('/') && !path.starts_with("docker://") =>
+        {
             Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
         }
         EngineRequest::MakeVolume { setup, .. } => setup::check(setup),

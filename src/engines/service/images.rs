@@ -1,11 +1,32 @@
-#![expect(unused, reason = "not built yet")]
+//! Keeps unpacked images as snapshots, makes drafts from them, and carries them between pools.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use engine_protocol::Contents;
+use log_format::event::{EngineKind, Problem, ProblemCode};
+use log_format::ids::{ImageId, VpsId};
+
 use super::Service;
+use super::locks::LockKind;
 use super::session::Session;
-use crate::stores::CallContext;
-use log_format::event::Problem;
-use log_format::ids::ImageId;
+use super::snapshot_folder::SnapshotFolder;
+use crate::engine::VolumeSource;
+use crate::images::export::{Import, export};
+use crate::images::{self, Base};
+use crate::problem::{IoContext, invalid, missing, quoted};
+use crate::stores::{CallContext, VolumeStore};
+
+/// The draft of a new server.
+pub(super) struct Draft {
+    pub(super) folder: PathBuf,
+    /// Whether the draft is a snapshot of an unpacked image, so that few of its files are new.
+    pub(super) is_from_image: bool,
+}
 
 impl Service {
+    /// Unpacks an image into a pool, unless the pool has it. Returns the bytes of its files.
     pub(super) fn add_image(
         &self,
         image: ImageId,
@@ -13,12 +34,124 @@ impl Service {
         source: &str,
         context: &CallContext,
     ) -> Result<u64, Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let store = self.container_store(pool)?;
+        let _lock = self.locks.take(image.snapshot().0, LockKind::Volume, context)?;
+        if has_image(store.as_ref(), image)? {
+            return images::measure(self.open_image(image, pool, context)?.path(), context);
+        }
+        self.with_room(pool, context, || {
+            let base = Base::of_image(source, self.user, context)?;
+            self.store_image(image, pool, context, |draft| {
+                base.unpack(draft, context).and_then(|()| images::measure(draft, context))
+            })
+        })
     }
+
     pub(super) fn export_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let context = CallContext::default();
+        let copy = self.open_image(image, pool, &context)?;
+        session.accept()?;
+        export(copy.path(), session, &context)
     }
+
+    /// Receives an image. A second import of the same image waits for the first one.
     pub(super) fn import_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let (store, context) = (self.container_store(pool)?, CallContext::default());
+        session.accept()?;
+        let lock = self.locks.take(image.snapshot().0, LockKind::Volume, &context)?;
+        if has_image(store.as_ref(), image)? {
+            drop(lock);
+            // The data is read to its end, so that the sender sees no broken connection.
+            return io::copy(&mut session.input(), &mut io::sink()).map(drop).doing("receive the image");
+        }
+        let import = Import::begin(session.input())?;
+        self.make_room_for(pool, import.announced_bytes(), &context)?;
+        let stored = self.store_image(image, pool, &context, |draft| import.unpack(draft, &context));
+        if stored.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
+            store.await_freed_space(&context);
+        }
+        stored
     }
+
+    /// Makes the draft of a new server: a copy of a snapshot or of an unpacked image, or an empty one.
+    pub(super) fn make_draft(
+        &self,
+        vps: VpsId,
+        pool: &str,
+        source: &VolumeSource<'_>,
+        context: &CallContext,
+    ) -> Result<Draft, Problem> {
+        let store = self.pools.get(pool)?;
+        let from_image = |folder| Draft { folder, is_from_image: true };
+        if store.kind().engine() == EngineKind::Lxc {
+            images::check(source)?;
+            if let Contents::Added(image) = source.contents {
+                let folder = store.draft_from_image(vps, image.snapshot(), context);
+                return folder.map(from_image).map_err(|problem| name_missing_image(problem, *image, pool));
+            }
+            if let Some(base) = Base::of_volume(source, context)? {
+                return self.draft_from_cache(vps, pool, base, context).map(from_image);
+            }
+        }
+        let from =
+            if let Contents::Point { of, point } = source.contents { Some((*of, *point)) } else { None };
+        Ok(Draft { folder: store.draft(vps, from, context)?, is_from_image: false })
+    }
+
+    /// Calls `fill` with an empty draft, and keeps the result as the image's snapshot. Nothing else
+    /// stays in the pool. The caller holds the volume lock of the image's id.
+    pub(super) fn store_image<T>(
+        &self,
+        image: ImageId,
+        pool: &str,
+        context: &CallContext,
+        fill: impl FnOnce(&Path) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        let (store, (id, point)) = (self.pools.get(pool)?, image.snapshot());
+        // Without this check, the temporary volume's removal could hit a server.
+        if store.volume(id)?.is_some() {
+            return Err(invalid(format!("the pool has a volume with the id of the image {image}")));
+        }
+        let draft = self.temporary_draft(pool, Some(id), |store, id| store.draft(id, None, context))?;
+        let filled = fill(draft.path())?;
+        context.check()?;
+        store.finish(id)?;
+        store.snapshot(id, point, None, context).map(|()| filled)
+    }
+
+    /// A temporary copy of an image's volume.
+    fn open_image(
+        &self,
+        image: ImageId,
+        pool: &str,
+        context: &CallContext,
+    ) -> Result<SnapshotFolder, Problem> {
+        self.container_store(pool)?;
+        self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, image.snapshot(), context))
+            .map_err(|problem| name_missing_image(problem, image, pool))
+    }
+
+    fn container_store(&self, pool: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
+        let store = self.pools.get(pool)?;
+        if store.kind().engine() == EngineKind::Lxc {
+            return Ok(store);
+        }
+        Err(invalid(format!(
+            "the pool {} holds virtual machines; an added image needs a pool of btrfs or ZFS",
+            quoted(pool)
+        )))
+    }
+}
+
+fn has_image(store: &dyn VolumeStore, image: ImageId) -> Result<bool, Problem> {
+    let (id, point) = image.snapshot();
+    Ok(store.snapshots(id)?.iter().any(|snapshot| snapshot.point == point))
+}
+
+/// A store calls every missing snapshot a recovery point. This names the image instead.
+fn name_missing_image(problem: Problem, image: ImageId, pool: &str) -> Problem {
+    if problem.code == ProblemCode::Missing {
+        return missing(format!("the pool {} does not have the image {image}", quoted(pool)));
+    }
+    problem
 }

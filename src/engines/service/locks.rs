@@ -35,6 +35,11 @@ pub(super) struct ServerLock<'a> {
 }
 
 impl ServerLocks {
+    /// Takes a lock if it is free.
+    pub(super) fn try_take(&self, vps: VpsId, kind: LockKind) -> Option<ServerLock<'_>> {
+        held(&self.taken).insert((vps, kind)).then(|| ServerLock { locks: self, key: (vps, kind) })
+    }
+
     pub(super) fn take(
         &self,
         vps: VpsId,

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, RunConfig, Running, VERSION};
+use engine_protocol::{EngineRequest, EngineResponse, Fence, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode};
 use log_format::ids::PointId;
 
@@ -117,7 +117,9 @@ impl Service {
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let vps = fence.vps;
+        // An unknown pool is refused before the fence records anything.
+        self.pools.get(pool)?;
         let _lock = self.lock(fence, LockKind::Volume, context)?;
         if let Some((_, folder)) = self.pools.find_volume(vps)? {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
@@ -130,20 +132,27 @@ impl Service {
             )));
         }
         self.fences.record_volume(fence, Some(pool))?;
-        let from = match source.contents {
-            Contents::Point { of, point } => Some((*of, *point)),
-            Contents::Added(image) => Some(image.snapshot()),
-            Contents::Template(_) | Contents::Image(_) => None,
-        };
-        let draft = store.draft(vps, from, context);
+        self.with_room(pool, context, || self.fill_and_finish_volume(fence, pool, source, context))
+    }
+
+    /// Makes a server's volume. After a failure no draft is left.
+    fn fill_and_finish_volume(
+        &self,
+        fence: Fence,
+        pool: &str,
+        source: &VolumeSource<'_>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let draft = self.make_draft(vps, pool, source, context);
         // If the draft failed because a finished volume exists, that volume must not be wiped
         // below.
         let is_own = draft.is_ok() || store.volume(vps) == Ok(None);
         let made = draft.and_then(|draft| {
-            engine(store.kind().engine()).fill(&draft, source, context)?;
+            engine(store.kind().engine()).fill(&draft.folder, source, context)?;
             context.check()?;
             self.fences.admit(fence)?;
-            store.finish(vps)
+            if draft.is_from_image { store.finish_from_image(vps) } else { store.finish(vps) }
         });
         if made.is_err()
             && is_own

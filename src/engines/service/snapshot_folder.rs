@@ -37,16 +37,27 @@ impl Service {
         snapshot: (VpsId, PointId),
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
+        self.temporary_draft(pool, None, |store, id| store.draft(id, Some(snapshot), context))
+    }
+
+    /// Calls `make` to make a draft with this id, or with a random one. The draft is wiped when the
+    /// result is dropped, even if it was finished as a volume.
+    pub(super) fn temporary_draft(
+        &self,
+        pool: &str,
+        id: Option<VpsId>,
+        make: impl FnOnce(&dyn VolumeStore, VpsId) -> Result<PathBuf, Problem>,
+    ) -> Result<SnapshotFolder, Problem> {
         let store = self.pools.get(pool)?;
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
-        let (draft_id, folder) = (VpsId::new(random), self.places.directory.join(RECORDS));
+        let (draft_id, folder) = (id.unwrap_or(VpsId::new(random)), self.places.directory.join(RECORDS));
         let record = folder.join(format!("{draft_id}.json"));
         fs::create_dir_all(&folder).doing("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;
         // The guard exists before the draft, so that a half-made draft is wiped too.
         let mut copy = SnapshotFolder { store, draft_id, record, path: PathBuf::new() };
-        copy.path = copy.store.draft(draft_id, Some(snapshot), context)?;
+        copy.path = make(copy.store.as_ref(), draft_id)?;
         Ok(copy)
     }
 
@@ -72,7 +83,6 @@ impl Service {
 
 impl SnapshotFolder {
     /// The top folder of the snapshot's volume. Its contents are untrusted, so follow no link in it.
-    #[expect(dead_code, reason = "not used yet")]
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }

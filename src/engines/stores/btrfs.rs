@@ -47,7 +47,7 @@ struct Subvolume {
 }
 
 /// Whether a folder is on btrfs.
-pub(super) fn is_on_btrfs(folder: &Path) -> bool {
+pub(crate) fn is_on_btrfs(folder: &Path) -> bool {
     rustix::fs::statfs(folder).is_ok_and(|found| found.f_type as u32 == MAGIC)
 }
 
@@ -113,6 +113,23 @@ impl VolumeStore for Btrfs {
             let synced = File::open(draft).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
             synced.map_err(failed("write the volume to the disk"))
         })
+    }
+
+    fn finish_from_image(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+        // Taking a snapshot writes this one subvolume to the disk, and `syncfs` would write all.
+        let (key, context) = ((vps, PointId::default()), CallContext::default());
+        let _guard = self.inbox().locks().wait(key, &context)?;
+        self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(vps), path, &context))?;
+        self.tree.finish(vps, |_| Ok(()))
+    }
+
+    fn await_freed_space(&self, context: &CallContext) {
+        // The first commit starts the kernel's cleaner, and the second releases what it has freed.
+        let steps = [["filesystem", "sync"], ["subvolume", "sync"], ["filesystem", "sync"]];
+        let run_step = |step| run(command("btrfs").args(step).arg(&self.tree.home), context).map(drop);
+        if let Err(problem) = steps.into_iter().try_for_each(run_step) {
+            tracing::info!(%problem, "did not wait for the pool's free space");
+        }
     }
 
     fn wipe(&self, vps: VpsId) -> Result<(), Problem> {

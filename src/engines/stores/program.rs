@@ -27,7 +27,8 @@ const MAX_BUFFER_DELAY: Duration = Duration::from_millis(100);
 /// The arguments that make `setpriv` kill the program when its parent dies.
 const SETPRIV_ARGUMENTS: [&str; 3] = ["--pdeathsig", "KILL", "--"];
 
-fn search_path() -> OsString {
+/// The folders in which programs are searched, as a value for `PATH`.
+pub(crate) fn search_path() -> OsString {
     let mut path = std::env::var_os("PATH").map_or_else(OsString::new, |mut path| {
         path.push(":");
         path
@@ -64,7 +65,7 @@ pub(crate) fn run(command: &mut Command, context: &CallContext) -> Result<String
 }
 
 /// Like [`run`], but calls `watch` many times a second while the program runs.
-pub(super) fn run_watched(
+pub(crate) fn run_watched(
     command: &mut Command,
     context: &CallContext,
     watch: impl FnMut(),
@@ -108,7 +109,7 @@ pub(super) fn copy_output(
 }
 
 /// Runs a program while `read` takes all of its output.
-pub(super) fn read_from<T>(
+pub(crate) fn read_from<T>(
     command: &mut Command,
     context: &CallContext,
     read: impl FnOnce(&mut Pipe<'_>) -> io::Result<T>,
@@ -138,7 +139,7 @@ pub(super) fn write_to(
 }
 
 /// The service's end of a pipe. A read or write stops waiting when the call is cancelled.
-pub(super) struct Pipe<'a> {
+pub(crate) struct Pipe<'a> {
     end: File,
     context: &'a CallContext,
 }

@@ -1,7 +1,8 @@
 //! The store `zfs`, for OpenZFS and for zfs-fuse.
 //!
 //! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as
-//! soon as it can be. A clone for another virtual server is a copy.
+//! soon as it can be. A clone for another virtual server is a copy; only a volume from an unpacked
+//! image shares its data with the datasets of another id.
 //!
 //! Other programs may take snapshots, holds and bookmarks in the pool. No call uses `-F`, `-r` or
 //! `-R` to change anything, since each of them would destroy those.
@@ -9,6 +10,7 @@
 mod call;
 mod chores;
 mod family;
+mod images;
 mod pool;
 mod reading;
 
@@ -62,6 +64,17 @@ pub(super) struct Zfs {
     sending: Mutex<Vec<VpsId>>,
     /// The warnings already logged since the last sweep, so that none is repeated.
     warned: Mutex<BTreeSet<String>>,
+}
+
+/// What a draft begins with.
+enum Origin {
+    Empty,
+    /// The draft is a clone of this snapshot of the same server.
+    OwnSnapshot(PointId),
+    /// The draft is a copy of this snapshot of another server.
+    CopyOf((VpsId, PointId)),
+    /// The draft is a clone of the image's snapshot with this full name.
+    Image(String),
 }
 
 /// Whether a dataset exists.
@@ -320,17 +333,22 @@ impl Zfs {
         Ok(line)
     }
 
-    fn create_draft_dataset(
-        &self,
-        vps: VpsId,
-        from: Option<(VpsId, PointId)>,
-        context: &CallContext,
-    ) -> Result<(), Problem> {
+    fn replace_draft(&self, vps: VpsId, origin: Origin, context: &CallContext) -> Result<PathBuf, Problem> {
+        self.with_datasets(vps, |family| match family.dataset_with_role(Role::Volume) {
+            Some(_) => Err(volume_exists_error(vps)),
+            None => self.demote_writable_datasets(vps, family),
+        })?;
+        let result = self.create_draft_dataset(vps, origin, context);
+        self.clean_up(vps);
+        result.map(|()| self.folder(vps))
+    }
+
+    fn create_draft_dataset(&self, vps: VpsId, origin: Origin, context: &CallContext) -> Result<(), Problem> {
         let (role, mountpoint) =
             (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(vps).display()));
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
         let options = properties.map(|property| ["-o", property]);
-        if let Some(key) = from.filter(|(of, _)| *of != vps) {
+        if let Origin::CopyOf(key) = origin {
             let _guard = self.receiving.wait(vps, context)?;
             let line = self.copy(vps, key, context)?;
             for property in properties {
@@ -339,13 +357,17 @@ impl Zfs {
             return mount(&line, &self.folder(vps));
         }
         self.with_datasets(vps, |family| {
-            let origin = from
-                .map(|(_, point)| family.find_point(point).ok_or_else(|| no_snapshot(point)))
-                .transpose()?;
+            let origin = match &origin {
+                Origin::OwnSnapshot(point) => {
+                    Some(&family.find_point(*point).ok_or_else(|| no_snapshot(*point))?.name)
+                }
+                Origin::Image(name) => Some(name),
+                Origin::Empty | Origin::CopyOf(_) => None,
+            };
             let line = self.new_dataset_name(vps, family)?;
             let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
             make.extend(options.as_flattened());
-            make.extend(origin.map(|mark| mark.name.as_str()).into_iter().chain([line.as_str()]));
+            make.extend(origin.map(String::as_str).into_iter().chain([line.as_str()]));
             call("zfs", &make, context)?;
             mount(&line, &self.folder(vps))
         })
@@ -375,13 +397,21 @@ impl VolumeStore for Zfs {
         from: Option<(VpsId, PointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
-        self.with_datasets(vps, |family| match family.dataset_with_role(Role::Volume) {
-            Some(_) => Err(volume_exists_error(vps)),
-            None => self.demote_writable_datasets(vps, family),
-        })?;
-        let result = self.create_draft_dataset(vps, from, context);
-        self.clean_up(vps);
-        result.map(|()| self.folder(vps))
+        let origin = match from {
+            None => Origin::Empty,
+            Some((of, point)) if of == vps => Origin::OwnSnapshot(point),
+            Some(key) => Origin::CopyOf(key),
+        };
+        self.replace_draft(vps, origin, context)
+    }
+
+    fn draft_from_image(
+        &self,
+        vps: VpsId,
+        image: (VpsId, PointId),
+        context: &CallContext,
+    ) -> Result<PathBuf, Problem> {
+        self.replace_draft(vps, Origin::Image(self.snapshot_name(image)?), context)
     }
 
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
@@ -457,7 +487,9 @@ impl VolumeStore for Zfs {
     fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &ServerDatasets| {
             let line = family.find_point(point).and_then(|mark| family.dataset_of(mark));
-            let clone = line.filter(|line| line.origin.is_some() && !self.is_sending(vps));
+            let is_own = |origin: &str| self.owner_of(origin) == Some(vps);
+            let clone =
+                line.filter(|line| line.origin.as_deref().is_some_and(is_own) && !self.is_sending(vps));
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
         if let Some(_guard) = self.receiving.try_acquire(vps) {
@@ -519,8 +551,8 @@ impl VolumeStore for Zfs {
         self.with_datasets(vps, |family| {
             let Some(mark) = family.find_point(point) else { return Ok(()) };
             // A held snapshot is not renamed, since the program that holds it releases it by its
-            // name.
-            if mark.is_held {
+            // name. Nor is an image in use, since zfs-fuse would unmount the volumes of its servers.
+            if mark.is_held || self.is_image_in_use((vps, point), mark)? {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
             match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, dropped_label(mark.guid))]) {

@@ -52,7 +52,6 @@ impl Archive {
     }
 
     /// A number that changes whenever [`Self::unpack`] would write other files.
-    #[expect(dead_code, reason = "not used yet")]
     pub(in crate::images) fn fingerprint(&self) -> Result<u64, Problem> {
         let found = self.file.metadata().doing("examine the template's archive")?;
         let mut hasher = DefaultHasher::new();

@@ -31,13 +31,22 @@ impl Zfs {
     /// Does the cleanup while the caller holds the lock `receiving`. A step that fails is skipped
     /// until the next call.
     pub(super) fn clean_up_locked(&self, vps: VpsId) {
-        let mut skipped = BTreeSet::new();
+        let (mut skipped, mut former_image, mut image) = (BTreeSet::new(), None, None);
         for _ in 0..MAX_CLEANUP_STEPS {
-            match self.with_datasets(vps, |family| Ok(self.run_cleanup_step(vps, family, &mut skipped))) {
+            let step = |family: &ServerDatasets| {
+                image = self.image_of(vps, family);
+                former_image = former_image.or(image);
+                Ok(self.run_cleanup_step(vps, family, &mut skipped))
+            };
+            match self.with_datasets(vps, step) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(problem) => return self.warn(vps, problem.detail),
             }
+        }
+        // A dropped image is freed with its last clone.
+        if let (Some(former_image), None) = (former_image, image) {
+            self.clean_up(former_image);
         }
     }
 

@@ -212,6 +212,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
+    host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
     close_gate(&host, "snapshot");
     let copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let program = wait_at_gate(&host);
@@ -223,7 +224,6 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     drop(copy);
     wait_until("the copy is cancelled", || has_ended(&program));
 
-    host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
     host.start(2);
     host.read(2, "ready");
     let stop = begin(&host, &EngineRequest::Stop(fence(2), 2));

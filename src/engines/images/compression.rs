@@ -1,0 +1,129 @@
+//! Recognises a file by its first bytes, and decompresses it.
+
+use std::io::{self, BufReader, Read};
+use std::thread;
+
+use log_format::event::Problem;
+
+use super::image_problem;
+use crate::problem::{IoContext, first_missing_program, invalid, missing};
+use crate::stores::{CallContext, program};
+use crate::user::User;
+
+const BUFFER_BYTES: usize = 128 << 10;
+/// How much of a file's start is examined. The signature of an ISO image comes after 32 KiB.
+const START_BYTES: u64 = 33 << 10;
+const XZ_MEMORY_LIMIT: &str = "--memlimit-decompress=512MiB";
+/// Files that are no image for a container: the offset and bytes of a signature, and the advice.
+const OTHER_FORMS: [(usize, &[u8], &str); 6] = [
+    (0, b"hsqs", "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng"),
+    (0, b"QFI\xfb", "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2"),
+    (
+        0x8001,
+        b"CD001",
+        "an ISO image; install it into a qcow2 disk, and create a virtual machine from that disk",
+    ),
+    (
+        510,
+        b"\x55\xaa",
+        "a raw disk; for a virtual machine convert it: `qemu-img convert -O qcow2 FILE disk.qcow2`",
+    ),
+    (0, b"BZh", "compressed with bzip2; unpack it with `bunzip2`, or use gzip, xz or zstd"),
+    (0, b"PK\x03\x04", "a zip file; give a tar archive, such as rootfs.tar.gz"),
+];
+/// The offset and the bytes of the signature of a tar archive.
+const TAR_SIGNATURE: (usize, &[u8]) = (257, b"ustar");
+
+/// Calls `read` with the contents of `source`, which may be compressed with gzip, xz or zstd. The
+/// checksum is verified if `read` reads to the end. The program `xz` runs as `user`.
+pub(super) fn with_decompressed<T>(
+    mut source: impl Read + Send,
+    user: User,
+    context: &CallContext,
+    read: impl FnOnce(&mut dyn Read) -> Result<T, Problem>,
+) -> Result<T, Problem> {
+    let start = read_start(&mut source)?;
+    let mut whole = BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(source));
+    let read = |plain: &mut dyn Read| {
+        let start = read_start(plain)?;
+        refuse_other_forms(&start)?;
+        read(&mut BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(plain)))
+    };
+    match start[..] {
+        [0x1f, 0x8b, ..] => read(&mut Decoder(flate2::bufread::MultiGzDecoder::new(whole))),
+        // `pzstd` begins a file with a frame that decoders skip.
+        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
+            read(&mut Decoder(zstd::Decoder::with_buffer(whole).doing("start zstd")?))
+        }
+        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => through_xz(whole, user, context, read),
+        _ => read(&mut whole),
+    }
+}
+
+fn read_start(source: &mut (impl Read + ?Sized)) -> Result<Vec<u8>, Problem> {
+    let mut start = Vec::new();
+    source
+        .take(START_BYTES)
+        .read_to_end(&mut start)
+        .map_err(|error| image_problem("read the image", error))?;
+    Ok(start)
+}
+
+fn refuse_other_forms(start: &[u8]) -> Result<(), Problem> {
+    let has =
+        |(offset, bytes): (usize, &[u8])| start.get(offset..).is_some_and(|rest| rest.starts_with(bytes));
+    match OTHER_FORMS.iter().find(|(offset, bytes, _)| has((*offset, bytes))) {
+        Some((_, _, advice)) if !has(TAR_SIGNATURE) => Err(invalid(format!("the image is {advice}"))),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn through_xz<T>(
+    mut source: impl Read + Send,
+    user: User,
+    context: &CallContext,
+    read: impl FnOnce(&mut dyn Read) -> Result<T, Problem>,
+) -> Result<T, Problem> {
+    if let Some(lack) = first_missing_program(&[("xz", "xz-utils")]) {
+        return Err(missing(lack));
+    }
+    let (input, mut feed) = io::pipe().doing("start xz")?;
+    thread::scope(|scope| {
+        // An error of the source ends the input early, which `xz` reports.
+        let feeding = move || drop(io::copy(&mut source, &mut feed));
+        thread::Builder::new().spawn_scoped(scope, feeding).doing("start a thread")?;
+        let mut xz = user.command("xz");
+        xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT]).stdin(input);
+        let mut early_problem = None;
+        let ended = program::read_from(&mut xz, context, |pipe| match read(pipe) {
+            // If `xz` has more output, it is not the cause of the problem, and must be killed.
+            Err(problem) if pipe.read(&mut [0])? != 0 => {
+                early_problem = Some(problem);
+                Err(io::ErrorKind::Other.into())
+            }
+            result => Ok(result),
+        });
+        early_problem.map_or(Ok(()), Err)?;
+        context.check()?;
+        ended.map_err(|problem| {
+            let reason = problem.detail.rsplit(": ").next().unwrap_or_default();
+            invalid(format!("cannot read the image: the archive is damaged or cut short: {reason}"))
+        })?
+    })
+}
+
+/// A decompressor whose own errors say that the archive is damaged.
+struct Decoder<R>(R);
+
+impl<R: Read> Read for Decoder<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer).map_err(|error| {
+            let is_from_source =
+                error.raw_os_error().is_some() || error.get_ref().is_some_and(|inner| inner.is::<Problem>());
+            if is_from_source || error.kind() == io::ErrorKind::UnexpectedEof {
+                return error;
+            }
+            io::Error::new(io::ErrorKind::InvalidData, format!("the archive is damaged: {error}"))
+        })
+    }
+}

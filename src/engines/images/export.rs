@@ -1,0 +1,86 @@
+//! The stream in which an unpacked image goes from one pool to another, of any store.
+//!
+//! ```text
+//! SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive, compressed with zstd
+//! ```
+//! The archive has the ids as a container sees them. The importer treats it like any other image.
+
+use std::io::{BufRead, BufReader, BufWriter, Read, Write};
+use std::path::Path;
+
+use engine_protocol::session::MAX_BODY;
+use log_format::event::Problem;
+use serde::{Deserialize, Serialize};
+
+use super::root::Root;
+use super::tar::Writer;
+use super::{close_volume, finish_volume, folder, image_problem, layer, measure};
+use crate::lxc::ROOTFS;
+use crate::lxc::launch::Launch;
+use crate::problem::{IoContext, invalid};
+use crate::stores::CallContext;
+
+const SIGNATURE: &[u8] = b"palisade image 1\n";
+/// Maximum bytes of the preamble's line.
+const MAX_PREAMBLE_BYTES: u64 = 1 << 20;
+/// The fastest regular level of zstd.
+const COMPRESSION_LEVEL: i32 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct Preamble {
+    /// The bytes of the image's files. The importer uses the number only to make room in advance.
+    bytes: u64,
+    launch: Launch,
+}
+
+/// An incoming image whose preamble was read.
+pub(crate) struct Import<R> {
+    preamble: Preamble,
+    archive: BufReader<R>,
+}
+
+/// Writes the image that is in this volume.
+pub(crate) fn export(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
+    let preamble = Preamble { bytes: measure(volume, context)?, launch: Launch::read(volume)? };
+    let rootfs = folder::open(&volume.join(ROOTFS)).doing("open the image")?;
+    let begin = || {
+        let mut out = BufWriter::with_capacity(MAX_BODY, out);
+        out.write_all(&[SIGNATURE, &serde_json::to_vec(&preamble)?, b"\n"].concat())?;
+        let mut encoder = zstd::Encoder::new(out, COMPRESSION_LEVEL)?;
+        encoder.include_checksum(true).map(|()| Writer(encoder))
+    };
+    let mut archive = begin().doing("send the image")?;
+    folder::pack(&rootfs, &mut archive, context)?;
+    archive.finish().and_then(|encoder| encoder.finish()?.flush()).doing("send the image")
+}
+
+impl<R: Read> Import<R> {
+    pub(crate) fn begin(input: R) -> Result<Self, Problem> {
+        let mut input = BufReader::with_capacity(MAX_BODY, input);
+        let mut read_line = |most_bytes| {
+            let mut line = Vec::new();
+            let read = input.by_ref().take(most_bytes).read_until(b'\n', &mut line);
+            read.map(|_| line).map_err(|error| image_problem("receive the image", error))
+        };
+        if read_line(SIGNATURE.len() as u64)? != SIGNATURE {
+            return Err(invalid("the data is not an image that this version of Palisade has exported"));
+        }
+        let preamble = serde_json::from_slice(&read_line(MAX_PREAMBLE_BYTES)?)
+            .map_err(|error| invalid(format!("the start of the exported image is damaged: {error}")))?;
+        Ok(Self { preamble, archive: input })
+    }
+
+    pub(crate) const fn announced_bytes(&self) -> u64 {
+        self.preamble.bytes
+    }
+
+    /// Fills an empty draft. It succeeds only after the input has ended.
+    pub(crate) fn unpack(self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+        close_volume(draft)?;
+        let root = Root::create(&draft.join(ROOTFS))?;
+        let archive = zstd::Decoder::with_buffer(self.archive).doing("start zstd")?;
+        layer::apply(BufReader::with_capacity(MAX_BODY, archive), &root, context)?;
+        // Only the catalogue's telephone systems may report SIP messages, never an image.
+        finish_volume(draft, &root, &Launch { reports_sip: false, ..self.preamble.launch })
+    }
+}

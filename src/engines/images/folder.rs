@@ -1,0 +1,188 @@
+//! Reads a folder of files: to pack it, to measure it, or to notice that it has changed.
+//!
+//! Each folder is opened relative to its parent and no link is followed, so the walk stays inside
+//! even while another process changes the files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, Metadata};
+use std::io::{self, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use log_format::event::Problem;
+use rustix::fs::{Mode, OFlags, SeekFrom, seek};
+use rustix::io::Errno;
+
+use super::layer::MAX_DEPTH;
+use super::root::Access;
+use super::tar::{Entry, Extent, Kind, Writer, bad_data};
+use super::{attributes, image_problem};
+use crate::engine::IDS;
+use crate::problem::{invalid, quoted};
+use crate::records;
+use crate::stores::CallContext;
+
+/// Maximum bytes of the paths of files with several names, which stay in memory.
+const MAX_LINKED_BYTES: usize = 128 << 20;
+/// The most files with several names that a measurement counts only once.
+const MAX_LINKED_FILES: usize = 1 << 20;
+/// The most extents that are written for one file. Its later holes are written as zeros.
+const MAX_EXTENTS: usize = 16 << 10;
+/// If the kernel's file systems are mounted on these top folders, the folders count as empty.
+const KERNEL_FOLDERS: [&str; 4] = ["dev", "proc", "run", "sys"];
+
+/// A file, a folder or a link that a walk has reached.
+struct Found<'a> {
+    /// The path, relative to the top of the walk.
+    path: &'a Path,
+    /// A path through the open parent folder, valid only during the visit.
+    place: &'a Path,
+    metadata: &'a Metadata,
+}
+
+type Visit<'a> = &'a mut dyn FnMut(&Found<'_>) -> io::Result<()>;
+
+/// Writes everything below `top` into an archive. If the owner of `top` is not an id of a container,
+/// the folder is an unprivileged container's, and all ids are counted from that owner.
+pub(super) fn pack(
+    top: &OwnedFd,
+    archive: &mut Writer<impl Write>,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let owner = rustix::fs::fstat(top).map_err(|error| image_problem("read the image", error.into()))?.st_uid;
+    let first_id = if owner < IDS { 0 } else { owner };
+    let (mut first_names, mut linked_bytes) = (BTreeMap::<_, PathBuf>::new(), 0);
+    walk(top, Path::new(""), context, &mut |&Found { path, place, metadata }| {
+        let (file_type, inode) = (metadata.file_type(), (metadata.dev(), metadata.ino()));
+        let mut contents = None;
+        let kind = if let Some(first_name) = first_names.get(&inode) {
+            Kind::HardLink(first_name.clone())
+        } else if file_type.is_dir() {
+            Kind::Folder
+        } else if file_type.is_symlink() {
+            Kind::Symlink(fs::read_link(place)?)
+        } else if file_type.is_fifo() {
+            Kind::Fifo
+        } else if file_type.is_file() {
+            let file = contents.insert(records::open_regular_file(place)?);
+            Kind::File { size: metadata.len(), extents: extents(file, metadata)? }
+        } else {
+            return Ok(());
+        };
+        if contents.is_some() && metadata.nlink() > 1 {
+            linked_bytes += path.as_os_str().len() + size_of::<(PathBuf, u128)>();
+            if linked_bytes > MAX_LINKED_BYTES {
+                return Err(bad_data("the folder has too many hard links"));
+            }
+            first_names.insert(inode, path.to_owned());
+        }
+        let inside = |id: u32| id.checked_sub(first_id).unwrap_or(id);
+        let entry = Entry {
+            path: path.to_owned(),
+            kind,
+            access: Access {
+                uid: inside(metadata.uid()),
+                gid: inside(metadata.gid()),
+                mode: metadata.mode(),
+            },
+            modified: metadata.mtime().try_into().unwrap_or_default(),
+            attributes: attributes::read(place, first_id)?,
+            text_acls: Vec::new(),
+        };
+        archive.add(&entry, contents.as_ref())
+    })
+}
+
+/// The bytes of all plain files below `top`. A file with several names counts once.
+pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Problem> {
+    let (mut bytes, mut counted) = (0_u64, BTreeSet::new());
+    walk(top, Path::new(""), context, &mut |&Found { metadata, .. }| {
+        if metadata.is_file() && !counted.contains(&metadata.ino()) {
+            bytes = bytes.saturating_add(metadata.len());
+            counted
+                .extend((metadata.nlink() > 1 && counted.len() < MAX_LINKED_FILES).then(|| metadata.ino()));
+        }
+        Ok(())
+    })?;
+    Ok(bytes)
+}
+
+/// Hashes the name and the state of everything below `top`.
+pub(super) fn hash_tree(
+    top: &OwnedFd,
+    hasher: &mut blake3::Hasher,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    walk(top, Path::new(""), context, &mut |&Found { path, metadata, .. }| {
+        hash_state(metadata, hasher.update(path.as_os_str().as_bytes()).update(b"\0"));
+        Ok(())
+    })
+}
+
+/// Hashes a file's identity and its inode's change time. The kernel sets that time at every change
+/// of contents, owner, mode or attributes, and no user can set it back.
+pub(super) fn hash_state(metadata: &Metadata, hasher: &mut blake3::Hasher) {
+    let changed = [metadata.ctime(), metadata.ctime_nsec(), metadata.mtime(), metadata.mtime_nsec()];
+    hasher.update(changed.map(i64::to_le_bytes).as_flattened());
+    hasher.update([metadata.dev(), metadata.ino(), metadata.len()].map(u64::to_le_bytes).as_flattened());
+}
+
+/// Opens a folder, and refuses a link in its place.
+pub(super) fn open(path: &Path) -> io::Result<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    Ok(rustix::fs::open(path, flags, Mode::empty())?)
+}
+
+/// Visits everything below `folder`, each folder before its contents. `path` is the folder's name.
+fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) -> Result<(), Problem> {
+    if path.components().count() > MAX_DEPTH {
+        return Err(unreadable(path, bad_data("its path is too deep")));
+    }
+    let own = records::path_of(folder);
+    for entry in fs::read_dir(&own).map_err(|error| unreadable(path, error))? {
+        context.check()?;
+        let name = entry.map_err(|error| unreadable(path, error))?.file_name();
+        let (path, place) = (path.join(&name), own.join(&name));
+        let mut visit_and_open = || {
+            let metadata = fs::symlink_metadata(&place)?;
+            visit(&Found { path: &path, place: &place, metadata: &metadata })?;
+            let is_kernel_folder = KERNEL_FOLDERS.iter().any(|name| path == Path::new(name))
+                && metadata.dev() != fs::metadata(&own)?.dev();
+            (metadata.is_dir() && !is_kernel_folder).then(|| open(&place)).transpose()
+        };
+        if let Some(inner) = visit_and_open().map_err(|error| unreadable(&path, error))? {
+            walk(&inner, &path, context, visit)?;
+        }
+    }
+    Ok(())
+}
+
+/// The ranges of a file that hold data.
+fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent>> {
+    let (size, mut extents, mut end) = (metadata.len(), Vec::new(), 0);
+    let has_holes = metadata.blocks() * 512 < size;
+    while has_holes && end < size && extents.len() < MAX_EXTENTS {
+        let offset = match seek(file, SeekFrom::Data(end)) {
+            Ok(offset) if offset < size => offset,
+            Ok(_) | Err(Errno::NXIO) => return Ok(extents),
+            Err(error) => return Err(error.into()),
+        };
+        end = seek(file, SeekFrom::Hole(offset))?.clamp(offset, size);
+        extents.push(Extent { offset, length: end - offset });
+    }
+    extents.extend((end < size).then(|| Extent { offset: end, length: size - end }));
+    Ok(extents)
+}
+
+fn unreadable(path: &Path, error: io::Error) -> Problem {
+    let path = quoted(Path::new("/").join(path).display());
+    if error.kind() == io::ErrorKind::PermissionDenied {
+        return invalid(format!(
+            "the host's user may not read {path} of the image's folder; pack the folder as root, and give the \
+             archive: `sudo tar -C FOLDER --numeric-owner --xattrs --xattrs-include='*' -cf rootfs.tar .`"
+        ));
+    }
+    image_problem(format_args!("read {path} of the image"), error)
+}

@@ -1,0 +1,233 @@
+//! Recognises the form of an image by its contents, and unpacks it into a draft volume.
+//!
+//! An archive can be read only from start to end. So it is first unpacked into a scratch folder in
+//! the draft. A root file system is then moved into place, and a layout is read from there.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::thread;
+
+use log_format::event::Problem;
+use rustix::fs::OFlags;
+
+use super::compression::with_decompressed;
+use super::layer::{Role, Unpacker, is_folder};
+use super::layout::Layout;
+use super::room::Room;
+use super::root::{Access, Root};
+use super::source::{Place, Source};
+use super::tar::Writer;
+use super::{catalogue, folder, image_problem, registry};
+use crate::lxc::ROOTFS;
+use crate::lxc::launch::Launch;
+use crate::problem::{IoContext, failed, invalid, quoted};
+use crate::records;
+use crate::stores::CallContext;
+
+/// The name of the folder in a draft that holds an archive's files or a download for a while.
+const SCRATCH: &str = "scratch";
+const INIT: &str = "sbin/init";
+/// The files that list the images of an OCI layout, and those of `docker save`.
+const LAYOUT_LISTS: [&str; 2] = ["index.json", "manifest.json"];
+const BUFFER_BYTES: usize = 128 << 10;
+
+/// What a folder holds, and in which subfolder.
+enum Form {
+    RootFileSystem(PathBuf),
+    /// An OCI layout, or the files of `docker save`.
+    Layout(PathBuf),
+}
+
+/// A file that reports how much of it was read.
+struct ReportingFile<'a> {
+    file: &'a File,
+    done_bytes: u64,
+    total_bytes: u64,
+    context: &'a CallContext,
+}
+
+/// Makes the draft's root folder from the source. After an error the draft is unusable.
+pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -> Result<Launch, Problem> {
+    let scratch = draft.join(SCRATCH);
+    let launch = match &source.place {
+        Place::File(file) => unpack_archive(source, file, draft, context)?,
+        Place::Folder(top, path) => {
+            match source.reader.run(|| recognise(&records::path_of(top))).doing("examine the image")?? {
+                Form::RootFileSystem(inner) => {
+                    refuse_tag(source)?;
+                    let root = Root::create(&draft.join(ROOTFS))?;
+                    copy_folder(source, top, &inner, &root, context)?;
+                    prepare_system(&root)?
+                }
+                Form::Layout(inner) => {
+                    let open = |name: &Path| source.reader.open_image(&path.join(&inner).join(name));
+                    Layout { open: &open, source, context }.unpack(&Root::create(&draft.join(ROOTFS))?)?
+                }
+            }
+        }
+        Place::Registry(reference) => {
+            let downloads = Root::create(&scratch)?;
+            registry::download(reference, &scratch, source.reader, &Room::around(&downloads)?, context)?;
+            unpack_layout_in(&downloads, Path::new(registry::LAYOUT), source, draft, context)?
+        }
+    };
+    records::remove(&scratch).doing("remove the image's scratch files")?;
+    Ok(launch)
+}
+
+/// Hashes the state of the files that decide what the image in a folder is.
+pub(super) fn hash_folder(
+    top: &OwnedFd,
+    hasher: &mut blake3::Hasher,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let path = records::path_of(top);
+    match recognise(&path)? {
+        Form::RootFileSystem(_) => folder::hash_tree(top, hasher, context),
+        Form::Layout(inner) => {
+            // These lists fix all other files by their digests.
+            let lists =
+                LAYOUT_LISTS.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
+            lists.for_each(|list| folder::hash_state(&list, hasher));
+            Ok(())
+        }
+    }
+}
+
+fn unpack_archive(
+    source: &Source<'_>,
+    file: &File,
+    draft: &Path,
+    context: &CallContext,
+) -> Result<Launch, Problem> {
+    let scratch = draft.join(SCRATCH);
+    let files = Root::create(&scratch)?;
+    let mut room = Room::around(&files)?;
+    let total_bytes = file.metadata().doing("examine the image")?.len();
+    let archive = ReportingFile { file, done_bytes: 0, total_bytes, context };
+    let unpacker = with_decompressed(archive, source.reader, context, |plain| {
+        Unpacker::run(plain, Role::Whole, &files, &mut room, context)
+    })?;
+    match recognise(&scratch)? {
+        Form::Layout(inner) => unpack_layout_in(&files, &inner, source, draft, context),
+        Form::RootFileSystem(inner) => {
+            refuse_tag(source)?;
+            let (unpacked, rootfs) = (scratch.join(inner), draft.join(ROOTFS));
+            let root = Root::open(&unpacked)?;
+            unpacker.finish(&root)?;
+            let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
+            moved.doing("move the image's files into the volume")?;
+            prepare_system(&root)
+        }
+    }
+}
+
+/// Unpacks the layout that is in the subfolder `inner` of these files.
+fn unpack_layout_in(
+    files: &Root,
+    inner: &Path,
+    source: &Source<'_>,
+    draft: &Path,
+    context: &CallContext,
+) -> Result<Launch, Problem> {
+    let open = |name: &Path| {
+        let found = files.find(&inner.join(name), OFlags::empty());
+        found.and_then(|found| records::reopen_regular_file(&found)).map_err(|error| {
+            image_problem(format_args!("read {} of the image", quoted(name.display())), error)
+        })
+    };
+    Layout { open: &open, source, context }.unpack(&Root::create(&draft.join(ROOTFS))?)
+}
+
+/// Copies the subfolder `inner` of `top`. One thread packs it with the rights of the source's reader,
+/// and this thread unpacks it with the rights of root.
+fn copy_folder(
+    source: &Source<'_>,
+    top: &OwnedFd,
+    inner: &Path,
+    root: &Root,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let (input, output) = io::pipe().doing("copy the image")?;
+    let pack = move || {
+        let unreadable = |error| image_problem("read the image", error);
+        let system = folder::open(&records::path_of(top).join(inner).join(".")).map_err(unreadable)?;
+        let mut archive = Writer(BufWriter::with_capacity(BUFFER_BYTES, output));
+        folder::pack(&system, &mut archive, context)?;
+        archive.finish().and_then(|mut output| output.flush()).map_err(unreadable)
+    };
+    thread::scope(|scope| {
+        let packer =
+            thread::Builder::new().spawn_scoped(scope, || source.reader.run(pack)).doing("start a thread")?;
+        let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
+        let unpacked = super::layer::apply(&mut input, root, context);
+        // If the packer is still writing, the unpacking has failed first and has the cause.
+        if unpacked.is_err() && !matches!(input.read(&mut [0]), Ok(0)) {
+            return unpacked;
+        }
+        let packed = packer.join().map_err(|_| failed("the thread that reads the image has failed"))?;
+        packed.doing("read the image")?.and(unpacked)
+    })
+}
+
+/// Looks at `top`, and at its only subfolder if an archive was made from the folder above.
+fn recognise(top: &Path) -> Result<Form, Problem> {
+    let names: Vec<_> = fs::read_dir(top).doing("examine the image")?.flatten().take(2).collect();
+    let only_name = names.first().filter(|_| names.len() == 1).map(|entry| PathBuf::from(entry.file_name()));
+    for inner in [PathBuf::new()].into_iter().chain(only_name.filter(|name| is_folder(&top.join(name)))) {
+        let folder = top.join(&inner);
+        let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
+        if has_init(&folder) {
+            return Ok(Form::RootFileSystem(inner));
+        } else if LAYOUT_LISTS.into_iter().any(has) {
+            return Ok(Form::Layout(inner));
+        } else if has("metadata.yaml") && is_folder(&folder.join(ROOTFS)) && has_init(&folder.join(ROOTFS)) {
+            return Ok(Form::RootFileSystem(inner.join(ROOTFS)));
+        } else if has("metadata.yaml") && has("rootfs.img") {
+            return Err(invalid(
+                "the image is a virtual machine of Incus or LXD; extract its rootfs.img, and create the server \
+                 from that disk in a pool of the store qcow2",
+            ));
+        } else if has("metadata.yaml") && !has(ROOTFS) {
+            return Err(invalid(
+                "the image has only the metadata of Incus or LXD; give its rootfs.tar.xz instead",
+            ));
+        }
+    }
+    Err(invalid(
+        "the image is no root file system with /sbin/init, no OCI layout with index.json, and no archive of \
+         `docker save` with manifest.json",
+    ))
+}
+
+/// Whether a folder has a `/sbin/init`, with links resolved as in a container.
+fn has_init(folder: &Path) -> bool {
+    Root::open(&folder.join(".")).is_ok_and(|root| root.find(Path::new(INIT), OFlags::empty()).is_ok())
+}
+
+fn refuse_tag(source: &Source<'_>) -> Result<(), Problem> {
+    source.tag.map_or(Ok(()), |tag| {
+        Err(invalid(format!(
+            "the image is a root file system, which has no tag {}; give its path alone",
+            quoted(tag)
+        )))
+    })
+}
+
+/// Makes a root file system fit for a container, and returns how it is started.
+fn prepare_system(root: &Root) -> Result<Launch, Problem> {
+    catalogue::mask_units(root)?;
+    Ok(Launch { command: vec![format!("/{INIT}")], ..Launch::default() })
+}
+
+impl Read for ReportingFile<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.context.check().map_err(io::Error::other)?;
+        let length = std::os::unix::fs::FileExt::read_at(self.file, buffer, self.done_bytes)?;
+        self.done_bytes += length as u64;
+        self.context.report(self.done_bytes, Some(self.total_bytes));
+        Ok(length)
+    }
+}

@@ -1,0 +1,167 @@
+//! Unpacks an image that consists of layers: an OCI layout, or the files of `docker save`.
+
+mod config;
+mod docker;
+mod oci;
+mod tags;
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use data_encoding::HEXLOWER;
+use log_format::event::Problem;
+use ring::digest::{Context, SHA256, SHA512};
+use serde::de::DeserializeOwned;
+
+use super::compression::with_decompressed;
+use super::image_problem;
+use super::layer::{Role, Unpacker};
+use super::room::Room;
+use super::root::Root;
+use super::source::Source;
+use crate::lxc::launch::Launch;
+use crate::problem::{IoContext, invalid, quoted};
+use crate::records;
+use crate::stores::CallContext;
+
+const MAX_LAYERS: usize = 256;
+/// Some editors put these bytes at the start of a file.
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+pub(super) struct Layout<'a> {
+    /// Opens a file by its path in the layout.
+    pub(super) open: &'a dyn Fn(&Path) -> Result<File, Problem>,
+    pub(super) source: &'a Source<'a>,
+    pub(super) context: &'a CallContext,
+}
+
+/// The file of one layer.
+struct Layer {
+    path: PathBuf,
+    digest: String,
+    /// Whether the digest is that of the decompressed archive, and not that of the file.
+    is_digest_of_archive: bool,
+}
+
+/// A reader that hashes what passes, since a file could change between a separate check and a second
+/// read.
+struct Verifier<'a, R> {
+    source: R,
+    digest: &'a str,
+    hash: Context,
+}
+
+/// A reader that calls `watch` with the length of each read. An error of `watch` cancels the read.
+struct Watched<F> {
+    file: File,
+    watch: F,
+}
+
+impl Layout<'_> {
+    /// Unpacks the image for this machine's architecture. After an error the files are unusable.
+    pub(super) fn unpack(&self, root: &Root) -> Result<Launch, Problem> {
+        // Docker 25 and later write both lists, and their index may name images that were not saved.
+        let (image, layers) = match (self.open)(Path::new(docker::MANIFEST)) {
+            Ok(manifest) => self.read_docker_image(manifest)?,
+            Err(_) => self.read_oci_image()?,
+        };
+        image.check_platform()?;
+        if layers.len() > MAX_LAYERS {
+            return Err(invalid(format!("the image has more than {MAX_LAYERS} layers")));
+        }
+        let files = layers.iter().map(|layer| (self.open)(&layer.path)).collect::<Result<Vec<_>, _>>()?;
+        let sizes = files.iter().filter_map(|file| file.metadata().ok()).map(|found| found.len());
+        let (mut done, total) = (0, sizes.fold(0, u64::saturating_add));
+        let (mut room, context) = (Room::around(root)?, self.context);
+        for (layer, file) in layers.iter().zip(files) {
+            let watch = |length| {
+                done += length;
+                context.report(done, Some(total));
+                context.check()
+            };
+            self.apply_layer(layer, Watched { file, watch }, root, &mut room)?;
+        }
+        image.launch(root)
+    }
+
+    fn apply_layer(
+        &self,
+        layer: &Layer,
+        file: impl Read + Send,
+        root: &Root,
+        room: &mut Room,
+    ) -> Result<(), Problem> {
+        let (reader, context) = (self.source.reader, self.context);
+        let mut unpack =
+            |archive: &mut dyn Read| Unpacker::run(archive, Role::Layer, root, room, context)?.finish(root);
+        if layer.is_digest_of_archive {
+            return with_decompressed(file, reader, context, |archive| {
+                let mut archive = Verifier::new(archive, &layer.digest)?;
+                unpack(&mut archive).and_then(|()| archive.verify())
+            });
+        }
+        let mut blob = Verifier::new(file, &layer.digest)?;
+        let unpacked = with_decompressed(&mut blob, reader, context, unpack);
+        // A wrong digest is reported first, since it explains any error in unpacking.
+        blob.verify().and(unpacked)
+    }
+
+    /// Reads a JSON file that must have this digest.
+    fn read_verified<T: DeserializeOwned>(&self, path: &Path, digest: &str) -> Result<T, Problem> {
+        let mut blob = Verifier::new((self.open)(path)?, digest)?;
+        let bytes = read_document(&mut blob, digest)?;
+        blob.verify()?;
+        parse(&bytes, digest)
+    }
+}
+
+impl<'a, R: Read> Verifier<'a, R> {
+    fn new(source: R, digest: &'a str) -> Result<Self, Problem> {
+        let algorithm = if split_digest(digest)?.0 == "sha256" { &SHA256 } else { &SHA512 };
+        Ok(Self { source, digest, hash: Context::new(algorithm) })
+    }
+
+    fn verify(mut self) -> Result<(), Problem> {
+        let digest = self.digest;
+        io::copy(&mut self, &mut io::sink()).doing(format_args!("read {digest}"))?;
+        if digest.ends_with(&HEXLOWER.encode(self.hash.finish().as_ref())) {
+            return Ok(());
+        }
+        Err(invalid(format!("the blob {digest} does not match its digest; copy the image again")))
+    }
+}
+
+impl<R: Read> Read for Verifier<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.source.read(buffer)?;
+        self.hash.update(buffer.get(..length).unwrap_or_default());
+        Ok(length)
+    }
+}
+
+impl<F: FnMut(u64) -> Result<(), Problem>> Read for Watched<F> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.file.read(buffer)?;
+        (self.watch)(length as u64).map_err(io::Error::other)?;
+        Ok(length)
+    }
+}
+
+/// The algorithm and the digits of a valid digest.
+fn split_digest(digest: &str) -> Result<(&str, &str), Problem> {
+    let (name, digits) = digest.split_once(':').unwrap_or_default();
+    match (name, HEXLOWER.decode(digits.as_bytes()).map(|bytes| bytes.len())) {
+        ("sha256", Ok(32)) | ("sha512", Ok(64)) => Ok((name, digits)),
+        _ => Err(invalid(format!("{} is not a digest like sha256:…", quoted(digest)))),
+    }
+}
+
+fn read_document(file: impl Read, name: &str) -> Result<Vec<u8>, Problem> {
+    records::contents(file).map_err(|error| image_problem(format_args!("read {name}"), error))
+}
+
+fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
+    serde_json::from_slice(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes))
+        .map_err(|error| invalid(format!("{name} of the image is damaged, or is not JSON in UTF-8: {error}")))
+}

@@ -1,0 +1,102 @@
+//! Fetches an image from a registry with `skopeo`, which runs as the host's user.
+
+use std::path::Path;
+use std::process::Command;
+
+use log_format::event::{Problem, ProblemCode};
+
+use super::room::Room;
+use crate::problem::{IoContext, failed, first_missing_program, invalid, missing, quoted};
+use crate::stores::{CallContext, program};
+use crate::user::User;
+
+pub(super) const PREFIX: &str = "docker://";
+/// The name of the layout that a download makes in its folder.
+pub(super) const LAYOUT: &str = "layout";
+/// Only root may enter a pool. So the download's folder is mounted here, in a mount namespace of
+/// its own. skopeo also keeps its temporary files here, which thus end up in the same folder.
+const MOUNT_POINT: &str = "/var/tmp";
+/// The script that mounts the folder `$0` on `$1`, and then runs the remaining arguments.
+const MOUNT_SCRIPT: &str = r#"mount --no-mtab --bind "$0" "$1" && shift && exec "$@""#;
+/// How long a registry may take to answer for a manifest, and for a whole image.
+const MANIFEST_TIMEOUT: &str = "--command-timeout=2m";
+const DOWNLOAD_TIMEOUT: &str = "--command-timeout=6h";
+/// The variables of the service that skopeo gets, in upper and in lower case.
+const INHERITED_VARIABLES: [&str; 3] = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
+/// The most characters of skopeo's error that are quoted. Its end has the cause.
+const MAX_REASON_CHARACTERS: usize = 300;
+
+pub(super) fn check(reference: &str) -> Result<(), Problem> {
+    let name = reference.strip_prefix(PREFIX).unwrap_or_default();
+    if name.is_empty() || !name.chars().all(|one| one.is_ascii_alphanumeric() || "._-/:@[]".contains(one)) {
+        let reference = quoted(reference);
+        return Err(invalid(format!(
+            "{reference} is not an image in a registry, such as docker://debian:12"
+        )));
+    }
+    first_missing_program(&[("skopeo", "skopeo")]).map_or(Ok(()), |lack| Err(missing(lack)))
+}
+
+/// The manifest to which the reference leads now.
+pub(super) fn manifest(reference: &str, user: User, context: &CallContext) -> Result<String, Problem> {
+    let mut skopeo = user.command("skopeo");
+    set_environment(skopeo.args([MANIFEST_TIMEOUT, "inspect", "--raw", reference]), user, context);
+    let result = program::run(&mut skopeo, context);
+    context.check()?;
+    result.map_err(|problem| explain(reference, problem))
+}
+
+/// Downloads the image as the layout [`LAYOUT`] in `folder`, which is given to the user.
+pub(super) fn download(
+    reference: &str,
+    folder: &Path,
+    user: User,
+    room: &Room,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid)).doing("prepare the download")?;
+    let mut skopeo = user.command("skopeo");
+    skopeo.args([DOWNLOAD_TIMEOUT, "copy", "--quiet", "--remove-signatures", "--retry-times=2", reference]);
+    skopeo.arg(format!("oci:{MOUNT_POINT}/{LAYOUT}:image"));
+    let mut command = program::command("unshare");
+    command
+        .args(["--mount", "--propagation", "slave", "sh", "-c", MOUNT_SCRIPT])
+        .arg(folder)
+        .arg(MOUNT_POINT);
+    set_environment(command.arg(skopeo.get_program()).args(skopeo.get_args()), user, context);
+    command.env("XDG_DATA_HOME", MOUNT_POINT);
+    let (download, mut interruption) = (CallContext::default(), Ok(()));
+    let result = program::run_watched(&mut command, &download, || {
+        if let Err(problem) = context.check().and_then(|()| room.check()) {
+            interruption = Err(problem);
+            download.cancel();
+        }
+    });
+    interruption.and(result.map(drop).map_err(|problem| explain(reference, problem)))
+}
+
+/// Replaces the service's environment. skopeo finds the user's logins below `HOME`.
+fn set_environment(command: &mut Command, user: User, context: &CallContext) {
+    let account = program::run(program::command("getent").args(["passwd", &user.uid.to_string()]), context);
+    let account = account.unwrap_or_default();
+    let is_inherited =
+        |name: &std::ffi::OsStr| INHERITED_VARIABLES.iter().any(|own| name.eq_ignore_ascii_case(own));
+    command.env_clear().envs(std::env::vars_os().filter(|(name, _)| is_inherited(name)));
+    command.env("PATH", program::search_path()).env("HOME", account.split(':').nth(5).unwrap_or("/"));
+    // Without this variable skopeo looks for logins in /run/containers, and fails if root has closed
+    // that folder.
+    command.env("XDG_RUNTIME_DIR", format!("/run/user/{}", user.uid));
+}
+
+fn explain(reference: &str, problem: Problem) -> Problem {
+    if problem.code == ProblemCode::NoSpace {
+        return problem;
+    }
+    let reason = problem.detail.rsplit("msg=").next().unwrap_or_default().replace(['"', '\\'], "");
+    let skipped = reason.chars().count().saturating_sub(MAX_REASON_CHARACTERS);
+    failed(format!(
+        "cannot fetch {}: {}",
+        quoted(reference),
+        reason.chars().skip(skipped).collect::<String>()
+    ))
+}

@@ -1,0 +1,61 @@
+//! Reads and writes tar archives.
+//!
+//! The crate `tar` only decodes and encodes the header blocks here. Its own reader cannot tell a cut
+//! archive from a whole one, and fails on a PAX record that holds a newline, as attributes may.
+
+mod extensions;
+mod reader;
+mod writer;
+
+use std::io;
+use std::path::PathBuf;
+
+pub(super) use self::reader::{Ending, Reader};
+pub(super) use self::writer::Writer;
+use super::root::Access;
+
+const BLOCK_BYTES: u64 = 512;
+/// The start of the key of a PAX record that holds an extended attribute.
+const ATTRIBUTE_PREFIX: &str = "SCHILY.xattr.";
+
+/// A member of an archive, without its contents.
+pub(super) struct Entry {
+    pub(super) path: PathBuf,
+    pub(super) kind: Kind,
+    pub(super) access: Access,
+    /// The time of the last change, in seconds since 1970.
+    pub(super) modified: u64,
+    /// The extended attributes, as names and values.
+    pub(super) attributes: Vec<(String, Vec<u8>)>,
+    /// The ACLs that the archive has as text, each with the name of its extended attribute.
+    pub(super) text_acls: Vec<(&'static str, String)>,
+}
+
+pub(super) enum Kind {
+    /// A plain file of `size` bytes. The archive holds only the extents, and the rest is holes.
+    File {
+        size: u64,
+        extents: Vec<Extent>,
+    },
+    Folder,
+    Symlink(PathBuf),
+    HardLink(PathBuf),
+    Fifo,
+    Device,
+}
+
+/// A range of a file that holds data.
+#[derive(Clone, Copy)]
+pub(super) struct Extent {
+    pub(super) offset: u64,
+    pub(super) length: u64,
+}
+
+/// The number of zeros that fill the last block of this many bytes.
+const fn padding_after(bytes: u64) -> u64 {
+    (BLOCK_BYTES - bytes % BLOCK_BYTES) % BLOCK_BYTES
+}
+
+pub(super) fn bad_data(why: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why.into())
+}

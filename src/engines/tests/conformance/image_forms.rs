@@ -1,0 +1,220 @@
+//! The forms in which users have their images, whole and damaged.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+
+use engine_protocol::Contents;
+use log_format::event::{ProblemCode, StoreKind};
+use serde_json::{Value, json};
+
+use crate::host::{Host, make_image, need_root};
+use crate::image_files::{SMALL_ROOT, make_with_key};
+use crate::layout::Layout;
+
+/// Makes the layout `oci` with the tags `1` and `2`. umoci pads the last file of neither layer.
+const TAGGED_LAYOUT: &str = "umoci init --layout oci
+    for tag in 1 2; do
+        echo $tag >root/version; umoci new --image oci:$tag; umoci insert --image oci:$tag root /
+        umoci config --image oci:$tag --config.cmd /sbin/init
+    done; chmod -R a+rX oci";
+
+#[test]
+fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.prepare(SMALL_ROOT);
+    host.prepare(
+        "mkdir -p root/lib/systemd; : >root/lib/systemd/systemd; ln root/numbers root/twin; chown 70:71 root/twin
+        echo head >root/holes; truncate -s 20M root/holes; echo tail >>root/holes; truncate -s 30M root/holes
+        tar -C root --sparse --format=pax -czf gzip .
+        tar -C root --sparse --format=pax --sparse-version=0.0 -cJf xz .
+        tar -C root --sparse --format=gnu -cf ./plain:1 .
+        mkdir incus; cp -a root incus/rootfs; : >incus/metadata.yaml
+        tar -C incus --sparse --format=pax --sparse-version=0.1 -cf incus.tar metadata.yaml rootfs",
+    );
+    let incus = fs::File::open(host.path("incus.tar")).unwrap();
+    fs::write(host.path("zstd"), zstd::encode_all(incus, 1).unwrap()).unwrap();
+    host.prepare("chmod a+r zstd");
+    let facts = format!(
+        "cmp holes {}; du -m holes; stat -c %h twin; echo $(($(stat -c %u twin) % 65536)); head -1 etc/shadow
+        readlink etc/systemd/system/sys-kernel-debug.mount; find .. -maxdepth 1 -name scratch",
+        host.path("root/holes")
+    );
+    for (number, form) in (1..).zip(["root", "gzip", "xz", "plain:1", "zstd"]) {
+        host.ok(host.make_from(number, form));
+        let expected = "1\tholes\n2\n70\nroot:*:1::::::\n/dev/null\n";
+        assert_eq!(host.in_volume(number, &facts), expected, "{form}");
+    }
+    host.refuses(host.make_from(9, "gzip:1"), ProblemCode::Invalid, "has no tag '1'");
+    host.refuses(host.make_from(9, "absent:1"), ProblemCode::Invalid, "does not exist");
+    host.prepare("chmod 600 root/etc/shadow gzip");
+    host.refuses(host.make_from(9, "root"), ProblemCode::Invalid, "may not read '/etc/shadow'");
+    host.refuses(host.make_from(9, "gzip"), ProblemCode::Invalid, "may not read");
+}
+
+#[test]
+fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.prepare(SMALL_ROOT);
+    host.prepare(
+        "tar -C root -cf tar sbin numbers etc; gzip <tar >gzip; xz <tar >xz; tar -C root -cf etc.tar etc",
+    );
+    let read = |name| fs::read(host.path(name)).unwrap();
+    let (tar, gzip, xz) = (read("tar"), read("gzip"), read("xz"));
+    let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
+    encoder.include_checksum(true).and_then(|()| encoder.write_all(&tar)).unwrap();
+    let zstd = encoder.finish().unwrap();
+    let flipped = |bytes: &[u8], at: usize| [&bytes[..at], &[!bytes[at]], &bytes[at + 1..]].concat();
+    // The folder sbin and its one file take the first three blocks.
+    let border = 3 * 512;
+    let cases = [
+        (tar[..border].to_vec(), "cut short"),
+        (tar[..border + 5_000].to_vec(), "cut short"),
+        (flipped(&tar, border), "wrong checksum"),
+        ([&tar[..border], &[0; 4_096], &tar[border + 4_096..]].concat(), "more data follows"),
+        (gzip[..gzip.len() - 1].to_vec(), "cut short"),
+        (flipped(&gzip, gzip.len() - 8), "damaged"),
+        (xz[..xz.len() - 1].to_vec(), "damaged or cut short"),
+        (flipped(&xz, xz.len() - 30), "damaged or cut short"),
+        (zstd[..zstd.len() - 1].to_vec(), "cut short"),
+        (flipped(&zstd, zstd.len() - 1), "damaged"),
+        (Vec::new(), "not a tar archive"),
+        (read("etc.tar"), "no root file system with /sbin/init"),
+        (b"hsqs".to_vec(), "sqfs2tar"),
+        (b"QFI\xfb".to_vec(), "store qcow2"),
+        ([&[0; 0x8001][..], b"CD001"].concat(), "an ISO image"),
+    ];
+    host.prepare(": >bad");
+    for (bytes, words) in cases {
+        fs::write(host.path("bad"), bytes).unwrap();
+        host.refuses(host.make_from(1, "bad"), ProblemCode::Invalid, words);
+    }
+    assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
+    assert_eq!(host.beside_service("find cache temporary-drafts -type f"), "");
+}
+
+#[test]
+fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.prepare(SMALL_ROOT);
+    host.prepare(TAGGED_LAYOUT);
+    host.prepare(
+        "tar -C oci --owner=70000 -czf oci.tgz .
+        skopeo copy -q oci:oci:2 docker-archive:docker.tar:acme/pbx:2; xz <docker.tar >docker.txz; chmod a+r docker.*
+        mkdir altered; tar -C altered -xf docker.tar; sed -i s/8999/0000/ altered/*.tar",
+    );
+    write_new_docker_form(&host);
+    let forms =
+        [("oci:1", 1), ("oci.tgz:2", 2), ("docker.tar", 2), ("docker.txz:acme/pbx:2", 2), ("new.tar:pbx", 1)];
+    for (number, (form, version)) in (1..).zip(forms) {
+        host.ok(host.make_from(number, form));
+        assert_eq!(
+            host.in_volume(number, "cat version; find .. -maxdepth 1 -name scratch"),
+            format!("{version}\n")
+        );
+    }
+    host.refuses(host.make_from(9, "oci"), ProblemCode::Invalid, "PATH:1. The tags are 1, 2");
+    host.refuses(
+        host.make_from(9, "docker.tar:3"),
+        ProblemCode::Invalid,
+        "The tags are docker.io/acme/pbx:2",
+    );
+    host.refuses(host.make_from(9, "altered"), ProblemCode::Invalid, "does not match its digest");
+
+    host.run("ip link set lo up");
+    let listener = host.as_user(|| TcpListener::bind("127.0.0.1:5000").unwrap());
+    let layout = host.scratch.0.join("oci");
+    std::thread::spawn(move || {
+        listener.incoming().flatten().for_each(|client| answer_as_registry(client, &layout))
+    });
+    host.prepare(
+        "printf '[[registry]]\\nlocation = \"127.0.0.1:5000\"\\ninsecure = true\\n' >registries.conf",
+    );
+    host.beside_service(&format!(
+        "mount --bind {} /etc/containers/registries.conf",
+        host.path("registries.conf")
+    ));
+    let pull = |number, name: &str| make_with_key(number, Contents::Image(format!("docker://{name}")));
+    host.ok(pull(6, "127.0.0.1:5000/pbx:2"));
+    assert_eq!(host.in_volume(6, "cat version; find .. -maxdepth 1 -name scratch"), "2\n");
+    host.refuses(
+        pull(9, "127.0.0.1:5000/pbx:3"),
+        ProblemCode::EngineFailed,
+        "cannot fetch 'docker://127.0.0.1",
+    );
+    host.refuses(pull(9, "two words"), ProblemCode::Invalid, "such as docker://debian:12");
+}
+
+/// The digest of the manifest with this tag.
+fn tagged_digest(layout: &Path, tag: &str) -> Option<String> {
+    let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
+    let has_tag = |listed: &&Value| listed["annotations"]["org.opencontainers.image.ref.name"] == tag;
+    Some(index["manifests"].as_array()?.iter().find(has_tag)?["digest"].as_str()?.to_owned())
+}
+
+/// Makes `new.tar` as Docker 25 saves an image: an OCI layout with a `manifest.json` beside its index.
+fn write_new_docker_form(host: &Host) {
+    let layout = host.scratch.0.join("oci");
+    let path = |digest: &str| format!("blobs/{}", digest.replace(':', "/"));
+    let manifest = fs::read(layout.join(path(&tagged_digest(&layout, "1").unwrap()))).unwrap();
+    let manifest: Value = serde_json::from_slice(&manifest).unwrap();
+    let [config, layer] =
+        [&manifest["config"], &manifest["layers"][0]].map(|blob| path(blob["digest"].as_str().unwrap()));
+    let listed = json!([{"Config": config, "RepoTags": ["pbx:latest"], "Layers": [layer]}]);
+    fs::write(host.path("manifest.json"), listed.to_string()).unwrap();
+    host.prepare("tar -cf new.tar manifest.json -C oci .");
+}
+
+/// Answers one request for the registry's version, for a manifest or for a blob.
+fn answer_as_registry(mut client: TcpStream, layout: &Path) {
+    let mut request = BufReader::new(&client);
+    // skopeo tries TLS first, and plain HTTP after that has failed.
+    if !request.fill_buf().is_ok_and(|start| start.starts_with(b"GET ")) {
+        return;
+    }
+    let lines: Vec<_> = request.lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let name = lines[0].split(' ').nth(1).unwrap().rsplit('/').next().unwrap();
+    let digest = tagged_digest(layout, name).unwrap_or_else(|| name.to_owned());
+    let body = if name.is_empty() {
+        Ok(Vec::new())
+    } else {
+        fs::read(layout.join("blobs").join(digest.replace(':', "/")))
+    };
+    let (status, body) = body.map_or(("404 Not Found", b"{}".to_vec()), |body| ("200 OK", body));
+    let head = format!(
+        "HTTP/1.1 {status}\r\nContent-Type: application/vnd.oci.image.manifest.v1+json\r\n\
+         Content-Length: {}\r\nConnection: close\r\n\r\n",
+        body.len()
+    );
+    client.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+}
+
+#[test]
+fn the_user_of_an_image_has_its_groups_home_capabilities_and_acls() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    // The first byte of these two capabilities is a newline, which also ends a PAX record.
+    host.prepare(
+        "mkdir -p root/etc root/out root/opt; chmod 777 root/out; cp /bin/busybox root/opt/cat
+        setcap cap_dac_override,cap_fowner+ep root/opt/cat; setfattr -n trusted.host -v 1 root/opt/cat
+        echo pbx:x:70:70::/srv:/bin/sh >root/etc/passwd; echo voice:x:600:other,pbx >root/etc/group
+        echo readable >root/secret; chmod 600 root/secret
+        tar -C root --xattrs --xattrs-include='*' -cf layer.tar etc out opt
+        tar -C root --format=pax -cf acl.tar secret \
+            --pax-option='SCHILY.acl.access:=user::rw-\ngroup::---\ngroup:voice:r--\nmask::r--\nother::---'",
+    );
+    let script =
+        "echo $(id -G) $HOME $(cat /secret) $(/opt/cat /proc/self/status | busybox grep CapEff) >/out/seen
+        exec sleep 1000";
+    let layout = Layout::of_busybox(json!({"User": "pbx", "Cmd": ["/bin/sh", "-c", script]}));
+    let read = |name| fs::read(host.path(name)).unwrap();
+    host.ok(make_image(1, &layout.and(read("layer.tar")).and(read("acl.tar")).write(&host.scratch.0)));
+    host.start(1);
+    assert_eq!(host.read(1, "out/seen"), "70 600 /srv readable CapEff: 000000000000000a\n");
+    let attributes = host.in_volume(1, "getcap -n opt/cat; getfattr -m trusted opt/cat");
+    assert_eq!(attributes, "opt/cat cap_dac_override,cap_fowner=ep [rootid=1879048192]\n");
+}
