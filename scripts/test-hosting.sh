@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Tests with real telephone systems that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
 # The rows asterisk and kamailio search for holes in the protection, with the seed in SEED.
+# The row templates boots each template from Debian's packages, and tries it with phones and ssh.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
+rows=(asterisk kamailio templates btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -36,6 +37,9 @@ row() {
                 --seed "${SEED:-1}" --cases 2000 || status=1
         done
         return $status
+        ;;
+    templates)
+        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored --test-threads=1 templates::
         ;;
     btrfs-6.2)
         needs 6.2 btrfs --version

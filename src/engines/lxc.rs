@@ -16,6 +16,7 @@ pub(crate) mod launch;
 mod live;
 mod lxcfs;
 mod mounts;
+pub(crate) mod report_socket;
 
 use std::fs::{self, File};
 use std::path::Path;

@@ -5,6 +5,7 @@
 
 mod archive;
 mod debian;
+mod telephone;
 mod units;
 
 use std::path::{Path, PathBuf};
@@ -35,7 +36,7 @@ enum Source {
     Packages(&'static System),
 }
 
-static RECIPES: [Recipe; 3] = [
+static RECIPES: [Recipe; 5] = [
     Recipe {
         name: "busybox",
         about: "A shell and small tools; it runs the programs in /etc/services.d.",
@@ -50,6 +51,16 @@ static RECIPES: [Recipe; 3] = [
         name: "debian",
         about: "A small Debian of the host's release, with systemd; the first server takes some minutes to download.",
         source: Source::Packages(&debian::PLAIN),
+    },
+    Recipe {
+        name: "asterisk",
+        about: "Asterisk 22 from Debian 14 (forky): accounts 100 and 101, echo at 600, voicemail and TLS.",
+        source: Source::Packages(&telephone::ASTERISK),
+    },
+    Recipe {
+        name: "kamailio",
+        about: "Kamailio 6.0 with rtpengine from Debian 13 (trixie): accounts 100 and 101, echo at 600 and TLS.",
+        source: Source::Packages(&telephone::KAMAILIO),
     },
 ];
 
@@ -87,7 +98,9 @@ pub(crate) fn templates(engine_lack: Option<&MissingPrerequisite>) -> Vec<Templa
 
 /// Refuses a setup that does not suit the template. Call it before a download of some minutes.
 pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem> {
-    Recipe::named(name)?;
+    if matches!(Recipe::named(name)?.source, Source::Packages(system) if system.is_telephone_system) {
+        return telephone::check_accounts(name, &setup.accounts);
+    }
     if setup.accounts.is_empty() {
         return Ok(());
     }
@@ -114,10 +127,11 @@ pub(super) fn build(name: &str, root: &Root, cache: &Path, context: &CallContext
 /// Writes what belongs to one new server, after [`build`] or [`Archive::unpack`].
 pub(super) fn personalise(name: &str, root: &Root, setup: &GuestSetup) -> Result<(), Problem> {
     check_setup(name, setup)?;
-    match Recipe::named(name)?.source {
-        Source::Host(_) => Ok(()),
-        Source::Packages(_) => debian::personalise(root, setup),
+    let Source::Packages(system) = Recipe::named(name)?.source else { return Ok(()) };
+    if system.is_telephone_system {
+        telephone::write_accounts(name, root, &setup.accounts)?;
     }
+    debian::personalise(root, setup)
 }
 
 fn build_busybox(root: &Root, context: &CallContext) -> Result<Launch, Problem> {

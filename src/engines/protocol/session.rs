@@ -7,6 +7,8 @@
 //! The service's last frame is [`Frame::Exit`] or [`Frame::Failed`]. A connection that closes
 //! before that frame was cut, and the service then ends the session's programs and keeps nothing.
 
+use std::net::{Ipv4Addr, SocketAddrV4};
+
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{ImageId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -15,6 +17,9 @@ use serde::{Deserialize, Serialize};
 pub const HEAD_BYTES: usize = 5;
 /// The most bytes in the body of a frame.
 pub const MAX_BODY: usize = 256 << 10;
+
+/// The address inside a container to which its telephone system sends HEP datagrams.
+pub const SIP_REPORT_ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9060);
 
 /// The size of a terminal, in characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +85,7 @@ pub enum SessionRequest {
     ExportImage(ImageId, String),
     /// Receives an image for this pool, and keeps it once [`Frame::End`] has come.
     ImportImage(ImageId, String),
-    /// Sends the SIP messages that the host's containers report, one HEP datagram in each frame.
+    /// Sends the SIP messages that the host's containers report, one [`SipReport`] in each frame.
     SipReports,
 }
 
@@ -94,6 +99,30 @@ impl SessionRequest {
             | Self::Upload(GuestPath { vps, .. }) => Some(*vps),
             Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports => None,
         }
+    }
+}
+
+/// The body of a [`Frame::Data`] in the session [`SessionRequest::SipReports`]: the 16 bytes of the
+/// server's id, and then the datagram.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SipReport<'a> {
+    /// The virtual server that has sent the datagram.
+    pub vps: VpsId,
+    /// The unchecked datagram. An empty one says that the service listens for this server's
+    /// reports; it is sent when listening begins, and then once a minute.
+    pub datagram: &'a [u8],
+}
+
+impl<'a> SipReport<'a> {
+    /// The frame that carries this report.
+    pub fn into_frame(self) -> Frame {
+        Frame::Data([&self.vps.get()[..], self.datagram].concat())
+    }
+
+    /// Reads the body of a frame; `None`: the body is too short.
+    pub fn parse(body: &'a [u8]) -> Option<Self> {
+        let (id, datagram) = body.split_first_chunk()?;
+        Some(Self { vps: VpsId::new(*id), datagram })
     }
 }
 

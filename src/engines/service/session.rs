@@ -1,7 +1,5 @@
 //! The service's end of a session: its frames, and who serves each request.
 
-#![expect(dead_code, reason = "not used yet")]
-
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;

@@ -1,12 +1,146 @@
-#![expect(unused, reason = "not built yet")]
+//! Relays the SIP messages that containers report over HEP to the host, whose sensors cannot read
+//! TLS on the wire. A guest may send anything, so the host checks each report.
 
-use super::Service;
-use super::session::Session;
-use crate::stores::CallContext;
+use std::collections::BTreeMap;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine_protocol::session::{Frame, SipReport};
 use log_format::event::Problem;
+use log_format::ids::VpsId;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+
+use super::session::Session;
+use super::test_boot::is_test_boot;
+use super::{InstanceDirs, Service};
+use crate::lxc::report_socket::ReportSocket;
+use crate::problem::IoContext;
+
+/// How often the service looks for containers that have started or rebooted.
+const SCAN_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the host is reminded that the service listens for a container's reports.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
+/// How often each container gets a new budget.
+const BUDGET_INTERVAL: Duration = Duration::from_millis(100);
+/// The bytes that are relayed for one container in a [`BUDGET_INTERVAL`]. Further datagrams wait in
+/// the container's own socket, which drops them when it is full.
+const BUDGET_BYTES: usize = 100 << 10;
+/// The bytes that a short report counts as. A container is thus limited to 2,000 reports a second.
+const MIN_REPORT_COST: usize = 512;
+/// The bytes that a skipped datagram counts as.
+const SKIPPED_COST: usize = 64;
+/// The most reports that wait for the host. Further ones are dropped.
+const MAX_WAITING: usize = 1_024;
+/// The most bytes of a UDP datagram.
+const MAX_DATAGRAM: usize = 65_535;
+/// The HEP chunk that says "sent over UDP", and the offset at which Asterisk and Kamailio put it.
+const UDP_CHUNK: (usize, [u8; 7]) = (13, [0, 0, 0, 2, 0, 7, 17]);
+
+/// Receives the reports of one run of a container.
+struct Listener {
+    open: ReportSocket,
+    /// The bytes that are left of the container's budget.
+    budget: usize,
+    next_reminder: Instant,
+}
+
+/// The listeners of one session.
+struct Relay {
+    listeners: BTreeMap<VpsId, Listener>,
+    to_host: SyncSender<Frame>,
+    buffer: Vec<u8>,
+}
 
 impl Service {
+    /// Relays reports until the host closes the session.
     pub(super) fn relay_sip_reports(&self, session: &Session) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        session.accept()?;
+        let (to_host, waiting) = sync_channel(MAX_WAITING);
+        thread::scope(|scope| {
+            // Sending has its own thread, so that a host that does not read keeps no socket open.
+            let send = move || waiting.iter().try_for_each(|frame| session.send(frame));
+            thread::Builder::new().spawn_scoped(scope, send).doing("start a thread")?;
+            let relay = Relay { listeners: BTreeMap::new(), to_host, buffer: vec![0; MAX_DATAGRAM] };
+            relay.run(&self.places, session)
+        })
+    }
+}
+
+impl Relay {
+    fn run(mut self, places: &InstanceDirs, session: &Session) -> Result<(), Problem> {
+        let (mut next_scan, mut next_budget) = (Instant::now(), Instant::now());
+        loop {
+            let now = Instant::now();
+            if next_scan <= now {
+                if session.is_cut() {
+                    return Ok(());
+                }
+                self.scan(places, now);
+                next_scan = now + SCAN_INTERVAL;
+            }
+            if next_budget <= now {
+                self.listeners.values_mut().for_each(|listener| listener.budget = BUDGET_BYTES);
+                next_budget = now + BUDGET_INTERVAL;
+            }
+            let is_limited = self.listeners.values().any(|listener| listener.budget == 0);
+            let until = if is_limited { next_budget.min(next_scan) } else { next_scan };
+            self.relay_once(until.saturating_duration_since(Instant::now()))?;
+        }
+    }
+
+    /// Listens in the containers that have no listener yet, and sends the reminders that are due.
+    fn scan(&mut self, places: &InstanceDirs, now: Instant) {
+        for place in places.all() {
+            if !self.listeners.contains_key(&place.vps)
+                && !is_test_boot(&place)
+                && let Some(open) = ReportSocket::open(&place)
+            {
+                self.listeners.insert(place.vps, Listener { open, budget: BUDGET_BYTES, next_reminder: now });
+            }
+        }
+        for (&vps, listener) in self.listeners.iter_mut().filter(|(_, it)| it.next_reminder <= now) {
+            if self.to_host.try_send(SipReport { vps, datagram: &[] }.into_frame()).is_ok() {
+                listener.next_reminder = now + REMINDER_INTERVAL;
+            }
+        }
+    }
+
+    /// Waits for datagrams, relays one of each container, and drops the listeners of ended ones.
+    fn relay_once(&mut self, patience: Duration) -> Result<(), Problem> {
+        let mut watched = Vec::with_capacity(2 * self.listeners.len());
+        for Listener { open, budget, .. } in self.listeners.values() {
+            let wanted = if *budget == 0 { PollFlags::empty() } else { PollFlags::IN };
+            watched.extend([PollFd::new(&open.init, PollFlags::IN), PollFd::new(&open.socket, wanted)]);
+        }
+        match poll(&mut watched, Some(&Timespec::try_from(patience).unwrap_or_default())) {
+            Ok(0) | Err(Errno::INTR) => return Ok(()),
+            other => other.doing("wait for reports")?,
+        };
+        let ready: Vec<bool> = watched.iter().map(|file| !file.revents().is_empty()).collect();
+        let mut ready = ready.as_chunks().0.iter();
+        self.listeners.retain(|&vps, listener| {
+            let [has_ended, has_datagram] = ready.next().copied().unwrap_or_default();
+            if has_datagram && let Some(datagram) = listener.receive(&mut self.buffer) {
+                let _overloaded = self.to_host.try_send(SipReport { vps, datagram }.into_frame());
+            }
+            !has_ended
+        });
+        Ok(())
+    }
+}
+
+impl Listener {
+    /// Reads one datagram and charges it to the budget; `None`: there is nothing to relay.
+    fn receive<'a>(&mut self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
+        let length = self.open.socket.recv(buffer).unwrap_or(0);
+        let (offset, chunk) = UDP_CHUNK;
+        // The sensors see UDP on the wire. A flood over UDP must not use up the budget for TLS.
+        let is_udp = |datagram: &[u8]| datagram.get(offset..).is_some_and(|rest| rest.starts_with(&chunk));
+        let datagram = buffer.get(..length).filter(|datagram| !datagram.is_empty() && !is_udp(datagram));
+        let cost = datagram.map_or(SKIPPED_COST, |datagram| datagram.len().max(MIN_REPORT_COST));
+        self.budget = self.budget.saturating_sub(cost);
+        datagram
     }
 }

@@ -1,5 +1,7 @@
 # Installs Debian's packages into a tar archive: bootstrap.sh RELEASE PACKAGES ARCHIVE
 # The archive holds no configuration of a template, and nothing that identifies one machine.
+# The single quotes hold variables of apt and of the hook.
+# shellcheck shell=sh disable=SC2016
 set -eu
 umask 022
 release=$1 packages=$2 archive=$3

@@ -21,11 +21,19 @@ const SSHD_LINK: &str = "multi-user.target.wants/ssh.service";
 pub(super) type ConfigFile = (&'static str, u32, &'static str);
 
 /// The files that every system gets.
-pub(super) const BASE_FILES: [ConfigFile; 1] = [(
-    "etc/ssh/sshd_config.d/palisade.conf",
-    0o644,
-    "# Root signs in with a key, never with a password.\nPermitRootLogin prohibit-password\n",
-)];
+pub(super) const BASE_FILES: [ConfigFile; 2] = [
+    (
+        "etc/ssh/sshd_config.d/palisade.conf",
+        0o644,
+        "# Root signs in with a key, never with a password.\nPermitRootLogin prohibit-password\n",
+    ),
+    (
+        "etc/systemd/system/ssh.service.d/palisade.conf",
+        0o644,
+        "[Service]\n# The template has no host keys, so missing ones are made before sshd's own check.\n\
+         ExecStartPre=\nExecStartPre=/usr/bin/ssh-keygen -A\nExecStartPre=/usr/sbin/sshd -t\n",
+    ),
+];
 
 /// A Debian system: its packages and its configuration.
 #[derive(Hash)]
@@ -38,10 +46,13 @@ pub(super) struct System {
     pub(super) packages: &'static [&'static str],
     /// Its files beside [`BASE_FILES`].
     pub(super) files: &'static [ConfigFile],
+    /// Whether it has accounts for phones, and reports its SIP messages to the host.
+    pub(super) is_telephone_system: bool,
 }
 
 /// The template `debian`.
-pub(super) static PLAIN: System = System { name: "debian", release: None, packages: &[], files: &[] };
+pub(super) static PLAIN: System =
+    System { name: "debian", release: None, packages: &[], files: &[], is_telephone_system: false };
 
 impl System {
     pub(super) fn release(&self) -> String {
@@ -58,9 +69,11 @@ impl System {
         mask_units(root)?;
         root.resolve_and_remove(&Path::new(UNIT_FOLDER).join(SSHD_LINK)).doing("disable sshd")?;
         for (path, mode, text) in BASE_FILES.iter().chain(self.files) {
-            root.write_text(path, Access::root(*mode), text)?;
+            // A file that replaces a packaged file keeps that file's owner and mode.
+            let access = root.read_text(path)?.map_or(Access::root(*mode), |(_, packaged)| packaged);
+            root.write_text(path, access, text)?;
         }
-        Ok(Launch::of_init(SYSTEMD_HALT))
+        Ok(Launch { reports_sip: self.is_telephone_system, ..Launch::of_init(SYSTEMD_HALT) })
     }
 }
 

@@ -9,12 +9,15 @@ use crate::problem::IoContext;
 
 /// The folder in which an administrator's units override those of packages.
 pub(super) const UNIT_FOLDER: &str = "etc/systemd/system";
-/// A container may not mount the kernel's file systems, load modules or read the audit log. If one
-/// of these units fails, systemd reports itself as degraded.
-pub(super) const MASKED_UNITS: [&str; 5] = [
+/// These units mount file systems, load modules, read the audit log or offer a login on a console.
+/// They fail in a container, at least with some versions of systemd, which then calls itself degraded.
+pub(super) const MASKED_UNITS: [&str; 8] = [
     "sys-kernel-config.mount",
     "sys-kernel-debug.mount",
     "sys-kernel-tracing.mount",
+    "dev-mqueue.mount",
+    "tmp.mount",
+    "console-getty.service",
     "systemd-modules-load.service",
     "systemd-journald-audit.socket",
 ];

@@ -24,5 +24,7 @@ mod pairs;
 mod rollback;
 mod service;
 mod session;
+mod sip_reports;
+mod templates;
 mod versions;
 mod virtualization;

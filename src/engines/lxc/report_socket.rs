@@ -1,0 +1,52 @@
+//! Opens the socket, inside a container's network, on which its telephone system's reports arrive.
+
+use std::fs;
+use std::io;
+use std::net::UdpSocket;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::MetadataExt;
+
+use engine_protocol::session::SIP_REPORT_ADDRESS;
+use rustix::process::{Pid, PidfdFlags, pidfd_open};
+
+use super::Container;
+use super::launch::Launch;
+use crate::engine::InstanceDir;
+use crate::problem::IoContext;
+use crate::process::Process;
+
+/// The size of the socket's buffer, which holds about a thousand reports. The kernel may allow less.
+const BUFFER_BYTES: usize = 1 << 20;
+
+/// An open socket keeps the container's network namespace alive, so drop it when `init` has ended.
+pub(crate) struct ReportSocket {
+    /// The socket, which does not block.
+    pub(crate) socket: UdpSocket,
+    /// A pidfd of the container's first process. It becomes readable when that process ends.
+    pub(crate) init: OwnedFd,
+}
+
+impl ReportSocket {
+    /// `None`: the server is no running container that reports, or its network is not ready yet.
+    pub(crate) fn open(place: &InstanceDir) -> Option<Self> {
+        let container = Container::find(place)?;
+        Launch::read(&place.folder).ok().filter(|launch| launch.reports_sip)?;
+        let process = container.init()?;
+        let init = pidfd_open(Pid::from_raw(process.id().try_into().ok()?)?, PidfdFlags::empty()).ok()?;
+        // Entering the network fails if the process has ended, so the pidfd is of the same process.
+        let socket = process.in_network(|| bind(&container.monitor).doing("listen for reports")).ok()?;
+        Some(Self { socket, init })
+    }
+}
+
+/// Binds the socket in this thread's network, which must not be the network of LXC's monitor.
+fn bind(monitor: &Process) -> io::Result<UdpSocket> {
+    // For a moment after its start, a container's first process is still in the host's network.
+    if fs::metadata("/proc/thread-self/ns/net")?.ino() == monitor.network()?.metadata()?.ino() {
+        return Err(io::ErrorKind::NetworkDown.into());
+    }
+    let socket = UdpSocket::bind(SIP_REPORT_ADDRESS)?;
+    socket.set_nonblocking(true)?;
+    rustix::net::sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES)?;
+    Ok(socket)
+}

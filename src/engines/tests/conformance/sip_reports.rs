@@ -1,0 +1,86 @@
+//! The service relays what a container reports, for as long as that container runs.
+
+use std::fs::{self, File};
+use std::net::UdpSocket;
+use std::os::fd::AsFd;
+
+use engine_protocol::session::{Frame, SIP_REPORT_ADDRESS, SessionRequest, SipReport};
+use log_format::event::StoreKind;
+use log_format::ids::VpsId;
+
+use crate::host::{Host, fence, make_template, need_root, vps, wait_until};
+use crate::session::Session;
+
+/// The next report of a session: its server and its datagram.
+#[track_caller]
+pub(crate) fn next_report(session: &Session) -> (VpsId, Vec<u8>) {
+    let Frame::Data(body) = session.receive() else { panic!("the session has ended") };
+    let report = SipReport::parse(&body).unwrap();
+    (report.vps, report.datagram.to_vec())
+}
+
+/// The network namespace of a running container.
+fn network_of(host: &Host, number: u8) -> File {
+    let monitor = host.process(number, "pid");
+    let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
+    File::open(format!("/proc/{}/ns/net", init.trim())).unwrap()
+}
+
+fn in_network<T: Send>(network: &File, work: impl FnOnce() -> T + Send) -> T {
+    let inside = || {
+        rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(inside).join().unwrap())
+}
+
+fn is_listened_to(network: &File) -> bool {
+    let sockets = in_network(network, || fs::read_to_string("/proc/thread-self/net/udp").unwrap());
+    sockets.contains(&format!("0100007F:{:04X} 00000000:0000", SIP_REPORT_ADDRESS.port()))
+}
+
+fn report(network: &File, datagrams: &[&[u8]]) {
+    let socket = in_network(network, || UdpSocket::bind("127.0.0.1:0").unwrap());
+    for datagram in datagrams {
+        socket.send_to(datagram, SIP_REPORT_ADDRESS).unwrap();
+    }
+}
+
+#[test]
+fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    for number in [2, 3] {
+        host.ok(make_template(fence(number), "busybox"));
+    }
+    let launch = host.volume(2).join("launch.json");
+    let mut settings: serde_json::Value = serde_json::from_slice(&fs::read(&launch).unwrap()).unwrap();
+    settings["reports_sip"] = true.into();
+    fs::write(launch, settings.to_string()).unwrap();
+    let session = host.open(SessionRequest::SipReports).unwrap();
+    host.start(3);
+    host.start(2);
+    assert_eq!(next_report(&session), (vps(2), Vec::new()), "the service says that it listens");
+    assert!(!is_listened_to(&network_of(&host, 3)), "this container does not report");
+
+    let first_run = network_of(&host, 2);
+    let over = |protocol: u8| [&b"HEP3\0\x14\0\0\0\x01\0\x07\x02\0\0\0\x02\0\x07"[..], &[protocol]].concat();
+    let (udp, tcp, longest) = (over(17), over(6), vec![7; 65_507]);
+    report(&first_run, &[&udp, &[], &tcp, &longest]);
+    assert_eq!([next_report(&session), next_report(&session)], [(vps(2), tcp), (vps(2), longest)]);
+
+    // Together these exceed the budget, so the last one waits in the socket for a new budget.
+    let long = vec![8; 60_000];
+    report(&first_run, &[&long, &long, b"last"]);
+    assert_eq!([0; 3].map(|_| next_report(&session).1.len()), [60_000, 60_000, 4]);
+
+    host.shell(2, "(reboot -f &) >/dev/null 2>&1");
+    assert_eq!(next_report(&session), (vps(2), Vec::new()), "the service listens after a reboot");
+    assert!(!is_listened_to(&first_run));
+    let second_run = network_of(&host, 2);
+    report(&second_run, &[b"again"]);
+    assert_eq!(next_report(&session), (vps(2), b"again".to_vec()));
+
+    drop(session);
+    wait_until("the socket is closed with its session", || !is_listened_to(&second_run));
+}
