@@ -13,6 +13,7 @@ mod charge;
 pub(crate) mod coverage;
 mod credentials;
 mod delayed_checks;
+mod guest_reports;
 mod reports;
 mod request;
 mod setting;
@@ -66,6 +67,7 @@ use crate::transaction::{Path, Transactions};
 use blocked::{BlockedSources, FirstCheck};
 use charge::Charge;
 use delayed_checks::DelayedCheck;
+use guest_reports::TlsClients;
 use setting::{Origin, Setting};
 use waiting::Waiting;
 
@@ -83,6 +85,7 @@ pub struct Engine {
     timeline: Timeline,
     fragments: Fragments,
     streams: Streams,
+    tls_clients: TlsClients,
     transactions: Transactions,
     proofs: NonceEcho,
     challenged: Challenged,
@@ -167,6 +170,7 @@ impl Engine {
             timeline: Timeline::default(),
             fragments: Fragments::new(key),
             streams: streams(&policy, key),
+            tls_clients: TlsClients::new(key),
             transactions: Transactions::new(key),
             proofs: NonceEcho::new(size, key),
             challenged: Challenged::new(),
@@ -359,6 +363,7 @@ impl Engine {
         // The stream reader returns whole messages only.
         let seen = Seen { is_cut: false, ..seen };
         self.streams.add(segment);
+        let mut has_hello = false;
         while let Some(item) = self.streams.next_item(&segment.direction()) {
             match item {
                 StreamItem::Message { bytes, is_proven, transport: _ } => {
@@ -374,13 +379,16 @@ impl Engine {
                     let client = (segment.path(), source_port);
                     self.not_sip(client, (b"(TLS)", is_proven), seen, findings);
                 }
-                StreamItem::TlsClientHello { .. } => {}
+                StreamItem::TlsClientHello { is_proven } => has_hello = is_proven,
                 StreamItem::UpgradeRefused { status: _, is_proven } => {
                     let client = (segment.path_back(), destination_port);
                     self.not_sip(client, (b"(refused as WebSocket)", is_proven), seen, findings);
                 }
                 StreamItem::TlsEnded(ended) => self.tls_ended(&ended, seen, findings),
             }
+        }
+        if self.setting.tls.has(destination_port) {
+            self.note_tls_client(segment, has_hello, seen);
         }
         self.cover_segment(segment, seen);
     }

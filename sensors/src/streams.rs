@@ -250,6 +250,12 @@ impl Streams {
         half.is_some_and(|half| half.is_proven && half.cutter.tls().is_some_and(|records| records.has_data()))
     }
 
+    /// Whether the sender is the client of a connection, and its address is proven.
+    pub(crate) fn is_proven_client(&mut self, direction: &Direction) -> bool {
+        let (ends, side) = ends_of(direction);
+        self.connection_mut(&ends).is_some_and(|known| known.client == side && known.half_mut(side).is_proven)
+    }
+
     /// The next message of a stream, or the line that is not SIP. Skips everything else.
     #[cfg(test)]
     pub(crate) fn next_message(&mut self, direction: &Direction) -> Option<StreamMessage> {

@@ -17,7 +17,7 @@ use crate::streams::Segment;
 
 /// The first port that Linux gives to outgoing connections. A system answers requests over those,
 /// too, but does not listen there.
-const EPHEMERAL: u16 = 32_768;
+pub(super) const EPHEMERAL: u16 = 32_768;
 
 /// A clue about how much of a telephone system's traffic the rules see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

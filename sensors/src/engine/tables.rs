@@ -47,6 +47,7 @@ impl Engine {
             ("tcp-settled", settled),
             ("tcp-unsettled-bytes", unsettled_bytes),
             ("tcp-settled-bytes", settled_bytes),
+            ("tls-clients", self.tls_clients.fill()),
             ("fragments", fragments),
             ("fragment-bytes", fragment_bytes),
             ("second-looks", Fill { held: self.checks.len(), capacity: MAX_CHECKS }),

@@ -28,6 +28,8 @@ mod forgeries;
 #[cfg(test)]
 mod generator;
 #[cfg(test)]
+mod guest_reports;
+#[cfg(test)]
 mod innocents;
 #[cfg(test)]
 mod long_messages;

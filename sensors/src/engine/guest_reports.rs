@@ -1,0 +1,117 @@
+//! Reports of virtual servers about their own TLS traffic.
+//!
+//! A server's root is a customer and may lie, while a verdict blocks an address for the whole
+//! cluster. So a report counts only if the wire has shown that the client which it names has
+//! connected to a TLS port of that very server. The server's own end is taken from the wire too,
+//! since reporters give 0.0.0.0, an earlier address or a wrong port for it.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+
+use super::coverage::EPHEMERAL;
+use super::setting::Origin;
+use super::{Engine, Seen};
+use crate::hep::Report;
+use crate::keyed::Key;
+use crate::observation::Finding;
+use crate::packet::Datagram;
+use crate::streams::Segment;
+use crate::table::{Fill, Table};
+
+/// The most connections that are remembered, closed ones included. They take about 3 MiB.
+const MAX_CLIENTS: usize = 32_768;
+/// How long after a client's last segment a report about the client counts. A phone may ring for
+/// three minutes before the server responds.
+const LASTS: Duration = Duration::from_secs(200);
+
+/// A server's address, and a client's address and port.
+type ConnectionKey = (IpAddr, IpAddr, u16);
+
+/// The clients that have connected to TLS ports of our own systems. An entry outlasts its
+/// connection, since a guesser may close the connection before the reports about it arrive.
+pub(super) struct TlsClients(Table<ConnectionKey, TlsClient>);
+
+struct TlsClient {
+    server_port: u16,
+    last_segment: Timestamp,
+}
+
+impl TlsClients {
+    pub(super) fn new(key: Key) -> Self {
+        Self(Table::new(MAX_CLIENTS, key))
+    }
+
+    pub(super) fn fill(&self) -> Fill {
+        self.0.fill()
+    }
+
+    /// The address and port to which this client has lately been connected, if the address is one
+    /// of `addresses`. The address that the server has reported is tried first.
+    fn server_of(
+        &self,
+        (client, port): (IpAddr, u16),
+        (reported, addresses): (IpAddr, &[IpAddr]),
+        now: Timestamp,
+    ) -> Option<SocketAddr> {
+        let preferred = addresses.iter().filter(|address| **address == reported);
+        preferred.chain(addresses).find_map(|&server| {
+            let known = self.0.get(&(server, client, port))?;
+            (now.since(known.last_segment) < LASTS).then_some((server, known.server_port).into())
+        })
+    }
+}
+
+impl Engine {
+    /// Handles a message that the virtual server with these addresses reports over HEP, at `at` by
+    /// this host's clock. Call it after the frames that were captured before the report arrived.
+    /// Messages over UDP and plain TCP are ignored, since the wire shows them.
+    pub fn guest_report(
+        &mut self,
+        report: &Report<'_>,
+        addresses: &[IpAddr],
+        at: Timestamp,
+        findings: &mut Vec<Finding>,
+    ) {
+        // Only frames advance the engine's clock, which two clocks in turns would stretch.
+        let now = self.timeline.now();
+        let Report { source, source_port, destination, destination_port, payload, .. } = *report;
+        if !report.transport.is_connection() {
+            return;
+        }
+        let mut datagram = Datagram { source, source_port, destination, destination_port, payload };
+        let server_of = |client, reported| self.tls_clients.server_of(client, (reported, addresses), now);
+        if let Some(server) = server_of((source, source_port), destination) {
+            (datagram.destination, datagram.destination_port) = (server.ip(), server.port());
+        } else if let Some(server) = server_of((destination, destination_port), source) {
+            (datagram.source, datagram.source_port) = (server.ip(), server.port());
+        } else {
+            return;
+        }
+        let packet = self.statistics.packets;
+        // Reporters split long messages and drop what does not fit.
+        let seen = Seen { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false };
+        self.message(&datagram, Origin::Report { is_proven: true }, seen, findings);
+    }
+
+    /// Remembers the sender of a segment to a TLS port, which the stream reader has read.
+    /// `has_hello`: the segment has completed the beginning of a ClientHello.
+    pub(super) fn note_tls_client(&mut self, segment: &Segment<'_>, has_hello: bool, seen: Seen) {
+        let Segment { source, source_port, destination, destination_port, .. } = *segment;
+        let key = (destination, source, source_port);
+        // A server can make a connection that it opened to a stranger's service look like one that
+        // the stranger opened. But a service sends no ClientHello, and seldom has a client's port.
+        // The port is the only sign on a connection that is older than the sensor.
+        let is_client = || has_hello || EPHEMERAL <= source_port || self.tls_clients.0.get(&key).is_some();
+        if !seen.is_tunnelled
+            && !seen.leaves_guest
+            && self.setting.is_protected(destination)
+            && is_client()
+            && self.streams.is_proven_client(&segment.direction())
+        {
+            let client = TlsClient { server_port: destination_port, last_segment: seen.now };
+            self.tls_clients.0.insert(key, client);
+        }
+    }
+}
