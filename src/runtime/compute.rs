@@ -8,4 +8,5 @@ pub(crate) mod points;
 pub(crate) mod reconciler;
 mod released;
 mod sessions;
+pub(crate) mod sip_reports;
 pub(crate) mod tasks;

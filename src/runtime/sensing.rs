@@ -1,6 +1,7 @@
 //! Sensors: the processes that watch packets and reports, and the policy that they follow.
 
 pub(crate) mod coverage;
+pub(crate) mod guest_reports;
 pub(crate) mod guests;
 pub(crate) mod hep;
 mod messages;

@@ -28,6 +28,7 @@ use super::compute::bridges::BridgeTask;
 use super::compute::host::EngineHost;
 use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::Reconciler;
+use super::compute::sip_reports::SipReportTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::driver::{self, Outlets};
 use super::firewall::commands::FirewallHandle;
@@ -164,6 +165,7 @@ impl Host {
         startup.start_renewal(&services, &transport, &server)?;
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
+        startup.start_task(SipReportTask::new(&services.engines, &sensors));
         startup.start_reports(firewall, services, &sensors, &server)?;
         let (handle, firewall) = (host, firewall_thread);
         Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals, spared })

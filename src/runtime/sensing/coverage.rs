@@ -34,6 +34,8 @@ struct Held {
 #[derive(Default)]
 pub(crate) struct Clues {
     held: BTreeMap<Coverage, Held>,
+    /// The addresses of virtual servers that report to this host, and when that was last known.
+    reporting_servers: BTreeMap<IpAddr, Timestamp>,
     reports: u64,
     last_report: Option<Timestamp>,
 }
@@ -49,6 +51,12 @@ impl Clues {
                 self.held.remove(&oldest);
             }
         }
+    }
+
+    /// Notes that the engine service listens for the reports of the server with these addresses.
+    pub(crate) fn note_reporting_server(&mut self, addresses: &[IpAddr], now: Timestamp) {
+        self.reporting_servers.retain(|_, last| now.since(*last) < LASTS);
+        self.reporting_servers.extend(addresses.iter().map(|address| (*address, now)));
     }
 
     /// Counts reports that were accepted.
@@ -79,6 +87,7 @@ impl Clues {
             reported.iter().any(|it| it.is_unspecified() || (is_private(*it) && !is_on_wire(*it)));
         let is_reported = |system: IpAddr| {
             reported.contains(&system)
+                || self.reporting_servers.get(&system).is_some_and(|last| now.since(*last) < LASTS)
                 || (has_alias && (!is_private(system) || reported.iter().any(IpAddr::is_unspecified)))
         };
         let unseen =
@@ -193,6 +202,17 @@ mod tests {
         clues.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
         let warning = clues.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap();
         assert!(warning.contains("at 192.0.2.1:5061:"), "{warning}");
+    }
+
+    #[test]
+    fn tls_of_a_virtual_server_that_reports_is_not_named() {
+        let mut clues = Clues::default();
+        let ports = ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
+        clues.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
+        clues.note(&ports, at(0));
+        assert!(clues.tls_warning(&[], at(0)).unwrap().contains("at 192.0.2.2:5061:"));
+        clues.note(&ports, at(7_200));
+        assert!(clues.tls_warning(&[], at(7_200)).unwrap().contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use log_format::time::Timestamp;
 use sensors::{Coverage, Finding, Policy, Rejection};
 use serde::{Deserialize, Serialize};
 
+use super::guest_reports::GuestReport;
 use super::standing::News;
 use crate::runtime::firewall::enforced::BlockUpdate;
 
@@ -32,6 +33,7 @@ pub(super) enum Order {
     Policy(Box<Policy>),
     Blocks(BlockUpdate),
     Standing(News),
+    GuestReport(GuestReport),
 }
 
 /// From a sensor.

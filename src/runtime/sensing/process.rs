@@ -17,6 +17,7 @@ use log_format::event::PortRange;
 use log_format::time::Timestamp;
 use sensors::{Engine, Finding, LiveCapture, PcapFile};
 
+use super::guest_reports::HeldReports;
 use super::hep::{Complaints, Listener};
 use super::messages::{Counts, Order, Report, Settings};
 use crate::panics;
@@ -51,6 +52,7 @@ struct Sensor {
     clocks: Clocks,
     ports: Vec<PortRange>,
     findings: Vec<Finding>,
+    guest_reports: HeldReports,
     next_report: Duration,
     next_systems: Duration,
     lost: u64,
@@ -77,6 +79,7 @@ impl Sensor {
             has_orders,
             clocks: Clocks::start_at(settings.now),
             findings: Vec::new(),
+            guest_reports: HeldReports::default(),
             next_report: STRIKES_EVERY,
             next_systems: Duration::ZERO,
             lost: 0,
@@ -88,6 +91,28 @@ impl Sensor {
     /// Gives the engine one packet, and reports what it finds.
     fn read(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         self.follow_orders();
+        self.analyse(packet)
+    }
+
+    /// Gives the engine the reports of virtual servers whose connections the engine has seen by
+    /// now. `is_capture_empty`: the capture has had no frame since the last orders were followed.
+    fn read_guest_reports(&mut self, is_capture_empty: bool) -> io::Result<()> {
+        if self.guest_reports.is_empty() {
+            return Ok(());
+        }
+        let now = self.clocks.now();
+        while let Some(held) = self.guest_reports.next_due(is_capture_empty, now.monotonic) {
+            self.analyse(|engine, findings| {
+                if let Ok(report) = sensors::hep::parse(&held.datagram) {
+                    engine.guest_report(&report, &held.addresses, now.wall, findings);
+                }
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Runs the engine, survives its panic, and reports what it finds.
+    fn analyse(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         if let Err(message) = panics::contain(|| packet(&mut self.engine, &mut self.findings)) {
             self.panics += 1;
             if let Some(count) = self.panic_complaints.note(self.clocks.now().monotonic) {
@@ -105,6 +130,7 @@ impl Sensor {
             match order {
                 Order::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
                 Order::Standing(news) => news.apply(&mut self.engine, self.clocks.now().wall),
+                Order::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
                 Order::Policy(policy) => {
                     self.ports = policy.watched_ports();
                     self.engine.set_policy(*policy);
@@ -195,7 +221,9 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
     let (mut frames, mut is_alarmed, mut ports) = (0, false, sensor.ports.clone());
     let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
     loop {
+        let mut is_capture_empty = true;
         if let Some(frame) = capture.next()? {
+            is_capture_empty = false;
             sensor.read(|engine, findings| {
                 engine.frame(&frame, findings);
                 is_alarmed |= engine.take_suspicion() || findings.iter().any(is_attack);
@@ -206,6 +234,7 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
             }
         }
         frames = 0;
+        sensor.read_guest_reports(is_capture_empty)?;
         if std::mem::take(&mut is_alarmed) {
             capture.hurry();
         }

@@ -8,6 +8,7 @@ use std::net::UdpSocket;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use node::wire::Warning;
 use node::{Input, Observation};
 use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
+use super::guest_reports::GuestReport;
 use super::messages::{Counts, Order, Report, Settings};
 use super::sensor::SensorState;
 use super::standing::{Exchange, News, Reader};
@@ -39,7 +41,7 @@ const RATIONED: Duration = Duration::from_secs(30);
 const START_EVERY: Duration = Duration::from_secs(5);
 /// How often a new policy is looked for.
 const POLICY_EVERY: Duration = Duration::from_millis(250);
-/// Tables of a sensor that are shown; it has 37.
+/// Tables of a sensor that are shown; it has 38.
 const MAX_TABLES: usize = 64;
 /// A device's counters of frames that it had no room for.
 const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
@@ -188,15 +190,23 @@ impl Relay {
         };
         let Worker { orders, reports, .. } = &mut workers.start(&self.job, &settings, file)?;
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
-        let has_ended = AtomicBool::new(false);
+        let (orders, has_ended) = (&Mutex::new(orders), &AtomicBool::new(false));
+        let guest_reports = self.device().map(|_| shared.guest_reports.subscribe(sensor));
         std::thread::scope(|threads| {
             let policy = || {
                 let (newer, policy) = shared.policy_after(number)?;
                 number = newer;
                 Some(policy)
             };
-            let inform = || inform(orders, subscriber, news, policy, &has_ended);
+            let inform = || inform(orders, subscriber, news, policy, has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
+            if let Some(waiting) = guest_reports {
+                let forward = move || forward_guest_reports(orders, &waiting, has_ended);
+                let thread = std::thread::Builder::new().name("guest reports".to_owned());
+                if let Err(error) = thread.spawn_scoped(threads, forward) {
+                    tracing::error!(%error, "cannot give the sensor the reports of virtual servers");
+                }
+            }
             let ended = loop {
                 match reports.receive().context("hear the sensor's process") {
                     Ok(Report::Ended(ended)) => break ended.map_err(|why| anyhow!(why)),
@@ -321,7 +331,7 @@ impl Relay {
 
 /// Sends a sensor the blocks, the standings and the policies that are new, until it has ended.
 fn inform(
-    orders: &mut Sender,
+    orders: &Mutex<&mut Sender>,
     subscriber: &mut Subscriber,
     mut news: impl FnMut() -> News,
     mut policy: impl FnMut() -> Option<Policy>,
@@ -329,13 +339,27 @@ fn inform(
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
         if let Some(update) = subscriber.next(POLICY_EVERY) {
-            orders.send(&Order::Blocks(update))?;
+            lock(orders).send(&Order::Blocks(update))?;
         }
         if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
-            orders.send(&Order::Standing(news))?;
+            lock(orders).send(&Order::Standing(news))?;
         }
         if let Some(policy) = policy() {
-            orders.send(&Order::Policy(Box::new(policy)))?;
+            lock(orders).send(&Order::Policy(Box::new(policy)))?;
+        }
+    }
+    Ok(())
+}
+
+/// Sends a sensor the reports of virtual servers as they arrive, until the sensor has ended.
+fn forward_guest_reports(
+    orders: &Mutex<&mut Sender>,
+    waiting: &Receiver<GuestReport>,
+    has_ended: &AtomicBool,
+) -> std::io::Result<()> {
+    while !has_ended.load(Ordering::Relaxed) {
+        if let Ok(report) = waiting.recv_timeout(POLICY_EVERY) {
+            lock(orders).send(&Order::GuestReport(report))?;
         }
     }
     Ok(())

@@ -12,6 +12,7 @@ use projections::host_status::SensorStatus;
 use sensors::{Coverage, Policy};
 
 use super::coverage::Clues;
+use super::guest_reports::GuestReportQueues;
 use crate::config::{Config, SensorConfig};
 use crate::runtime::locks::lock;
 
@@ -25,6 +26,8 @@ pub(crate) struct SensorState {
     /// Active telephone systems, by sensor.
     systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
     clues: Mutex<Clues>,
+    /// The reports of virtual servers that are on their way to the sensors.
+    pub(crate) guest_reports: GuestReportQueues,
 }
 
 impl SensorState {
@@ -35,6 +38,7 @@ impl SensorState {
             counted: Mutex::default(),
             systems: Mutex::new(BTreeMap::new()),
             clues: Mutex::default(),
+            guest_reports: GuestReportQueues::default(),
         }
     }
 

@@ -1,0 +1,93 @@
+//! Receives the SIP messages that this host's virtual servers report, and gives them to the sensors.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_protocol::session::{Frame, SessionRequest, SipReport};
+use engines::session::read_frame;
+use tokio::io::BufReader;
+use tokio::net::UnixStream;
+use tokio::time::timeout;
+
+use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::sensing::guest_reports::GuestReport;
+use crate::runtime::sensing::sensor::SensorState;
+
+/// The pause before a session that was refused or cut is opened again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Keeps a session for reports open with the engine service, once this host has a virtual server.
+pub(crate) struct SipReportTask {
+    engines: Arc<EngineHost>,
+    sensors: Arc<SensorState>,
+    /// The session that the last run has opened. That run ends first, which clears its old problem.
+    opened: Option<UnixStream>,
+}
+
+impl SipReportTask {
+    pub(crate) fn new(engines: &Arc<EngineHost>, sensors: &Arc<SensorState>) -> Self {
+        Self { engines: Arc::clone(engines), sensors: Arc::clone(sensors), opened: None }
+    }
+
+    fn has_servers(&self) -> bool {
+        let views = self.engines.host.views();
+        views.compute.servers().any(|vps| vps.place.host == self.engines.local_host_id())
+    }
+
+    /// Passes reports on until the session ends. The error is the reason that the service gave.
+    async fn receive(&self, session: UnixStream) -> Result<(), String> {
+        let mut session = BufReader::new(session);
+        loop {
+            match read_frame(&mut session).await {
+                Ok(Frame::Data(body)) => self.pass_on(&body),
+                Ok(Frame::Failed(problem)) => return Err(problem.detail),
+                // A restart of the engine service cuts the session.
+                Ok(Frame::Errors(_) | Frame::End | Frame::Resize(_) | Frame::Exit(_)) | Err(_) => {
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn pass_on(&self, body: &[u8]) {
+        let Some(SipReport { vps, datagram }) = SipReport::parse(body) else { return };
+        let addresses: Vec<IpAddr> = {
+            let views = self.engines.host.views();
+            let Some(server) = views.compute.vps(vps) else { return };
+            server.profile.addresses().map(|own| own.address).collect()
+        };
+        if datagram.is_empty() {
+            self.sensors.clues().note_reporting_server(&addresses, self.engines.host.clocks.now().wall);
+        } else {
+            self.sensors.guest_reports.offer(&GuestReport { addresses, datagram: datagram.to_vec() });
+        }
+    }
+}
+
+impl BackgroundTask for SipReportTask {
+    const NAME: &'static str = "sip_reports";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let next = Next::After(RETRY_INTERVAL);
+        if let Some(session) = self.opened.take() {
+            let ended = self.receive(session).await;
+            return ended
+                .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next));
+        }
+        if !self.has_servers() {
+            return TaskOutcome::ok(next);
+        }
+        let opening = self.engines.client.open_session(SessionRequest::SipReports);
+        let answer = timeout(ENGINE_QUERY_TIMEOUT, opening).await;
+        match answer {
+            Ok(Ok(session)) => {
+                self.opened = Some(session);
+                TaskOutcome::ok(Next::After(Duration::ZERO))
+            }
+            Ok(Err(problem)) => TaskOutcome::failed(next, problem.detail),
+            Err(_) => TaskOutcome::failed(next, "the engine service does not answer in time".to_owned()),
+        }
+    }
+}
