@@ -6,7 +6,7 @@ SHELL := /bin/bash
 .PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
 
 help:
-	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks)'
+	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
 	@echo 'make quick    the tests of what has changed (BASE=main: since that commit; ONLY=word: the tests with that word)'
 	@echo 'make test     everything that CI runs'
 	@echo 'make test-long  that, then make test-console, make seeds and make bugs'
@@ -84,8 +84,9 @@ test-systems: setup-test fast
 # In its own profile-independent folder, so that the demo starts what was built from this tree.
 demo: console
 	scripts/setup.sh demo
+	$(if $(findstring --template,$(DEMO)),scripts/packages.sh mmdebstrap debian-archive-keyring)
 	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked -p palisade
-	target/debug/palisade demo $(DEMO)
+	target/debug/palisade demo --cache target/tools/templates $(DEMO)
 
 test: setup-test
 	scripts/test.sh

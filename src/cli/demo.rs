@@ -28,7 +28,7 @@ use anyhow::Context;
 use clap::Args;
 
 use self::hosts::Hosts;
-use self::servers::Servers;
+use self::servers::{STAND_IN, Servers};
 use self::stage::Stage;
 use self::traffic::Traffic;
 use super::Failure;
@@ -51,6 +51,14 @@ pub(super) struct Arguments {
     /// Make no virtual server; as root, the demo has one
     #[arg(long)]
     no_servers: bool,
+    /// The template of the virtual server. A real telephone system needs root, and is first built
+    /// from Debian's packages, which takes some minutes
+    #[arg(long, value_name = "NAME", default_value = STAND_IN, value_parser = [STAND_IN, "asterisk", "kamailio"])]
+    #[arg(conflicts_with_all = ["no_servers", "unprivileged"])]
+    template: String,
+    /// Keep what was built for --template in this folder, for the next demo
+    #[arg(long, value_name = "FOLDER")]
+    cache: Option<PathBuf>,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -72,7 +80,10 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     println!("{}", stage.description());
     countries::give(stage.hosts(), folder)?;
     // Before the hosts, so that it is dropped after them: a host would start its server again.
-    let servers = if arguments.no_servers { None } else { Servers::prepare(&stage)? };
+    let servers = if arguments.no_servers { None } else { Servers::prepare(&stage, &arguments.template)? };
+    if let Some(servers) = &servers {
+        servers.fetch_template(&arguments.cache.clone().unwrap_or_else(|| folder.join("cache")), stop)?;
+    }
     let mut hosts = Hosts::start(&stage, folder)?;
     if !hosts.wait_for_leader(stop)? {
         return hosts.stop();
@@ -83,8 +94,13 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     println!("one-time password  {password}");
     println!("                   (good for one sign-in; `{}` prints another)", hosts.password_command());
     let made = servers.as_ref().map(|servers| servers.make(&hosts));
-    let server =
-        made.and_then(|made| made.inspect_err(|error| println!("no virtual server: {error:#}")).ok());
+    let server = match made {
+        Some(Err(error)) if arguments.template == STAND_IN => {
+            println!("no virtual server: {error:#}");
+            None
+        }
+        made => made.transpose()?,
+    };
     let traffic = Traffic::start(&stage, server, stop)?;
     watch(arguments, &mut hosts, server.map(|_| &traffic), stop)?;
     stop.end();

@@ -13,6 +13,7 @@ mod forms;
 mod layer;
 mod layout;
 mod password;
+pub(crate) mod prefetch;
 mod programs;
 mod registry;
 mod room;

@@ -27,6 +27,7 @@ pub mod virtualization;
 mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
+pub use images::prefetch::fetch_template;
 pub use network::bridges::{BridgeView, Interface, inspect_bridge};
 pub use service::{Lifetime, serve, stop_servers};
 pub use spawn::{spawn, spawn_child};

@@ -24,6 +24,7 @@ pub(super) struct Figures;
 
 impl Engines for Figures {
     /// A guest that sends back its input. Its files and its output are the word `data`.
+    #[expect(clippy::disallowed_methods, reason = "the guest runs beside its caller")]
     fn open_session(
         &self,
         _: HostId,
@@ -31,14 +32,14 @@ impl Engines for Figures {
     ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
         let ((input, mut inputs), (outputs, output)) = (mpsc::channel(1), mpsc::channel(4));
         tokio::spawn(async move {
-            match request {
-                SessionRequest::Exec(..) => {
-                    while let Some(frame @ Frame::Data(_)) = inputs.recv().await {
+            if matches!(request, SessionRequest::Exec(..) | SessionRequest::Upload(_)) {
+                while let Some(frame @ Frame::Data(_)) = inputs.recv().await {
+                    if matches!(request, SessionRequest::Exec(..)) {
                         outputs.send(frame).await?;
                     }
                 }
-                SessionRequest::Upload(_) => while let Some(Frame::Data(_)) = inputs.recv().await {},
-                _ => outputs.send(Frame::Data(b"data".to_vec())).await?,
+            } else {
+                outputs.send(Frame::Data(b"data".to_vec())).await?;
             }
             outputs.send(Frame::Exit(0)).await
         });

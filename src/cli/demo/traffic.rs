@@ -22,9 +22,9 @@ use super::stage::{Stage, report};
 /// Hosts with a registrar.
 const HOSTS: u8 = 3;
 /// Honest phones behind one address.
-const PHONES: u32 = 20;
+pub(super) const PHONES: u32 = 20;
 /// The first honest account.
-const FIRST_ACCOUNT: u32 = 100;
+pub(super) const FIRST_ACCOUNT: u32 = 100;
 /// The last byte of the honest office's address.
 const OFFICE: u8 = 50;
 /// Last bytes of the attackers' addresses: a guesser that looks like svcrack, one with an ordinary

@@ -31,6 +31,7 @@ fn with_a_host_of_level_4_a_plain_server_is_made_and_a_limit_or_an_address_waits
         CommandBody::compute(ComputeCommand::create(
             NewVps::named(name, Source::Template("busybox".to_owned())),
             options,
+            None,
         ))
     };
     let survey = CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(capabilities()), 20)));

@@ -193,7 +193,7 @@ fn a_machine_gets_whole_processors_only() {
     let mut cluster = Cluster::new();
     let machine = NewVps { engine: Some(EngineKind::Qemu), ..new("machine") };
     cluster.refuse(
-        ComputeCommand::create(machine, vec![VpsOption::Cpus(Cpus(150))]),
+        ComputeCommand::create(machine, vec![VpsOption::Cpus(Cpus(150))], None),
         "invalid_value",
         "whole number",
     );

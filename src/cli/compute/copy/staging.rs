@@ -35,22 +35,22 @@ impl Staging {
         let mut archive = tar::Archive::new(BufReader::with_capacity(super::PART_BYTES, input));
         for entry in archive.entries()? {
             let mut entry = entry?;
-            match entry.header().entry_type() {
-                // The caller must be able to fill a folder, and to remove it after a failure.
-                EntryType::Directory => {
-                    entry.unpack_in(&self.folder)?;
-                    self.open_up(&entry.path()?)?;
-                }
-                EntryType::Regular | EntryType::Symlink | EntryType::Link => {
-                    drop(entry.unpack_in(&self.folder)?)
-                }
-                _ => {}
+            let kind = entry.header().entry_type();
+            if matches!(
+                kind,
+                EntryType::Directory | EntryType::Regular | EntryType::Symlink | EntryType::Link
+            ) {
+                entry.unpack_in(&self.folder)?;
+            }
+            if kind.is_dir() {
+                self.open_up(&entry.path()?)?;
             }
         }
         io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
     }
 
-    /// Gives the caller all rights to a folder that was just unpacked.
+    /// Gives the caller all rights to a folder that was just unpacked, so that it can be filled, and
+    /// removed after a failure.
     fn open_up(&self, name: &Path) -> io::Result<()> {
         let Ok(path) = fs::canonicalize(self.folder.join(name)) else { return Ok(()) };
         if !path.starts_with(fs::canonicalize(&self.folder)?) {
