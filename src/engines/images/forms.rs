@@ -69,7 +69,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
         }
         Place::Registry(reference) => {
             let downloads = Root::create(&scratch)?;
-            registry::download(reference, &scratch, source.reader, &Room::around(&downloads)?, context)?;
+            registry::download(reference, &scratch, source.reader, &mut Room::around(&downloads)?, context)?;
             unpack_layout_in(&downloads, Path::new(registry::LAYOUT), source, draft, context)?
         }
     };

@@ -6,6 +6,7 @@ use std::process::Command;
 use log_format::event::{Problem, ProblemCode};
 
 use super::room::Room;
+use super::{folder, image_problem};
 use crate::problem::{IoContext, failed, first_missing_program, invalid, missing, quoted};
 use crate::stores::{CallContext, program};
 use crate::user::User;
@@ -51,7 +52,7 @@ pub(super) fn download(
     reference: &str,
     folder: &Path,
     user: User,
-    room: &Room,
+    room: &mut Room,
     context: &CallContext,
 ) -> Result<(), Problem> {
     std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid)).doing("prepare the download")?;
@@ -65,9 +66,15 @@ pub(super) fn download(
         .arg(MOUNT_POINT);
     set_environment(command.arg(skopeo.get_program()).args(skopeo.get_args()), user, context);
     command.env("XDG_DATA_HOME", MOUNT_POINT);
-    let (download, mut interruption) = (CallContext::default(), Ok(()));
+    let downloads = folder::open(folder).doing("prepare the download")?;
+    let (download, mut interruption, mut counted_bytes) = (CallContext::default(), Ok(()), 0);
     let result = program::run_watched(&mut command, &download, || {
-        if let Err(problem) = context.check().and_then(|()| room.check()) {
+        // A measurement fails if skopeo renames a file meanwhile. The next one makes up for that.
+        let bytes = folder::measure(&downloads, context).unwrap_or_default().max(counted_bytes);
+        let taken = room.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
+        if let Err(problem) =
+            context.check().and(taken.map_err(|error| image_problem("measure the pool", error)))
+        {
             interruption = Err(problem);
             download.cancel();
         }

@@ -38,29 +38,21 @@ impl Room {
 
     /// Counts bytes that are about to be written, and fails if the pool has no room for them.
     pub(super) fn take(&mut self, bytes: u64) -> io::Result<()> {
-        self.written += bytes;
+        self.written = self.written.saturating_add(bytes);
         if self.written < self.next_measurement {
             return Ok(());
         }
-        self.next_measurement = self.written + STEP_BYTES;
+        self.next_measurement = self.written.saturating_add(STEP_BYTES);
         let unsynced = self.written - self.written_at_last_sync;
-        if free_bytes(&self.folder)? < unsynced + RESERVED_BYTES
+        if free_bytes(&self.folder)? < unsynced.saturating_add(RESERVED_BYTES)
             && is_on_btrfs(&records::path_of(&self.folder))
         {
             // The sync makes the figure exact. btrfs may have taken much for its metadata.
             rustix::fs::syncfs(&self.folder)?;
             self.written_at_last_sync = self.written;
         }
-        if self.free_at_start < self.written + RESERVED_BYTES {
-            return Err(io::Error::other(self.too_large()));
-        }
-        self.check().map_err(io::Error::other)
-    }
-
-    /// Fails if the pool is nearly full now.
-    pub(super) fn check(&self) -> Result<(), Problem> {
-        let free = free_bytes(&self.folder).doing("measure the pool")?;
-        if free < RESERVED_BYTES { Err(self.too_large()) } else { Ok(()) }
+        let free = free_bytes(&self.folder)?.min(self.free_at_start.saturating_sub(self.written));
+        if free < RESERVED_BYTES { Err(io::Error::other(self.too_large())) } else { Ok(()) }
     }
 
     fn too_large(&self) -> Problem {

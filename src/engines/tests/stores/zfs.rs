@@ -4,6 +4,7 @@ use std::path::Path;
 
 use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, StoreKind};
+use log_format::ids::ImageId;
 
 use crate::host::{Host, MIB, POOL, VPS, point, shipment};
 use crate::machine::{isolated_with_openzfs, isolated_with_zfs, noise, sh};
@@ -212,5 +213,32 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
             tries.tick().await;
         }
         host.snapshot(2);
+    });
+}
+
+#[test]
+fn a_clone_of_an_image_is_copied_without_taking_the_image_away() {
+    isolated_with_zfs(async {
+        let (a, b) = (Host::serving("a", StoreKind::Zfs).await, Host::serving("b", StoreKind::Zfs).await);
+        let ((image, image_point), context) = (ImageId::new([200; 16]).snapshot(), CallContext::default());
+        let draft = a.store.draft(image, None, &context).unwrap();
+        std::fs::write(draft.join("launch.json"), "small").unwrap();
+        a.write(&draft, 0, &noise(1, MIB));
+        a.store.finish(image).and_then(|_| a.store.snapshot(image, image_point, None, &context)).unwrap();
+        a.store.wipe(image).unwrap();
+        a.store.draft_from_image(VPS, (image, image_point), &context).unwrap();
+        a.store.finish_from_image(VPS).unwrap();
+        a.snapshot(1);
+        a.ship(&b, &shipment(1, None)).await.unwrap();
+        assert_eq!(a.store.snapshots(image).unwrap().len(), 1);
+
+        // An open folder keeps the volume busy, as a running server does.
+        let _busy = std::fs::File::open(a.volume()).unwrap();
+        a.store.drop_snapshot(image, image_point).unwrap();
+        assert_eq!(a.store.snapshots(image).unwrap(), []);
+        let data = a.change(0, &noise(2, 4_096), 2);
+        assert_eq!(a.ship(&b, &shipment(2, Some(1))).await.unwrap().base, Some(point(1)));
+        assert_eq!(data.len(), MIB);
+        b.assert_holds(2, &data);
     });
 }
