@@ -154,8 +154,8 @@ fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Probl
     records::write(&draft.join(launch::FILE), launch)
 }
 
-/// Turns an error in reading or unpacking an image into a problem. The image is at fault, unless the
-/// pool is full or the error only wraps a problem.
+/// Turns an error in reading or unpacking an image into a problem. The image is at fault, unless
+/// the pool is full or the error only wraps a problem.
 fn image_problem(action: impl Display, error: io::Error) -> Problem {
     if error.get_ref().is_some_and(|inner| inner.is::<Problem>()) {
         return crate::stores::failed(action)(error);

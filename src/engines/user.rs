@@ -60,7 +60,8 @@ impl User {
         })
     }
 
-    /// A command whose program runs as this user, and is killed when the thread that starts it ends.
+    /// A command whose program runs as this user, and is killed when the thread that starts it
+    /// ends.
     pub(crate) fn command(self, name: &str) -> Command {
         let mut command = program::command("setpriv");
         command.args([format!("--reuid={}", self.uid), format!("--regid={}", self.gid)]);

@@ -40,7 +40,8 @@ fn is_kept(name: &str) -> bool {
 }
 
 /// Sets an image's attribute on a file. Call it after the file's owner and contents are final,
-/// since changing either removes a capability. Returns false if the pool cannot store the attribute.
+/// since changing either removes a capability. Returns false if the pool cannot store the
+/// attribute.
 pub(super) fn set(path: &Path, name: &str, value: &[u8]) -> io::Result<bool> {
     let value = match name {
         CAPABILITY => capability_for_container(value)?,

@@ -1,7 +1,7 @@
 //! The stream in which an unpacked image goes from one pool to another, of any store.
 //!
 //! ```text
-//! SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive, compressed with zstd
+//! SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive in zstd
 //! ```
 //! The archive has the ids as a container sees them. The importer treats it like any other image.
 

@@ -44,8 +44,8 @@ struct Found<'a> {
 
 type Visit<'a> = &'a mut dyn FnMut(&Found<'_>) -> io::Result<()>;
 
-/// Writes everything below `top` into an archive. If the owner of `top` is not an id of a container,
-/// the folder is an unprivileged container's, and all ids are counted from that owner.
+/// Writes everything below `top` into an archive. If the owner of `top` is not an id of a
+/// container, the folder is an unprivileged container's, and all ids are counted from that owner.
 pub(super) fn pack(
     top: &OwnedFd,
     archive: &mut Writer<impl Write>,

@@ -141,8 +141,8 @@ fn unpack_layout_in(
     Layout { open: &open, source, context }.unpack(&Root::create(&draft.join(ROOTFS))?)
 }
 
-/// Copies the subfolder `inner` of `top`. One thread packs it with the rights of the source's reader,
-/// and this thread unpacks it with the rights of root.
+/// Copies the subfolder `inner` of `top`. One thread packs it with the rights of the source's
+/// reader, and this thread unpacks it with the rights of root.
 fn copy_folder(
     source: &Source<'_>,
     top: &OwnedFd,

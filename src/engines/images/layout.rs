@@ -44,8 +44,8 @@ struct Layer {
     is_digest_of_archive: bool,
 }
 
-/// A reader that hashes what passes, since a file could change between a separate check and a second
-/// read.
+/// A reader that hashes what passes, since a file could change between a separate check and a
+/// second read.
 struct Verifier<'a, R> {
     source: R,
     digest: &'a str,
@@ -61,7 +61,8 @@ struct Watched<F> {
 impl Layout<'_> {
     /// Unpacks the image for this machine's architecture. After an error the files are unusable.
     pub(super) fn unpack(&self, root: &Root) -> Result<Launch, Problem> {
-        // Docker 25 and later write both lists, and their index may name images that were not saved.
+        // Docker 25 and later write both lists, and their index may name images that were not
+        // saved.
         let (image, layers) = match (self.open)(Path::new(docker::MANIFEST)) {
             Ok(manifest) => self.read_docker_image(manifest)?,
             Err(_) => self.read_oci_image()?,

@@ -90,8 +90,8 @@ fn set_environment(command: &mut Command, user: User, context: &CallContext) {
         |name: &std::ffi::OsStr| INHERITED_VARIABLES.iter().any(|own| name.eq_ignore_ascii_case(own));
     command.env_clear().envs(std::env::vars_os().filter(|(name, _)| is_inherited(name)));
     command.env("PATH", program::search_path()).env("HOME", account.split(':').nth(5).unwrap_or("/"));
-    // Without this variable skopeo looks for logins in /run/containers, and fails if root has closed
-    // that folder.
+    // Without this variable skopeo looks for logins in /run/containers, and fails if root has
+    // closed that folder.
     command.env("XDG_RUNTIME_DIR", format!("/run/user/{}", user.uid));
 }
 

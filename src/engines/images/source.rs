@@ -35,8 +35,8 @@ pub(super) enum Place<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Opens the source. A path may contain colons, so the longest part of `text` that exists is the
-    /// path, and the rest is the tag.
+    /// Opens the source. A path may contain colons, so the longest part of `text` that exists is
+    /// the path, and the rest is the tag.
     pub(crate) fn find(text: &'a str, reader: User) -> Result<Self, Problem> {
         if text.len() > MAX_TEXT_BYTES {
             return Err(invalid(format!("the image's name {} is longer than 4 KiB", quoted(text))));

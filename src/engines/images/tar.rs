@@ -1,7 +1,7 @@
 //! Reads and writes tar archives.
 //!
-//! The crate `tar` only decodes and encodes the header blocks here. Its own reader cannot tell a cut
-//! archive from a whole one, and fails on a PAX record that holds a newline, as attributes may.
+//! The crate `tar` only decodes and encodes the header blocks here. Its own reader cannot tell a
+//! cut archive from a whole one, and fails on a PAX record that holds a newline, as attributes may.
 
 mod extensions;
 mod reader;

@@ -2,8 +2,8 @@
 //!
 //! An entry is an image whose id comes from the fingerprint of its source. Its record is the empty
 //! file `cache/unpacked/POOL/ID`, whose time is that of the entry's last use. The record is written
-//! before the snapshot and removed after it. Only a recorded snapshot is ever evicted, and no server
-//! is harmed by an eviction.
+//! before the snapshot and removed after it. Only a recorded snapshot is ever evicted, and no
+//! server is harmed by an eviction.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -53,8 +53,8 @@ impl Service {
         store.draft_from_image(vps, image.snapshot(), context)
     }
 
-    /// Calls `create`. If the pool lacks room, it empties the pool's cache and calls `create` again.
-    /// When it fails, the space of what `create` has removed is free again.
+    /// Calls `create`. If the pool lacks room, it empties the pool's cache and calls `create`
+    /// again. When it fails, the space of what `create` has removed is free again.
     pub(super) fn with_room<T>(
         &self,
         pool: &str,
@@ -86,7 +86,8 @@ impl Service {
         Ok(())
     }
 
-    /// Evicts the entries that have been idle for long, and all entries of a pool that is low on space.
+    /// Evicts the entries that have been idle for long, and all entries of a pool that is low on
+    /// space.
     pub(super) fn sweep_image_caches(&self) {
         for space in self.pools.space() {
             let is_low = space.free_bytes < space.total_bytes / 100 * LOW_SPACE_PERCENT;

@@ -73,7 +73,8 @@ impl Service {
         stored
     }
 
-    /// Makes the draft of a new server: a copy of a snapshot or of an unpacked image, or an empty one.
+    /// Makes the draft of a new server: a copy of a snapshot or of an unpacked image, or an empty
+    /// one.
     pub(super) fn make_draft(
         &self,
         vps: VpsId,

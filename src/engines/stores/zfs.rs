@@ -551,7 +551,7 @@ impl VolumeStore for Zfs {
         self.with_datasets(vps, |family| {
             let Some(mark) = family.find_point(point) else { return Ok(()) };
             // A held snapshot is not renamed, since the program that holds it releases it by its
-            // name. Nor is an image in use, since zfs-fuse would unmount the volumes of its servers.
+            // name. Nor is an image in use, since zfs-fuse would unmount its servers' volumes.
             if mark.is_held || self.is_image_in_use((vps, point), mark)? {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }

@@ -68,8 +68,8 @@ impl Image {
     }
 }
 
-/// Sets the ids, groups and `HOME` of `user` or `user:group`, each a name or a number. If a group is
-/// given, the user gets no further groups, as the OCI specification demands.
+/// Sets the ids, groups and `HOME` of `user` or `user:group`, each a name or a number. If a group
+/// is given, the user gets no further groups, as the OCI specification demands.
 fn set_user(launch: &mut Launch, text: &str, accounts: &Accounts) -> Result<(), Problem> {
     let (user, group) = text.split_once(':').map_or((text, None), |(user, group)| (user, Some(group)));
     let account = accounts.user(user);

@@ -22,8 +22,8 @@ const MAX_DIGITS: usize = 20;
 pub(in crate::images) enum Ending {
     /// The archive must end with a block of zeros.
     Marked,
-    /// The caller checks a digest. So the archive may end right after the contents of its last file,
-    /// as the layers of `umoci insert` do.
+    /// The caller checks a digest. So the archive may end right after the contents of its last
+    /// file, as the layers of `umoci insert` do.
     Verified,
 }
 

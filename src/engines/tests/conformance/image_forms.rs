@@ -156,7 +156,8 @@ fn tagged_digest(layout: &Path, tag: &str) -> Option<String> {
     Some(index["manifests"].as_array()?.iter().find(has_tag)?["digest"].as_str()?.to_owned())
 }
 
-/// Makes `new.tar` as Docker 25 saves an image: an OCI layout with a `manifest.json` beside its index.
+/// Makes `new.tar` as Docker 25 saves an image: an OCI layout with a `manifest.json` beside its
+/// index.
 fn write_new_docker_form(host: &Host) {
     let layout = host.scratch.0.join("oci");
     let path = |digest: &str| format!("blobs/{}", digest.replace(':', "/"));
