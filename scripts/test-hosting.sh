@@ -52,7 +52,7 @@ row() {
         ;;
     zfs-fuse)
         [ ! -e /sys/module/zfs ] || { echo "this kernel has OpenZFS, which the test would use"; return $not_run; }
-        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored rollback:: || return 1
+        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored rollback:: copies:: || return 1
         PALISADE_PATIENCE=3 telephone zfs
         ;;
     openzfs)

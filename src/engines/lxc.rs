@@ -9,9 +9,14 @@
 //! finds both through the monitor's PID file, and the cgroups through the monitor's own mounts. So
 //! it needs no namespace in common with the service that started them.
 
+pub(crate) mod attach;
 mod cgroup;
 mod config;
+pub(crate) mod console;
+pub(crate) mod files;
 mod groups;
+pub(crate) mod hang_up;
+pub(crate) mod invocation;
 pub(crate) mod launch;
 mod live;
 mod lxcfs;
@@ -86,9 +91,10 @@ impl VpsEngine for Lxc {
         ] {
             records::provide(&place.folder.join(file), text.as_bytes())?;
         }
-        for old in ["lxc.log", "console.log", live::FILE] {
+        for old in ["lxc.log", live::FILE] {
             records::remove(&place.folder.join(old)).doing("remove a file of the last run")?;
         }
+        console::mark_start(&place.folder);
         let mut command = program::command("unshare");
         if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
             // Without a bridge, the host's end of the veth pair goes into an empty network
@@ -166,10 +172,9 @@ fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {
     match (cause, problem) {
         (Some(cause), _) => failed(format!("LXC cannot start the container: {cause}")),
         (None, Some(problem)) => problem,
-        (None, None) => failed(format!(
-            "the container ended at once: {}",
-            records::tail(&place.folder.join("console.log"))
-        )),
+        (None, None) => {
+            failed(format!("the container ended at once: {}", console::last_output(&place.folder)))
+        }
     }
 }
 

@@ -20,6 +20,8 @@ use crate::stores::{CallContext, program};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The milliseconds in one clock tick of /proc, on every supported architecture.
 pub(crate) const TICK_MILLIS: u64 = 10;
+/// The flag `PF_FORKNOEXEC` in `/proc/PID/stat`.
+const FORKED_WITHOUT_EXEC: u64 = 0x40;
 
 /// A handle to one process. It holds the process's folder in /proc open, so it never refers to a
 /// later process with the same PID.
@@ -32,9 +34,12 @@ pub(crate) struct Process {
 pub(crate) struct Stat {
     pub(crate) name: String,
     is_dead: bool,
-    parent: u32,
+    pub(crate) parent: u32,
+    pub(crate) session: u32,
+    /// Whether the process has started a program since it was forked.
+    pub(crate) has_called_exec: bool,
     pub(crate) cpu_ticks: u64,
-    started_ticks: u64,
+    pub(crate) started_ticks: u64,
 }
 
 impl Process {
@@ -145,6 +150,8 @@ impl Stat {
             name: name.to_owned(),
             is_dead: matches!(*fields.first()?, "Z" | "X"),
             parent: field(4)?.try_into().ok()?,
+            session: field(6)?.try_into().ok()?,
+            has_called_exec: field(9)? & FORKED_WITHOUT_EXEC == 0,
             cpu_ticks: field(14)? + field(15)?,
             started_ticks: field(22)?,
         })

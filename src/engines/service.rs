@@ -13,14 +13,17 @@ mod files;
 mod fitness;
 pub(crate) mod folder;
 mod health;
+mod hooks;
 mod image_cache;
 mod images;
 mod leases;
+mod leftovers;
 mod locks;
 mod output;
 mod requests;
 mod rollback;
 pub(crate) mod session;
+mod session_limits;
 mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
@@ -43,6 +46,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use self::fences::Fences;
 use self::leases::Leases;
 use self::locks::ServerLocks;
+use self::session_limits::OpenSessions;
 use self::usage::Meters;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
@@ -84,6 +88,7 @@ pub(crate) struct Service {
     locks: ServerLocks,
     meters: Meters,
     nat: Nat,
+    sessions: OpenSessions,
     activity: Mutex<Activity>,
 }
 
@@ -118,10 +123,12 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         pools: Pools::open(&directory)?,
         locks: ServerLocks::default(),
         meters: Meters::default(),
+        sessions: OpenSessions::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
     service.wipe_temporary_drafts();
     service.sweep_image_caches();
+    service.clean_up_leftovers()?;
     let listener = folder::listen(&directory, user)?;
     spawn_background(&service, Service::sweep)?;
     spawn_background(&service, Service::watch_nat)?;
@@ -186,7 +193,7 @@ impl Service {
     fn is_idle(&self) -> bool {
         let is_quiet = {
             let activity = held(&self.activity);
-            activity.connections == 0 && activity.last.elapsed() >= IDLE_LIMIT
+            activity.connections <= self.sessions.sip_report_count() && activity.last.elapsed() >= IDLE_LIMIT
         };
         is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
     }

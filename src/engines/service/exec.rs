@@ -1,13 +1,134 @@
-#![expect(unused, reason = "not built yet")]
-use super::Service;
-use super::session::Session;
-use crate::stores::CallContext;
-use engine_protocol::session::Exec;
+//! The session `Exec`: runs a command in a container, and relays its input and output.
+//!
+//! One thread passes the client's frames to the command. The session's own thread passes the
+//! command's output on, and watches for the command's end and for a cut connection.
+
+mod input;
+mod relay;
+
+use std::fs::File;
+use std::io;
+use std::net::Shutdown;
+use std::os::fd::{AsFd, OwnedFd};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use engine_protocol::session::{Exec, Frame, TerminalSize};
 use log_format::event::Problem;
 use log_format::ids::VpsId;
+use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
+use rustix::termios::{Action, OptionalActions, tcflow, tcgetattr, tcsetattr};
+
+use super::Service;
+use super::session::Session;
+use super::test_boot::is_test_boot;
+use crate::lxc::attach::{self, Attached, Ending, RunningContainer, Streams};
+use crate::lxc::hang_up::HANG_UP_GRACE;
+use crate::lxc::invocation::Invocation;
+use crate::lxc::launch::Launch;
+use crate::problem::{IoContext, invalid};
 
 impl Service {
     pub(super) fn exec(&self, vps: VpsId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let place = self.places.of(vps);
+        let Some(container) = RunningContainer::find(&place)? else {
+            self.container_volume(vps)?;
+            return Err(invalid("the server does not run; start it first"));
+        };
+        if is_test_boot(&place) {
+            return Err(invalid("the server runs only for a test boot, which takes no commands"));
+        }
+        let invocation = Invocation::new(exec, &Launch::read(&place.folder)?, &container.files()?)?;
+        session.accept()?;
+        if let Some(warning) = &invocation.warning {
+            send_message(session, exec, warning);
+        }
+        let ending = match exec.terminal {
+            Some(size) => run_with_terminal(container, &invocation, size, session)?,
+            None => run_with_pipes(container, &invocation, session)?,
+        };
+        if let Some(complaint) = &ending.complaint {
+            send_message(session, exec, complaint);
+        }
+        Ok(ending.code)
     }
+}
+
+/// Shows the user a message of the service, in the place where the command's errors appear.
+fn send_message(session: &Session, exec: &Exec, text: &str) {
+    let _gone = session.send(match exec.terminal {
+        Some(_) => Frame::Data(format!("palisade: {text}\r\n").into()),
+        None => Frame::Errors(format!("palisade: {text}\n").into()),
+    });
+}
+
+fn run_with_pipes(
+    container: RunningContainer,
+    invocation: &Invocation,
+    session: &Session,
+) -> Result<Ending, Problem> {
+    let pipe = || attach::pipe(invocation).doing("make a pipe");
+    let ((its_input, input), (output, its_output), (errors, its_errors)) = (pipe()?, pipe()?, pipe()?);
+    let command = container.attach(invocation, Streams::Pipes([its_input, its_output, its_errors]))?;
+    let (outputs, is_over) = ([output.into(), errors.into()], AtomicBool::new(false));
+    let pass_input = || input::to_pipe(session, input.into(), &is_over);
+    thread::scope(|scope| {
+        thread::Builder::new().spawn_scoped(scope, pass_input).doing("start a thread")?;
+        let relayed = relay::from_pipes(&command, &outputs, session);
+        end(command, relayed, session, &is_over)
+    })
+}
+
+fn run_with_terminal(
+    container: RunningContainer,
+    invocation: &Invocation,
+    size: TerminalSize,
+    session: &Session,
+) -> Result<Ending, Problem> {
+    let (master, slave) = open_terminal(size).doing("open a terminal")?;
+    let command = container.attach(invocation, Streams::Terminal(slave.as_fd()))?;
+    // `lxc-attach` discards the input that arrives before it has started the command.
+    let (command_end, is_over) = (relay::wait_for_start(&command, session), AtomicBool::new(false));
+    release_output(slave).doing("set up the terminal")?;
+    let pass_input = || input::to_terminal(session, &master, &is_over);
+    thread::scope(|scope| {
+        thread::Builder::new().spawn_scoped(scope, pass_input).doing("start a thread")?;
+        let relayed = relay::from_terminal(&command, command_end, &master, session);
+        end(command, relayed, session, &is_over)
+    })
+}
+
+/// Opens the master and the slave of a pseudo-terminal. The master never blocks, and the slave's
+/// output is suspended until [`release_output`].
+fn open_terminal(size: TerminalSize) -> io::Result<(File, OwnedFd)> {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let master = File::from(openpt(flags)?);
+    unlockpt(&master)?;
+    let slave = ioctl_tiocgptpeer(&master, flags)?;
+    input::resize(&master, size)?;
+    rustix::io::ioctl_fionbio(&master, true)?;
+    tcflow(&slave, Action::OOff)?;
+    Ok((master, slave))
+}
+
+/// Lets the terminal's output pass unchanged. Before it starts the command, `lxc-attach` makes the
+/// terminal add a carriage return to each line feed, which the command's own terminal does already.
+fn release_output(slave: OwnedFd) -> io::Result<()> {
+    let mut settings = tcgetattr(&slave)?;
+    settings.make_raw();
+    tcsetattr(&slave, OptionalActions::Now, &settings)?;
+    Ok(tcflow(&slave, Action::OOn)?)
+}
+
+/// Stops the thread that passes the input, and ends the command if its output could not be relayed.
+fn end(
+    mut command: Attached,
+    relayed: io::Result<()>,
+    session: &Session,
+    is_over: &AtomicBool,
+) -> Result<Ending, Problem> {
+    is_over.store(true, Ordering::SeqCst);
+    session.shut_down(Shutdown::Read);
+    relayed.inspect_err(|_| command.hang_up(HANG_UP_GRACE)).doing("relay the command's output")?;
+    command.finish()
 }

@@ -1,10 +1,43 @@
-#![expect(unused, reason = "not built yet")]
-use super::Service;
-use super::session::Session;
-use crate::stores::CallContext;
+//! The sessions `Download` and `Upload`: files and folders of a container, in both directions.
+//!
+//! ```text
+//! download   look up ─> send
+//! upload     check ─> receive into a temporary folder ─> plan ─> stage ─> rename
+//!                     of the pool                        └─ with the volume's lock ─┘
+//! ```
+//! So a slow client holds no lock, and a snapshot has all of an upload or none of it.
+
+mod download;
+mod install;
+mod plan;
+mod spool;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
 use engine_protocol::session::GuestPath;
-use log_format::event::Problem;
-use log_format::ids::PointId;
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::{PointId, VpsId};
+use rustix::io::Errno;
+
+pub(super) use self::install::has_staged_files;
+use self::plan::Plan;
+use self::spool::Spool;
+use super::Service;
+use super::locks::LockKind;
+use super::session::Session;
+use super::test_boot::is_test_boot;
+use crate::engine::InstanceDir;
+use crate::lxc::attach::RunningContainer;
+use crate::lxc::files::GuestFiles;
+use crate::problem::{failed, invalid, missing, quoted};
+
+/// The most bytes of a path, as in Linux.
+const MAX_PATH_BYTES: usize = 4_095;
+/// The most levels of folders in a copy.
+const MAX_DEPTH: usize = 100;
+const MACHINES_NOT_SUPPORTED: &str =
+    "commands, output and files work only with containers so far; reach a virtual machine over SSH";
 
 impl Service {
     pub(super) fn download(
@@ -13,9 +46,101 @@ impl Service {
         from: Option<(String, PointId)>,
         session: &Session,
     ) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let path = checked_path(&file.path)?;
+        if let Some((pool, point)) = from {
+            if self.pools.get(&pool)?.kind().engine() != EngineKind::Lxc {
+                return Err(invalid(MACHINES_NOT_SUPPORTED));
+            }
+            let snapshot =
+                session.cancelling(|context| self.open_snapshot(&pool, (file.vps, point), context))?;
+            return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
+        }
+        let place = self.places.of(file.vps);
+        let files = self.guest_files(&place)?;
+        download::send(&files, file, session)?;
+        // A wipe or a rollback takes files away under a download, which would then be incomplete.
+        let root = |files: &GuestFiles| files.find(Path::new("/")).ok().map(|root| root.identity());
+        if self.guest_files(&place).is_ok_and(|now| root(&now) == root(&files)) {
+            return Ok(());
+        }
+        Err(failed(format!("the server changed while {} was copied; try again", quoted(path.display()))))
     }
+
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let (place, (pool, _)) = (self.places.of(file.vps), self.container_volume(file.vps)?);
+        checked_path(&file.path)?;
+        plan::check_target(&self.guest_files(&place)?, file)?;
+        session.cancelling(|context| {
+            let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
+            session.accept()?;
+            let spool = Spool::receive(folder.path(), file, session.input())?;
+            let _lock = self.locks.take(file.vps, LockKind::Volume, context)?;
+            self.finish_interrupted_work(&place);
+            // The server may have been started, stopped, rolled back or wiped meanwhile.
+            let files = self.guest_files(&place)?;
+            install::run(&place, &files, &Plan::new(&files, file, &spool)?, context)
+        })
     }
+
+    /// The pool and the folder of a container's volume. Refuses a virtual machine.
+    pub(super) fn container_volume(&self, vps: VpsId) -> Result<(String, PathBuf), Problem> {
+        for (pool, store) in self.pools.usable() {
+            match store.volume(vps)? {
+                Some(folder) if store.kind().engine() == EngineKind::Lxc => return Ok((pool, folder)),
+                Some(_) => return Err(invalid(MACHINES_NOT_SUPPORTED)),
+                None => {}
+            }
+        }
+        Err(missing(format!("{vps} has no volume on this host")))
+    }
+
+    /// Removes what an interrupted upload has staged. The caller holds the lock of the volume.
+    pub(super) fn remove_staged_files(&self, place: &InstanceDir) -> Result<(), Problem> {
+        if has_staged_files(place) {
+            install::remove_staged(place, &self.guest_files(place)?)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The files of a running container as it sees them, or else the files of its volume.
+    fn guest_files(&self, place: &InstanceDir) -> Result<GuestFiles, Problem> {
+        match RunningContainer::find(place)?.filter(|_| !is_test_boot(place)) {
+            Some(container) => container.files(),
+            None => GuestFiles::of_volume(&self.container_volume(place.vps)?.1),
+        }
+    }
+}
+
+fn checked_path(text: &str) -> Result<&Path, Problem> {
+    if !text.starts_with('/') || text.contains('\0') || text.len() > MAX_PATH_BYTES {
+        return Err(invalid(format!("{} is not an absolute path, such as /etc/hosts", quoted(text))));
+    }
+    Ok(Path::new(text))
+}
+
+/// A path in quotes. A guest chooses the names of its files, so control characters are escaped.
+fn quoted_path(path: &Path) -> String {
+    quoted(path.to_string_lossy().escape_debug())
+}
+
+/// Describes why a path in the container could not be looked up.
+fn lookup_problem(path: &Path, error: io::Error) -> Problem {
+    let path = quoted_path(path);
+    match Errno::from_io_error(&error) {
+        Some(Errno::NOENT) => missing(format!("the server has no file or folder {path}")),
+        Some(Errno::NOTDIR) => invalid(format!("a part of {path} is a file, not a folder")),
+        Some(Errno::LOOP | Errno::XDEV) => {
+            invalid(format!("{path} leads through a loop of links, or through a link of /proc"))
+        }
+        Some(Errno::NAMETOOLONG) => invalid(format!("{path} is too long for a path")),
+        _ => failed(format!("cannot look up {path}: {error}")),
+    }
+}
+
+fn special_file_problem(path: &Path) -> Problem {
+    invalid(format!(
+        "{} is a device, a pipe, a socket or a part of a file system like /proc; only files and folders are copied",
+        quoted_path(path)
+    ))
 }

@@ -1,12 +1,33 @@
-#![expect(unused, reason = "not built yet")]
-use super::Service;
-use super::session::Session;
-use crate::stores::CallContext;
+//! The session `Output`: sends what a container has printed.
+
+use std::io::{BufWriter, Write};
+
+use engine_protocol::session::MAX_BODY;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
 
+use super::Service;
+use super::session::{CUT_CHECK_INTERVAL, Session};
+use crate::lxc::console::ConsoleReader;
+use crate::problem::IoContext;
+
 impl Service {
     pub(super) fn send_output(&self, vps: VpsId, follows: bool, session: &Session) -> Result<(), Problem> {
-        Err(crate::problem::invalid(crate::UNKNOWN_REQUEST))
+        let folder = self.places.of(vps).folder;
+        self.container_volume(vps)?;
+        session.accept()?;
+        let (mut reader, mut out) =
+            (ConsoleReader::new(&folder), BufWriter::with_capacity(MAX_BODY, session));
+        let mut had_folder = false;
+        loop {
+            // A server that has never run has no folder yet, and a wipe removes the folder.
+            let has_folder = folder.exists();
+            let is_wiped = !has_folder && (had_folder || self.fences.is_wiped(vps));
+            had_folder = has_folder;
+            reader.copy_new(&mut out).and_then(|()| out.flush()).doing("send the server's output")?;
+            if !follows || is_wiped || session.wait_for_cut(CUT_CHECK_INTERVAL) {
+                return Ok(());
+            }
+        }
     }
 }

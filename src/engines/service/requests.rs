@@ -272,9 +272,10 @@ impl Service {
         }
         let found = self.pools.find_volume(fence.vps).map_err(unproven)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        engine(store.kind().engine())
-            .snapshot(&self.places.of(fence.vps), store.as_ref(), point, context)
-            .map_err(unproven)
+        let place = self.places.of(fence.vps);
+        self.finish_interrupted_work(&place);
+        let take = || engine(store.kind().engine()).snapshot(&place, store.as_ref(), point, context);
+        self.with_snapshot_hook(&place, context, take).map_err(unproven)
     }
 }
 

@@ -3,16 +3,24 @@
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
 use engine_protocol::EngineResponse;
 use engine_protocol::session::{Frame, HEAD_BYTES, MAX_BODY, SessionRequest};
 use log_format::event::Problem;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::{Service, connection};
 use crate::problem::IoContext;
 use crate::records::held;
+use crate::stores::CallContext;
 use crate::wire::Reply;
+
+/// How often a session that waits for something else checks whether its connection is cut.
+pub(super) const CUT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The connection of one session. One thread may read while others send.
 pub(crate) struct Session {
@@ -31,17 +39,21 @@ pub(crate) struct Input<'a> {
 
 pub(super) fn serve(service: &Arc<Service>, socket: UnixStream, request: SessionRequest) {
     let session = Session { socket, is_accepted: Mutex::new(false) };
-    let done = |()| 0;
-    let result = match request {
-        SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, &session),
-        SessionRequest::Output { vps, follows } => service.send_output(vps, follows, &session).map(done),
-        SessionRequest::Download(file, from) => service.download(&file, from, &session).map(done),
-        SessionRequest::Upload(file) => service.upload(&file, &session).map(done),
-        SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, &session).map(done),
-        SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, &session).map(done),
-        SessionRequest::SipReports => service.relay_sip_reports(&session).map(done),
-    };
+    let result = service.sessions.admit(&request).and_then(|_slot| run(service, request, &session));
     session.end(result);
+}
+
+fn run(service: &Arc<Service>, request: SessionRequest, session: &Session) -> Result<u8, Problem> {
+    let done = |()| 0;
+    match request {
+        SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, session),
+        SessionRequest::Output { vps, follows } => service.send_output(vps, follows, session).map(done),
+        SessionRequest::Download(file, from) => service.download(&file, from, session).map(done),
+        SessionRequest::Upload(file) => service.upload(&file, session).map(done),
+        SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, session).map(done),
+        SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, session).map(done),
+        SessionRequest::SipReports => service.relay_sip_reports(session).map(done),
+    }
 }
 
 impl Session {
@@ -78,6 +90,41 @@ impl Session {
 
     pub(crate) fn is_cut(&self) -> bool {
         connection::has_hung_up(&self.socket)
+    }
+
+    /// Waits until the connection is cut, but no longer than `limit`. Returns whether it is cut.
+    pub(crate) fn wait_for_cut(&self, limit: Duration) -> bool {
+        poll(&mut [self.cut_notice()], Timespec::try_from(limit).ok().as_ref()) == Ok(1)
+    }
+
+    /// An entry for `poll` that is ready once the connection is cut.
+    pub(crate) fn cut_notice(&self) -> PollFd<'_> {
+        PollFd::new(&self.socket, PollFlags::HUP)
+    }
+
+    /// Makes a waiting or later [`Self::receive`] fail, or with [`Shutdown::Both`] cuts the session.
+    pub(super) fn shut_down(&self, how: Shutdown) {
+        let _gone = self.socket.shutdown(how);
+    }
+
+    /// Runs `work` with a context that is cancelled when the connection is cut.
+    pub(crate) fn cancelling<T>(
+        &self,
+        work: impl FnOnce(&CallContext) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        let (context, (done, is_done)) = (&CallContext::default(), mpsc::channel::<()>());
+        let watch = move || {
+            while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                if self.is_cut() {
+                    context.cancel();
+                }
+            }
+        };
+        thread::scope(|scope| {
+            thread::Builder::new().spawn_scoped(scope, watch).doing("start a thread")?;
+            let _ends_the_watch = done;
+            work(context)
+        })
     }
 
     fn end(&self, result: Result<u8, Problem>) {

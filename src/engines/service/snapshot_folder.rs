@@ -30,7 +30,6 @@ pub(crate) struct SnapshotFolder {
 
 impl Service {
     /// Makes a temporary copy of a snapshot in this pool. The snapshot's server need not exist.
-    #[expect(dead_code, reason = "not used yet")]
     pub(super) fn open_snapshot(
         &self,
         pool: &str,

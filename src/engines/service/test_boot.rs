@@ -11,6 +11,7 @@ use log_format::ids::VpsId;
 use super::locks::LockKind;
 use super::{Service, engine, guest};
 use crate::engine::{Guest, InstanceDir};
+use crate::lxc::console;
 use crate::network::sip::Reply;
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;
@@ -91,7 +92,7 @@ fn wait_for_sip(
     loop {
         context.check()?;
         if guest.has_ended() {
-            let last_words = records::tail(&place.folder.join("console.log"));
+            let last_words = console::last_output(&place.folder);
             return Err(failed(format!("the server did not stay up. {last_words}")));
         }
         let is_over = match &mut patience {

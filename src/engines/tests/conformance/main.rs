@@ -6,7 +6,9 @@
 
 mod bridges;
 mod cards;
+mod commands;
 mod containers;
+mod copies;
 mod disks;
 mod fitness;
 mod guests;

@@ -1,7 +1,5 @@
 //! The client's end of a session with the engine service, with blocking calls.
 
-#![allow(dead_code, reason = "not used yet")]
-
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;

@@ -1,0 +1,131 @@
+//! The log of what a container prints. LXC appends to `console.log`, and renames a full file to
+//! `console.log.1`. The containers of earlier versions have no second file: LXC empties the first.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use log_format::time::Timestamp;
+
+use crate::records;
+
+const FILE: &str = "console.log";
+const OLDER_FILE: &str = "console.log.1";
+/// The size at which a file is full: `lxc.console.size`.
+pub(super) const FILE_BYTES: u64 = 1 << 20;
+/// The beginning of the line that marks a start.
+const START_MARK: &str = "--- the server starts at ";
+
+/// Reads the log from its beginning, and then whatever is added to it.
+pub(crate) struct ConsoleReader {
+    folder: PathBuf,
+    /// The file that was read last. Its position is the end of what was read.
+    file: Option<File>,
+}
+
+/// Adds the line that marks a start to the log in a server's folder. The container must not run.
+pub(super) fn mark_start(folder: &Path) {
+    let (path, seconds) = (folder.join(FILE), SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+    let time = Timestamp::from_seconds(seconds).to_string().replace(".000000", "");
+    let line = format!("{START_MARK}{time} ---\r\n");
+    let append = || {
+        // LXC stops writing to a file that it finds larger than the limit.
+        if fs::metadata(&path).is_ok_and(|found| found.len() + line.len() as u64 + 2 >= FILE_BYTES) {
+            fs::rename(&path, folder.join(OLDER_FILE))?;
+        }
+        let mut file = File::options().read(true).append(true).create(true).open(&path)?;
+        let mut last_byte = [b'\n'];
+        file.read_at(&mut last_byte, file.metadata()?.len().saturating_sub(1))?;
+        let line_end = if last_byte == [b'\n'] { "" } else { "\r\n" };
+        file.write_all(format!("{line_end}{line}").as_bytes())
+    };
+    // A full disk must not keep a server from starting only because of this line.
+    if let Err(error) = append() {
+        tracing::warn!("cannot mark a start in {}: {error}", path.display());
+    }
+}
+
+/// The end of what the container has printed since its last start.
+pub(crate) fn last_output(folder: &Path) -> String {
+    let tail = records::tail(&folder.join(FILE));
+    match tail.rsplit_once(START_MARK) {
+        Some((_, run)) => run.split_once('\n').map_or("", |(_, output)| output).trim().to_owned(),
+        None => tail,
+    }
+}
+
+impl ConsoleReader {
+    pub(crate) fn new(folder: &Path) -> Self {
+        Self { folder: folder.to_owned(), file: None }
+    }
+
+    /// Copies what was added to the log since the last call.
+    pub(crate) fn copy_new(&mut self, out: &mut impl Write) -> io::Result<()> {
+        // The newer file is opened first. If LXC renames it just then, both names give one file.
+        let [newer, older] = [FILE, OLDER_FILE].map(|name| File::open(self.folder.join(name)).ok());
+        let last_inode = self.file.as_ref().and_then(inode);
+        let is_unchanged = last_inode.is_some() && newer.as_ref().and_then(inode) == last_inode;
+        self.copy_rest(out)?;
+        for file in [older, newer].into_iter().flatten().filter(|_| !is_unchanged) {
+            if inode(&file) != self.file.as_ref().and_then(inode) {
+                self.file = Some(file);
+                self.copy_rest(out)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy_rest(&mut self, out: &mut impl Write) -> io::Result<()> {
+        let Some(file) = &mut self.file else { return Ok(()) };
+        if file.metadata()?.len() < file.stream_position()? {
+            file.rewind()?;
+        }
+        io::copy(&mut file.take(FILE_BYTES), out).map(drop)
+    }
+}
+
+fn inode(file: &File) -> Option<u64> {
+    file.metadata().ok().map(|found| found.ino())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_gets_each_byte_once_when_the_log_is_renamed_or_emptied() {
+        let folder = std::env::temp_dir().join(format!("console-{}", std::process::id()));
+        fs::create_dir(&folder).unwrap();
+        let (path, mut reader) = (folder.join(FILE), ConsoleReader::new(&folder));
+        let append = |text: &str| {
+            File::options().append(true).create(true).open(&path).unwrap().write_all(text.as_bytes()).unwrap()
+        };
+        let rotate = |text: &str| fs::rename(&path, folder.join(OLDER_FILE)).map(|()| append(text)).unwrap();
+        let mut new_text = || {
+            let mut bytes = Vec::new();
+            reader.copy_new(&mut bytes).unwrap();
+            String::from_utf8(bytes).unwrap()
+        };
+        assert_eq!(new_text(), "");
+        append("a");
+        rotate("b");
+        assert_eq!([new_text(), new_text()], ["ab", ""]);
+        append("c");
+        rotate("d");
+        rotate("eee");
+        assert_eq!(new_text(), "cdeee");
+        fs::write(&path, "f").unwrap();
+        assert_eq!(new_text(), "f");
+
+        mark_start(&folder);
+        assert_eq!(last_output(&folder), "");
+        append("last words\r\n");
+        assert_eq!(last_output(&folder), "last words");
+        fs::write(&path, vec![b'x'; FILE_BYTES as usize]).unwrap();
+        mark_start(&folder);
+        assert!(fs::read_to_string(&path).unwrap().starts_with(START_MARK));
+        fs::remove_dir_all(&folder).unwrap();
+    }
+}

@@ -1,0 +1,133 @@
+//! Ends the processes of a command whose client is gone, or whose service was killed.
+//!
+//! The command's processes are the descendants of its `lxc-attach`, and all members of the process
+//! sessions that `lxc-attach` or those descendants lead. A daemon that has left both stays.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use crate::engine::InstanceDir;
+use crate::process::{Process, Stat};
+
+/// The variable that marks an `lxc-attach` as the service's. Its value is the container's name.
+pub(super) const OWNER_VARIABLE: &str = "PALISADE_COMMAND_IN";
+/// The time between `SIGHUP` and `SIGKILL`.
+pub(crate) const HANG_UP_GRACE: Duration = Duration::from_secs(3);
+/// How long `SIGKILL` is repeated for processes that fork, or that wait for a busy disk.
+const KILL_TIME: Duration = Duration::from_secs(10);
+/// The pause between two searches through all processes of the host.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The known processes of one command. The start time tells a process from a later one with the
+/// same PID.
+struct CommandProcesses {
+    /// The part of a cgroup's path that proves that a process belongs to the container.
+    cgroup: String,
+    ids_and_start_times: BTreeSet<(u32, u64)>,
+    sessions: BTreeSet<u32>,
+}
+
+/// Sends `SIGHUP` to the processes of a command, and after `grace` kills them and `lxc-attach`.
+pub(super) fn end_command(place: &InstanceDir, lxc_attach: &Process, grace: Duration) {
+    let mut processes = CommandProcesses {
+        cgroup: format!("/lxc.payload.{}", place.name),
+        ids_and_start_times: lxc_attach
+            .stat()
+            .map(|stat| (lxc_attach.id(), stat.started_ticks))
+            .into_iter()
+            .collect(),
+        sessions: BTreeSet::from([lxc_attach.id()]),
+    };
+    let start = Instant::now();
+    // A stopped process handles `SIGHUP` only after `SIGCONT`.
+    let mut is_any_left = processes.signal(&[Signal::HUP, Signal::CONT]);
+    while is_any_left && start.elapsed() < grace {
+        thread::sleep(SEARCH_INTERVAL);
+        is_any_left = processes.signal(&[]);
+    }
+    lxc_attach.kill();
+    while processes.signal(&[Signal::KILL]) && start.elapsed() < grace + KILL_TIME {
+        thread::sleep(SEARCH_INTERVAL);
+    }
+}
+
+/// A command that an earlier service has started.
+pub(crate) struct AbandonedCommand {
+    container_name: String,
+    lxc_attach: Process,
+}
+
+impl AbandonedCommand {
+    /// The commands of all services of this machine. Call it before this service starts a command.
+    pub(crate) fn all() -> Vec<Self> {
+        let is_lxc_attach = |process: &Process| {
+            process.status("Uid").is_some_and(|ids| ids.starts_with("0\t"))
+                && process.ids().len() == 1
+                && process.read("cmdline").is_some_and(|words| words.contains("lxc-attach\0--lxcpath="))
+        };
+        let abandoned = |lxc_attach: Process| {
+            let variables = lxc_attach.read("environ")?;
+            let name = variables
+                .split('\0')
+                .find_map(|text| text.strip_prefix(OWNER_VARIABLE)?.strip_prefix('='))?;
+            Some(Self { container_name: name.to_owned(), lxc_attach })
+        };
+        all_pids().filter_map(Process::open).filter(is_lxc_attach).filter_map(abandoned).collect()
+    }
+
+    pub(crate) fn runs_in(&self, place: &InstanceDir) -> bool {
+        self.container_name == place.name
+    }
+
+    pub(crate) fn end(&self, place: &InstanceDir) {
+        if !self.lxc_attach.has_ended() {
+            end_command(place, &self.lxc_attach, HANG_UP_GRACE);
+        }
+    }
+}
+
+impl CommandProcesses {
+    /// Sends these signals to the command's processes, and returns whether there are any.
+    fn signal(&mut self, signals: &[Signal]) -> bool {
+        let mut is_any_left = false;
+        for (id, started_ticks) in self.search() {
+            let Some(process) = Process::open(id) else { continue };
+            let is_same = process.stat().is_some_and(|stat| stat.started_ticks == started_ticks);
+            let is_inside = process.read("cgroup").is_some_and(|paths| paths.contains(&self.cgroup));
+            if is_same && is_inside && !process.has_ended() {
+                is_any_left = true;
+                signals.iter().for_each(|signal| process.signal(signal.as_raw()));
+            }
+        }
+        is_any_left
+    }
+
+    /// Adds the processes that have started since the last search, and forgets those that are gone.
+    fn search(&mut self) -> BTreeSet<(u32, u64)> {
+        let stat = |id| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
+        let mut all: Vec<(u32, Stat)> = all_pids().filter_map(|id| Some((id, stat(id)?))).collect();
+        // In this order a parent comes before its children.
+        all.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
+        let (known, mut ids) = (std::mem::take(&mut self.ids_and_start_times), BTreeSet::new());
+        for (id, stat) in all {
+            let key = (id, stat.started_ticks);
+            if known.contains(&key) || ids.contains(&stat.parent) || self.sessions.contains(&stat.session) {
+                ids.insert(id);
+                self.ids_and_start_times.insert(key);
+                if stat.session == id {
+                    self.sessions.insert(id);
+                }
+            }
+        }
+        self.ids_and_start_times.clone()
+    }
+}
+
+fn all_pids() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}

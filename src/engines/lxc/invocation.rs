@@ -1,0 +1,210 @@
+//! Works out how a command starts in a container: its user, its variables and its words.
+
+use std::path::Path;
+
+use engine_protocol::session::Exec;
+use log_format::event::Problem;
+
+use super::files::GuestFiles;
+use super::launch::{Launch, MAX_GROUPS};
+use crate::engine::IDS;
+use crate::problem::{invalid, missing, quoted};
+
+/// The most bytes of a command's words and variables together.
+const MAX_BYTES: usize = 100 << 10;
+/// The most bytes of an account's line in `/etc/passwd`. Longer lines are ignored.
+const MAX_ACCOUNT_BYTES: usize = 4 << 10;
+const FALLBACK_SHELL: &str = "/bin/sh";
+/// Starts the shell `$0` as a login shell in the user's home folder.
+const LOGIN_SCRIPT: &str = r#"cd 2>/dev/null; exec "$0" -l"#;
+/// The programs that accounts of daemons have in place of a shell.
+const REFUSING_SHELLS: [&str; 2] = ["/nologin", "/false"];
+
+/// What `lxc-attach` is asked to run. LXC itself adds `PATH` and the variables of `launch.json`.
+pub(crate) struct Invocation {
+    pub(super) uid: u32,
+    pub(super) gid: u32,
+    /// The user of the command. It differs from `uid` if a program in `words` changes the user.
+    pub(super) final_uid: u32,
+    /// Each variable is `NAME=value`. A later one replaces an earlier one of the same name.
+    pub(super) variables: Vec<String>,
+    pub(super) words: Vec<String>,
+    /// A warning for the user, if the command cannot get the user's supplementary groups.
+    pub(crate) warning: Option<String>,
+}
+
+/// A line of a container's `/etc/passwd`.
+#[derive(Debug, PartialEq, Eq)]
+struct Account {
+    name: String,
+    uid: u32,
+    gid: u32,
+    home: String,
+    shell: String,
+}
+
+impl Invocation {
+    pub(crate) fn new(exec: &Exec, launch: &Launch, files: &GuestFiles) -> Result<Self, Problem> {
+        check(exec)?;
+        let account = Account::find(exec.user.as_deref().unwrap_or("0"), &files.read_text("/etc/passwd"))?;
+        let is_usable = !REFUSING_SHELLS.iter().any(|name| account.shell.ends_with(name));
+        let shell =
+            if is_usable && files.is_program(&account.shell) { &account.shell } else { FALLBACK_SHELL };
+        let of_account =
+            [("HOME", &*account.home), ("USER", &account.name), ("LOGNAME", &account.name), ("SHELL", shell)];
+        // The image's own values of these variables are meant for the image's user.
+        let is_set_by_image = |name: &str| {
+            account.uid == launch.uid
+                && launch.environment.iter().any(|text| text.split('=').next() == Some(name))
+        };
+        let usual = of_account.into_iter().filter(|(name, _)| !is_set_by_image(name));
+        let usual = usual.chain(exec.terminal.map(|_| ("TERM", "xterm-256color")));
+        let variables =
+            usual.map(|(name, value)| format!("{name}={value}")).chain(exec.env.clone()).collect();
+        let words = match exec.command.as_slice() {
+            [] if files.is_program(FALLBACK_SHELL) => owned(&[FALLBACK_SHELL, "-c", LOGIN_SCRIPT, shell]),
+            [] => owned(&[shell, "-l"]),
+            command => command.to_vec(),
+        };
+        let mut invocation = Self {
+            uid: account.uid,
+            gid: account.gid,
+            final_uid: account.uid,
+            variables,
+            words,
+            warning: None,
+        };
+        if account.uid != 0 {
+            invocation.add_groups(&account, files);
+        }
+        Ok(invocation)
+    }
+
+    /// `lxc-attach` cannot set supplementary groups. So the command starts as the container's root,
+    /// and a program of the container changes to the user.
+    fn add_groups(&mut self, account: &Account, files: &GuestFiles) {
+        let groups = account.supplementary_groups(&files.read_text("/etc/group"));
+        if groups.is_empty() {
+            return;
+        }
+        let is_busybox = |path: &str| files.is_same_file(Path::new(path), Path::new("/bin/busybox"));
+        // The `setpriv` of busybox cannot change users.
+        let setpriv = ["/usr/bin/setpriv", "/bin/setpriv"]
+            .into_iter()
+            .find(|path| files.is_program(path) && !is_busybox(path));
+        let prefix = if let Some(setpriv) = setpriv {
+            let groups: Vec<String> = [account.gid].iter().chain(&groups).map(u32::to_string).collect();
+            let (uid, gid) = (account.uid.to_string(), account.gid.to_string());
+            owned(&[setpriv, "--reuid", &uid, "--regid", &gid, "--groups", &groups.join(","), "--"])
+        } else if files.is_program("/bin/busybox") && files.is_program(FALLBACK_SHELL) {
+            owned(&[
+                "/bin/busybox",
+                "su",
+                "-m",
+                "-s",
+                FALLBACK_SHELL,
+                "-c",
+                r#"exec "$@""#,
+                "--",
+                &account.name,
+                "sh",
+            ])
+        } else {
+            self.warning = Some(format!(
+                "the command runs without the supplementary groups of {}, since the server has neither \
+                 setpriv nor busybox",
+                quoted(account.name.escape_debug())
+            ));
+            return;
+        };
+        (self.uid, self.gid) = (0, 0);
+        self.words.splice(..0, prefix);
+    }
+}
+
+fn owned(words: &[&str]) -> Vec<String> {
+    words.iter().map(|word| (*word).to_owned()).collect()
+}
+
+fn check(exec: &Exec) -> Result<(), Problem> {
+    let mut texts = exec.command.iter().chain(&exec.env);
+    if texts.clone().map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
+        return Err(invalid("the command and its variables are longer than 100 KiB; put them into a file"));
+    }
+    if texts.any(|text| text.contains('\0')) {
+        return Err(invalid("a word or a variable of the command contains a zero byte"));
+    }
+    if exec.command.first().is_some_and(String::is_empty) {
+        return Err(invalid("the command's first word is empty; name a program, such as ls"));
+    }
+    match exec.env.iter().find(|text| text.find('=').is_none_or(|at| at == 0)) {
+        Some(text) => Err(invalid(format!("{} is not a variable; write it as NAME=value", quoted(text)))),
+        None => Ok(()),
+    }
+}
+
+impl Account {
+    /// Finds a user by name, or else by number. Root and numbers need no line in `passwd`.
+    fn find(user: &str, passwd: &str) -> Result<Self, Problem> {
+        let number = if user == "root" { Some(0) } else { parse_id(user) };
+        let accounts = || passwd.lines().filter_map(Self::parse);
+        let unlisted = |uid: u32| {
+            let (name, home) = if uid == 0 { ("root", "/root") } else { (user, "/") };
+            Self { name: name.to_owned(), uid, gid: uid, home: home.to_owned(), shell: String::new() }
+        };
+        // A name made of digits must not stand in for the root that the service asks for as "0".
+        let by_name = accounts().find(|account| account.name == user && user != "0");
+        let found = by_name.or_else(|| accounts().find(|account| Some(account.uid) == number));
+        found.or_else(|| number.map(unlisted)).ok_or_else(|| {
+            missing(format!(
+                "the server has no user {}; give a name from its /etc/passwd, or a number below {IDS}",
+                quoted(user)
+            ))
+        })
+    }
+
+    fn parse(line: &str) -> Option<Self> {
+        if line.len() > MAX_ACCOUNT_BYTES || line.contains('\0') {
+            return None;
+        }
+        let [name, _, uid, gid, _, home, shell] = *line.split(':').collect::<Vec<_>>() else { return None };
+        let home = if home.is_empty() { "/" } else { home }.to_owned();
+        Some(Self {
+            name: name.to_owned(),
+            uid: parse_id(uid)?,
+            gid: parse_id(gid)?,
+            home,
+            shell: shell.to_owned(),
+        })
+    }
+
+    /// The groups that list this user as a member in the text of `/etc/group`.
+    fn supplementary_groups(&self, table: &str) -> Vec<u32> {
+        let of_line = |line: &str| {
+            let mut fields = line.split(':').skip(2);
+            let (gid, members) = (parse_id(fields.next()?)?, fields.next()?);
+            (gid != self.gid && members.split(',').any(|member| member == self.name)).then_some(gid)
+        };
+        table.lines().filter_map(of_line).take(MAX_GROUPS).collect()
+    }
+}
+
+fn parse_id(text: &str) -> Option<u32> {
+    text.parse().ok().filter(|id| *id < IDS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_user_is_found_by_name_or_number_and_never_outside_the_container() {
+        let passwd = "broken\n0:x:5:5::/:\nbig:x:70000:1::/:\npbx:x:101:102::/var/pbx:/bin/ash\n";
+        let ids = |user| Account::find(user, passwd).ok().map(|account| (account.uid, account.gid));
+        assert_eq!(
+            ["pbx", "101", "7", "0", "root"].map(ids),
+            [(101, 102), (101, 102), (7, 7), (0, 0), (0, 0)].map(Some)
+        );
+        assert_eq!(["big", "70000", "-1", ""].map(ids), [None; 4]);
+    }
+}

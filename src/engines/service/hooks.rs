@@ -1,0 +1,148 @@
+//! Runs a container's snapshot hook: with `before` ahead of a snapshot, and with `after` behind it.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::time::{Duration, Instant};
+
+use engine_protocol::session::Exec;
+use log_format::event::Problem;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+use super::Service;
+use crate::engine::InstanceDir;
+use crate::lxc::attach::{self, RunningContainer, Streams};
+use crate::lxc::invocation::Invocation;
+use crate::lxc::launch::Launch;
+use crate::problem::{IoContext, failed};
+use crate::records;
+use crate::stores::CallContext;
+
+const HOOK: &str = "/etc/palisade/snapshot-hook";
+/// The file in a server's folder that exists from the start of `before` to the end of `after`.
+const AFTER_IS_DUE: &str = "snapshot-hook-started";
+/// How long one run of a hook may take.
+const DEFAULT_LIMIT_SECONDS: u32 = 30;
+/// The file in the service's folder in which root can set another limit, as a number of seconds.
+const LIMIT_FILE: &str = "snapshot-hook-seconds";
+/// How many bytes from the end of a hook's output an error quotes.
+const QUOTED_BYTES: usize = 300;
+/// The most bytes that are read from a hook's output at once.
+const PIECE_BYTES: u64 = 1 << 20;
+/// How often a running hook is checked for a cancelled request and for its time limit.
+const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+
+/// The pipe for a hook's standard output and error, and the last bytes that were read from it.
+struct HookOutput {
+    pipe: File,
+    tail: Vec<u8>,
+}
+
+impl Service {
+    /// Calls `take_snapshot` between the two runs of the hook, if the server runs and has a hook.
+    /// The caller holds the lock of the server's volume.
+    pub(super) fn with_snapshot_hook(
+        &self,
+        place: &InstanceDir,
+        context: &CallContext,
+        take_snapshot: impl FnOnce() -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        let Some(container) = container_with_hook(place) else { return take_snapshot() };
+        fs::write(place.folder.join(AFTER_IS_DUE), "").doing("record the start of the snapshot hook")?;
+        // The pipe stays open until `after` has run, since a background process may write to it.
+        let before = self.run_hook(place, container, "before", context);
+        let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
+        let after = self.run_due_hook(place);
+        taken.and(after)
+    }
+
+    /// Runs the hook with `after`, if a run with `before` was started. This cannot be cancelled.
+    pub(super) fn run_due_hook(&self, place: &InstanceDir) -> Result<(), Problem> {
+        if !is_hook_due(place) {
+            return Ok(());
+        }
+        let run = |container| self.run_hook(place, container, "after", &CallContext::default());
+        let result = container_with_hook(place).map(run).transpose();
+        records::remove(&place.folder.join(AFTER_IS_DUE)).doing("record the end of the snapshot hook")?;
+        result.map(drop)
+    }
+
+    fn run_hook(
+        &self,
+        place: &InstanceDir,
+        container: RunningContainer,
+        phase: &str,
+        context: &CallContext,
+    ) -> Result<HookOutput, Problem> {
+        let seconds =
+            records::read(&self.places.directory.join(LIMIT_FILE))?.unwrap_or(DEFAULT_LIMIT_SECONDS);
+        let exec = Exec { command: vec![HOOK.to_owned(), phase.to_owned()], ..Exec::default() };
+        let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
+        let (mut output, streams) = HookOutput::new(&invocation).doing("make a pipe")?;
+        let (hook, start) = (container.attach(&invocation, streams)?, Instant::now());
+        let failure = |what: String, output: &HookOutput| {
+            failed(format!("the snapshot hook `{HOOK} {phase}` {what}{}", output.quote()))
+        };
+        // An early return drops `hook`, which kills its processes.
+        let mut is_open = true;
+        loop {
+            let mut entries = vec![PollFd::from_borrowed_fd(hook.end_notice(), PollFlags::IN)];
+            entries.extend(is_open.then(|| PollFd::new(&output.pipe, PollFlags::IN)));
+            let _ready_or_late = poll(&mut entries, Some(&CHECK_INTERVAL));
+            let has_ended = entries.first().is_some_and(|entry| !entry.revents().is_empty());
+            is_open = output.read();
+            if has_ended {
+                break;
+            }
+            context.check()?;
+            if start.elapsed() >= Duration::from_secs(seconds.into()) {
+                return Err(failure(format!("did not end within {seconds} s, and was killed"), &output));
+            }
+        }
+        let ending = hook
+            .finish()
+            .map_err(|problem| failure(format!("did not start: {}", problem.detail), &output))?;
+        match (ending.code, ending.complaint) {
+            (0, _) => Ok(output),
+            (_, Some(_)) => {
+                Err(failure("cannot be run; check its first line, such as #!/bin/sh".to_owned(), &output))
+            }
+            (code, None) => Err(failure(format!("ended with code {code}"), &output)),
+        }
+    }
+}
+
+/// Whether the hook was started with `before`, and has not yet run with `after`.
+pub(super) fn is_hook_due(place: &InstanceDir) -> bool {
+    place.folder.join(AFTER_IS_DUE).exists()
+}
+
+fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
+    let container = RunningContainer::find(place).ok()??;
+    container.files().ok()?.is_program(HOOK).then_some(container)
+}
+
+impl HookOutput {
+    /// Also returns the hook's streams: an empty input, and the pipe for both outputs.
+    fn new(invocation: &Invocation) -> std::io::Result<(Self, Streams<'static>)> {
+        let ((empty_input, _), (reader, writer)) = (attach::pipe(invocation)?, attach::pipe(invocation)?);
+        rustix::io::ioctl_fionbio(&reader, true)?;
+        let streams = Streams::Pipes([empty_input, writer.try_clone()?, writer]);
+        Ok((Self { pipe: reader.into(), tail: Vec::new() }, streams))
+    }
+
+    /// Reads what is in the pipe, and returns whether more can come.
+    fn read(&mut self) -> bool {
+        let result = (&self.pipe).take(PIECE_BYTES).read_to_end(&mut self.tail);
+        self.tail.drain(..self.tail.len().saturating_sub(QUOTED_BYTES));
+        !matches!(result, Ok(0))
+    }
+
+    /// The end of a sentence that quotes the output on one line; empty if there was no output.
+    fn quote(&self) -> String {
+        let text = String::from_utf8_lossy(&self.tail).replace(char::is_control, " ");
+        match text.trim() {
+            "" => String::new(),
+            text => format!(": {text}"),
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! Cleans up what a killed service has left inside containers: running commands, the staged files of
+//! an upload, and a snapshot hook that has run only with `before`.
+
+use std::sync::Arc;
+use std::thread;
+
+use log_format::event::Problem;
+
+use super::files::has_staged_files;
+use super::hooks::is_hook_due;
+use super::locks::LockKind;
+use super::{Service, spawn_background};
+use crate::engine::InstanceDir;
+use crate::lxc::hang_up::AbandonedCommand;
+use crate::stores::CallContext;
+
+impl Service {
+    /// Starts a thread for each server with leftovers, since a guest can make their removal slow.
+    /// Call it before any request is served.
+    pub(super) fn clean_up_leftovers(self: &Arc<Self>) -> Result<(), Problem> {
+        let mut all_commands = AbandonedCommand::all();
+        for place in self.places.all() {
+            let commands: Vec<_> = all_commands.extract_if(.., |command| command.runs_in(&place)).collect();
+            if commands.is_empty() && !is_hook_due(&place) && !has_staged_files(&place) {
+                continue;
+            }
+            spawn_background(self, move |service| {
+                let _lock = service.locks.take(place.vps, LockKind::Volume, &CallContext::default());
+                thread::scope(|scope| {
+                    for command in &commands {
+                        let _started = thread::Builder::new().spawn_scoped(scope, || command.end(&place));
+                    }
+                });
+                service.finish_interrupted_work(&place);
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Removes the staged files of an interrupted upload, and runs a snapshot hook that is due with
+    /// `after`. The caller holds the lock of the server's volume.
+    pub(super) fn finish_interrupted_work(&self, place: &InstanceDir) {
+        for problem in
+            [self.remove_staged_files(place), self.run_due_hook(place)].into_iter().filter_map(Result::err)
+        {
+            tracing::warn!(vps = %place.vps, "cannot finish what an earlier service began: {problem}");
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Files and folders that are copied into a container and out of it.
+
+use std::fs;
+use std::io::Read;
+use std::process::Command;
+
+use engine_protocol::EngineRequest;
+use engine_protocol::session::{Frame, GuestPath, SessionRequest};
+use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing, NoSpace};
+use log_format::event::StoreKind;
+use log_format::ids::PointId;
+use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
+
+use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
+use crate::layout::Layer;
+use crate::session::script;
+
+/// The id that root of a container has on the host.
+const FIRST_ID: u32 = 0x7000_0000;
+const FILES: &str = "mkdir -p /srv/pbx/old /memory; cd /srv/pbx; echo one >sip.conf; echo kept >old/kept; \
+    chmod 640 sip.conf; chmod 750 . old; chmod 600 old/kept; mkfifo pipe; ln -s /etc/passwd users; \
+    touch -d @1700000000 sip.conf; ln -s pbx/sip.conf /srv/link; \
+    mount -t tmpfs -o size=1m none /memory";
+
+#[test]
+fn files_are_copied_inside_the_container_whole_or_not_at_all() {
+    need_root!();
+    copy_in_both_directions(StoreKind::Btrfs);
+}
+
+#[test]
+#[ignore = "ZFS takes long to make and remove its drafts: make test-hosting"]
+fn files_are_copied_on_zfs_too() {
+    need_root!();
+    copy_in_both_directions(StoreKind::Zfs);
+}
+
+fn copy_in_both_directions(kind: StoreKind) {
+    let mut host = Host::new(kind);
+    host.ok(make_template(fence(1), "busybox"));
+    assert_eq!(host.session(upload("/never-started", false), b"early").end, Ok(0));
+    host.start(1);
+    assert_eq!(run(&host, &format!("set -e; {FILES}; cat /never-started")), "early");
+    // zfs-fuse lets only the host's root change an owner.
+    for (file, uid, gid) in [("srv/pbx", 101, 102), ("srv/pbx/sip.conf", 5, 6)] {
+        let owner = format!("{}:{}", FIRST_ID + uid, FIRST_ID + gid);
+        output_of(Command::new("chown").args(["-hR", &owner]).arg(host.inside(1, file)));
+    }
+    downloads_show_the_guests_own_files(&host);
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    uploads_merge_like_cp(&host);
+    failed_uploads_change_nothing(&host);
+    the_next_service_removes_what_a_killed_upload_left(&mut host);
+
+    host.stop(1, 0);
+    assert_eq!(host.session(download("/srv/link", false), b"").text(), "three");
+    let late = host.open(upload("/late", false)).unwrap();
+    host.ok(EngineRequest::Wipe(fence(1)));
+    late.send(Frame::End);
+    late.finish().assert_failed(Missing, "no volume");
+    assert_eq!(host.download_from(1, "/srv/link", point(1)), b"one\n");
+    let from = |point| SessionRequest::Download(path("/nothing", false), Some((POOL.to_owned(), point)));
+    host.refuses_session(from(point(1)), Missing, "no file or folder '/nothing'");
+    host.refuses_session(from(point(2)), Missing, "no recovery point");
+    assert_eq!(temporary_drafts(&host), 0);
+}
+
+fn downloads_show_the_guests_own_files(host: &Host) {
+    assert_eq!(host.session(download("/srv/pbx/users", false), b"").text(), run(host, "cat /etc/passwd"));
+    assert_eq!(
+        listing(host, "/srv/pbx/"),
+        [
+            "pbx 101:102 750 ",
+            "pbx/old 101:102 750 ",
+            "pbx/old/kept 101:102 600 kept\n",
+            "pbx/sip.conf 5:6 640 one\n",
+            "pbx/users 101:102 777 /etc/passwd"
+        ]
+    );
+    assert_eq!(listing(host, "/srv/link"), ["link 5:6 640 one\n"]);
+    let archive = host.session(download("/srv/link", true), b"").bytes();
+    assert_eq!(tar::Header::from_byte_slice(&archive[..512]).mtime().unwrap(), 1_700_000_000);
+    let all = listing(host, "/");
+    assert!(
+        all.iter().any(|line| line.starts_with("root/proc "))
+            && !all.iter().any(|line| line.starts_with("root/proc/"))
+    );
+
+    let secret = host.scratch.0.join("secret");
+    fs::write(&secret, "of the host").unwrap();
+    run(host, &format!("ln -s {0} /absolute; ln -s ../../../../../../../..{0} /relative", secret.display()));
+    for link in ["/absolute", "/relative"] {
+        host.refuses_session(download(link, false), Missing, "no file or folder");
+        host.refuses_session(upload(link, false), Missing, "no folder");
+    }
+    for special in ["/proc/version", "/dev/null", "/srv/pbx/pipe", "/sys", "/proc/1/root/etc/passwd"] {
+        host.refuses_session(download(special, true), Invalid, "/proc");
+        host.refuses_session(upload(special, true), Invalid, "/proc");
+    }
+    host.refuses_session(download("/srv", false), Invalid, "is a folder");
+    host.refuses_session(download("srv", true), Invalid, "not an absolute path");
+
+    run(host, "truncate -s 64M /shrinks");
+    let session = host.open(download("/shrinks", true)).unwrap();
+    run(host, ": >/shrinks");
+    session.finish().assert_failed(EngineFailed, "became shorter");
+}
+
+fn uploads_merge_like_cp(host: &Host) {
+    assert_eq!(host.session(upload("/srv/link", false), b"two").end, Ok(0));
+    assert_eq!(host.session(upload("/memory/new", false), b"in memory").end, Ok(0));
+    assert_eq!(listing(host, "/memory/new"), ["new 0:0 644 in memory"]);
+    assert_eq!(listing(host, "/srv/pbx/sip.conf"), ["sip.conf 5:6 640 two"]);
+    let archive = Layer::default()
+        .with(Directory, "./pbx/", "")
+        .file("pbx/sip.conf", "three")
+        .owned((9, 0o6711), Regular, "pbx/new/tool", b"tool")
+        .with(Link, "pbx/old/twin", "pbx/new/tool")
+        .with(Symlink, "pbx/users", "/nowhere")
+        .plain();
+    assert_eq!(host.session(upload("/srv", true), &archive).end, Ok(0));
+    assert_eq!(
+        listing(host, "/srv/pbx"),
+        [
+            "pbx 101:102 750 ",
+            "pbx/new 101:102 755 ",
+            "pbx/new/tool 101:102 711 tool",
+            "pbx/old 101:102 750 ",
+            "pbx/old/kept 101:102 600 kept\n",
+            "pbx/old/twin 101:102 711 tool",
+            "pbx/sip.conf 5:6 640 three",
+            "pbx/users 101:102 777 /nowhere"
+        ]
+    );
+    assert_eq!(host.session(upload("/memory/renamed", true), &archive).end, Ok(0));
+    assert_eq!(run(host, "stat -c '%u %a' /memory/renamed/old/twin"), "0 711\n");
+    host.refuses_session(upload("/srv", false), Invalid, "is a folder");
+    host.refuses_session(upload("/no/parent", true), Missing, "no folder '/no'");
+}
+
+fn failed_uploads_change_nothing(host: &Host) {
+    let state = || (listing(host, "/srv"), listing(host, "/memory"));
+    let (before, start) =
+        (state(), || Layer::default().file("pbx/sip.conf", "lost").file("pbx/more/file", "lost"));
+    let mut huge = tar::Header::new_gnu();
+    huge.set_path("huge").unwrap();
+    huge.set_mode(0o644);
+    huge.set_size(1 << 40);
+    huge.set_cksum();
+    for (archive, code, words) in [
+        (start().file("pbx/../../etc/passwd", "").plain(), Invalid, "outside its top entry"),
+        (start().file("other", "").plain(), Invalid, "outside its top entry"),
+        (
+            start().with(Symlink, "pbx/a", "/etc").file("pbx/a/passwd", "").plain(),
+            Invalid,
+            "below a file or a link",
+        ),
+        (start().with(Fifo, "pbx/fifo", "").plain(), Invalid, "no file, folder or link"),
+        (start().file("pbx/old", "").plain(), Invalid, "is a folder"),
+        (start().plain()[..1024].to_vec(), Invalid, "cut off"),
+        (vec![b'x'; 2048], Invalid, "damaged"),
+        (huge.as_bytes().to_vec(), NoSpace, "does not fit"),
+    ] {
+        host.session(upload("/srv", true), &archive).assert_failed(code, words);
+    }
+    // The first file is staged before the second one fills the file system.
+    let too_large = Layer::default().file("renamed/sip.conf", "lost").file("renamed/z/big", vec![1; 2 << 20]);
+    host.session(upload("/memory", true), &too_large.plain()).assert_failed(NoSpace, "/memory/renamed/z");
+    host.open(upload("/srv/link", false)).unwrap().send_data(b"interrupted");
+    wait_until("the interrupted upload is removed", || temporary_drafts(host) == 0);
+    assert_eq!(state(), before);
+}
+
+fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
+    let many = (0..1_000).fold(Layer::default(), |layer, number| layer.file(&format!("many/{number}"), ""));
+    let session = host.open(upload("/root", true)).unwrap();
+    let folder = host.inside(1, "root");
+    let names = || fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>();
+    let earlier = names();
+    session.send_data(&many.plain());
+    session.send(Frame::End);
+    wait_until("the upload is staged", || names() != earlier);
+    host.kill_service();
+    host.start_engine_service(&[]);
+    assert_eq!(temporary_drafts(host), 0);
+    // On a fast machine the upload is complete before the kill.
+    let is_complete = || fs::read_dir(folder.join("many")).is_ok_and(|files| files.count() == 1_000);
+    wait_until("nothing is staged", || names().len() == earlier.len() + usize::from(is_complete()));
+}
+
+impl Host {
+    /// The contents of a file in a snapshot.
+    #[track_caller]
+    pub(crate) fn download_from(&self, number: u8, path: &str, point: PointId) -> Vec<u8> {
+        let file = GuestPath { vps: vps(number), path: path.to_owned(), is_archive: false };
+        self.session(SessionRequest::Download(file, Some((POOL.to_owned(), point))), b"").bytes()
+    }
+}
+
+fn path(path: &str, is_archive: bool) -> GuestPath {
+    GuestPath { vps: vps(1), path: path.to_owned(), is_archive }
+}
+
+fn download(text: &str, is_archive: bool) -> SessionRequest {
+    SessionRequest::Download(path(text, is_archive), None)
+}
+
+fn upload(text: &str, is_archive: bool) -> SessionRequest {
+    SessionRequest::Upload(path(text, is_archive))
+}
+
+#[track_caller]
+fn run(host: &Host, text: &str) -> String {
+    host.session(script(1, text), b"").text()
+}
+
+fn temporary_drafts(host: &Host) -> usize {
+    fs::read_dir(host.client.directory().join("temporary-drafts")).unwrap().count()
+}
+
+/// One sorted line for each entry of a download: name, owner, mode, and contents or link target.
+#[track_caller]
+fn listing(host: &Host, path: &str) -> Vec<String> {
+    let bytes = host.session(download(path, true), b"").bytes();
+    let describe = |mut entry: tar::Entry<'_, &[u8]>| {
+        let mut contents = entry.link_name_bytes().unwrap_or_default().into_owned();
+        entry.by_ref().take(100).read_to_end(&mut contents).unwrap();
+        let (header, name) = (entry.header(), entry.path().unwrap());
+        let (uid, gid, mode) = (header.uid().unwrap(), header.gid().unwrap(), header.mode().unwrap());
+        format!("{} {uid}:{gid} {mode:o} {}", name.display(), String::from_utf8_lossy(&contents))
+    };
+    let mut archive = tar::Archive::new(bytes.as_slice());
+    let mut lines: Vec<_> = archive.entries().unwrap().map(|entry| describe(entry.unwrap())).collect();
+    lines.sort();
+    lines
+}
