@@ -7,7 +7,7 @@ use std::process::Command;
 use engine_protocol::session::{Exec, Frame, SessionRequest, TerminalSize};
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing};
-use log_format::event::StoreKind;
+use log_format::event::{Problem, StoreKind};
 
 use crate::host::{Host, POOL, fence, make_template, need_root, point, vps, wait_until};
 use crate::session::{Session, script};
@@ -45,6 +45,13 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     stopped.read_until("ready");
     host.stop(1, 0);
     assert_eq!(stopped.finish().end, Ok(137));
+
+    std::thread::scope(|scope| {
+        scope.spawn(|| host.order(EngineRequest::TestBoot(fence(1), host.definition(1))));
+        let is_refused = |problem: Problem| problem.detail.contains("only for a test boot");
+        wait_until("a test boot refuses commands", || host.open(script(1, "true")).is_err_and(is_refused));
+        host.ok(EngineRequest::Wipe(fence(1)));
+    });
 }
 
 fn streams_and_exit_codes_pass_through(host: &Host) {

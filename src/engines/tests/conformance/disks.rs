@@ -11,6 +11,7 @@ use log_format::event::{PoolSite, ProblemCode, StoreKind};
 use crate::fitness::check;
 use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};
 use crate::machines::disk_of;
+use crate::session::script;
 
 const SMALL: &str = "small";
 const DATA_BYTES: u64 = 12 << 20;
@@ -47,6 +48,7 @@ fn host_with_small_pool() -> (Host, RunConfig) {
         password: None,
         setup: GuestSetup::default(),
     });
+    host.refuses_session(script(1, "true"), ProblemCode::Invalid, "only with containers");
     let definition = RunConfig { pool, ..host.definition(1) };
     (host, definition)
 }
