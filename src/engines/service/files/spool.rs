@@ -5,7 +5,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Component, Path, PathBuf};
 
@@ -178,6 +178,15 @@ impl Spool {
             check_room(&file, count as u64)?;
             file.write_all(piece).doing("store the upload")?;
             bytes += count as u64;
+        }
+    }
+}
+
+/// Removes the files one by one, since btrfs frees the space of a wiped draft only later.
+impl Drop for Spool {
+    fn drop(&mut self) {
+        for file in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
+            let _wiped_with_the_draft_otherwise = fs::remove_file(file.path());
         }
     }
 }
