@@ -139,7 +139,7 @@ pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
 }
 
 /// A shell that runs its further arguments with the usual umask in place of the service's 077, and
-/// without the descriptors that the service has inherited. `lxc-attach` would hand those to the guest.
+/// without the descriptors that the service has inherited, which the guest would get otherwise.
 fn clean_start() -> Command {
     static INHERITED: LazyLock<Vec<u32>> = LazyLock::new(inherited_descriptors);
     let closings: String = INHERITED.iter().map(|number| format!(" {number}>&-")).collect();

@@ -1,5 +1,5 @@
-//! Cleans up what a killed service has left inside containers: running commands, the staged files of
-//! an upload, and a snapshot hook that has run only with `before`.
+//! Cleans up what a killed service has left inside containers: running commands, the staged files
+//! of an upload, and a snapshot hook that has run only with `before`.
 
 use std::sync::Arc;
 use std::thread;

@@ -102,7 +102,7 @@ impl Session {
         PollFd::new(&self.socket, PollFlags::HUP)
     }
 
-    /// Makes a waiting or later [`Self::receive`] fail, or with [`Shutdown::Both`] cuts the session.
+    /// Makes a waiting or later [`Self::receive`] fail. [`Shutdown::Both`] also cuts the session.
     pub(super) fn shut_down(&self, how: Shutdown) {
         let _gone = self.socket.shutdown(how);
     }

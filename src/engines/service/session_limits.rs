@@ -1,4 +1,4 @@
-//! Counts the open sessions, so that they leave connections and descriptors for the host's requests.
+//! Bounds the open sessions, so that the host's requests still get connections and descriptors.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

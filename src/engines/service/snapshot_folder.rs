@@ -81,7 +81,7 @@ impl Service {
 }
 
 impl SnapshotFolder {
-    /// The top folder of the snapshot's volume. Its contents are untrusted, so follow no link in it.
+    /// The top folder of the snapshot's volume. Its contents are untrusted: follow no link there.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }

@@ -14,7 +14,7 @@ use crate::service::session::Session;
 
 /// The most bytes of one read, which is the usual capacity of a pipe.
 const PIECE_BYTES: usize = 64 << 10;
-/// How often the start of a command with a terminal is looked for. The kernel reports no such event.
+/// How often the start of a command with a terminal is looked for. No event reports it.
 const START_CHECK_INTERVAL: Duration = Duration::from_millis(4);
 /// After a command's end, its terminal is closed once the service has waited this long for output,
 /// or has relayed this many bytes. Only a daemon that keeps the terminal open reaches these limits.

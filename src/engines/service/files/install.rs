@@ -207,7 +207,7 @@ pub(super) fn remove_staged(place: &InstanceDir, files: &GuestFiles) -> Result<(
     records::remove(&path).doing("record the end of the upload").and(result)
 }
 
-/// Removes the entries of a folder whose names begin with `prefix`, with `levels` levels of folders.
+/// Removes the entries of a folder whose names begin with `prefix`, down to `levels` levels.
 fn remove_entries(folder: &File, prefix: &str, levels: usize) -> io::Result<()> {
     for entry in fs::read_dir(records::path_of(folder))? {
         let name = entry?.file_name();

@@ -26,7 +26,7 @@ pub(super) struct Plan<'a> {
     pub(super) steps: Vec<Step<'a>>,
 }
 
-/// One rename in an existing folder: of a file, of a link, or of a new folder with all its contents.
+/// One rename in an existing folder: of a file, of a link, or of a new folder with its contents.
 pub(super) struct Step<'a> {
     /// The key of the entry in [`Spool::entries`].
     pub(super) source: &'a Path,
@@ -133,7 +133,7 @@ impl<'a> Step<'a> {
 }
 
 impl Target {
-    /// Follows the links at the end of a path. The last link may lead to a file that does not exist.
+    /// Follows the links at the end of a path. The last link may lead to a missing file.
     fn after_links(files: &GuestFiles, path: &Path) -> Result<Self, Problem> {
         let mut target = Self::at(files, path)?;
         for _ in 0..MAX_LINKS {
