@@ -28,7 +28,9 @@ const MAKE_CERTIFICATE: ConfigFile =
 pub(super) static ASTERISK: System = System {
     name: "asterisk",
     release: Some("forky"),
-    packages: &["asterisk", "asterisk-core-sounds-en-gsm"],
+    // Asterisk looks up its host name for IPv4 and IPv6. Without libnss-myhostname it asks a name
+    // server, and starts 40 seconds late if that server does not answer.
+    packages: &["asterisk", "asterisk-core-sounds-en-gsm", "libnss-myhostname"],
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,

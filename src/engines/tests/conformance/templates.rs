@@ -185,6 +185,8 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
 fn asterisk_is_a_telephone_system_with_voicemail() {
     need_root!();
     let host = try_telephone_system("asterisk");
+    // No name server answers here, and Asterisk's start must not wait for one.
+    host.shell(2, "getent ahostsv6 pbx2 && grep '^hosts:.*myhostname.*dns' /etc/nsswitch.conf");
     let inbox = "/var/spool/asterisk/voicemail/default/102/INBOX";
     let has_message = || host.shell(2, &format!("find {inbox} -size +8k; true")).contains("msg0000.wav");
     assert_eq!(phone(&host, SERVER, "udp record 100 secret-100 *102"), "200 other audio 200");
