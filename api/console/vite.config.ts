@@ -1,5 +1,6 @@
 import { svelte } from '@sveltejs/vite-plugin-svelte';
 import { defineConfig } from 'vitest/config';
+import { xtermWithoutInlineStyles } from './scripts/xterm.ts';
 
 /** Older browsers would make Lightning CSS rewrite `light-dark()` into twice as much CSS. */
 const BROWSERS = ['chrome123', 'firefox121', 'safari17.5'];
@@ -8,7 +9,7 @@ const BROWSERS = ['chrome123', 'firefox121', 'safari17.5'];
 const HOST = process.env['PALISADE_DEV_HOST'] ?? 'https://127.0.0.1:8443';
 
 export default defineConfig({
-  plugins: [svelte()],
+  plugins: [svelte(), xtermWithoutInlineStyles()],
   build: {
     target: BROWSERS,
     cssTarget: BROWSERS,
@@ -19,7 +20,9 @@ export default defineConfig({
     reportCompressedSize: false,
     // `scripts/finish.mjs` reads it for the size of each page, and removes it.
     manifest: true,
+    // The licences of all bundled packages, which hosts serve with the console.
+    license: { fileName: 'licenses.txt' },
   },
-  server: { proxy: { '/api': { target: HOST, secure: false } } },
+  server: { proxy: { '/api': { target: HOST, secure: false, ws: true } } },
   test: { include: ['src/**/*.test.ts'], setupFiles: ['src/words/all.setup.ts'] },
 });

@@ -8,6 +8,8 @@ import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 const FIRST_PAGE_BYTES = 80 * 1024;
 /** What any other page adds to that. */
 const OTHER_PAGE_BYTES = 25 * 1024;
+/** The terminal brings xterm.js, which no other page loads. */
+const OWN_BUDGETS = { 'src/pages/guest/Terminal.svelte': 100 * 1024 };
 const FIRST_PAGE = 'src/pages/Dashboard.svelte';
 const LANGUAGES = ['en', 'de'];
 /** Pages with other texts than those named after their folder. */
@@ -77,7 +79,7 @@ report('until the first page works', bytesOf(frame) + textsOf('common', 'dashboa
 for (const key of pages) {
   const folder = key.split('/').at(-2);
   const texts = folder === 'pages' || folder === 'dashboard' ? 0 : textsOf(...(TEXTS[folder] ?? [folder]));
-  report(`more for ${key}`, texts + bytesOf([...filesOf(key)].filter((file) => !frame.has(file))), OTHER_PAGE_BYTES);
+  report(`more for ${key}`, texts + bytesOf([...filesOf(key)].filter((file) => !frame.has(file))), OWN_BUDGETS[key] ?? OTHER_PAGE_BYTES);
 }
 if (over) {
   console.error('the console is over its budget: split a page, or load what is seldom used later');

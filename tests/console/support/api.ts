@@ -21,7 +21,7 @@ export async function read(page: Page, path: string) {
 }
 
 /** Changes something with the page's session. */
-export async function write(page: Page, method: 'POST' | 'PUT' | 'DELETE', path: string, data: object, headers: Record<string, string> = {}) {
+export async function write(page: Page, method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path: string, data: object, headers: Record<string, string> = {}) {
   const { csrf_token: token } = await read(page, '/session');
   const answer = await page.request.fetch(`/api/v1${path}`, { method, data, headers: { ...headers, ...ONCE, 'x-csrf-token': token } });
   await expect(answer).toBeOK();

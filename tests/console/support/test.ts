@@ -7,7 +7,7 @@ import { SCREENSHOTS, SESSION_FILE } from './environment.ts';
 
 const LOOPBACK = new Set(['127.0.0.1', 'localhost', '[::1]']);
 
-/** The requests of each page that have no whole answer yet, without the live stream. */
+/** The requests of each page that have no whole answer yet, without the live stream and a guest's output. */
 const openRequests = new WeakMap<Page, Set<Request>>();
 
 export interface Watch {
@@ -74,7 +74,7 @@ function isPastNotReady(message: ConsoleMessage): boolean {
 function trackRequests(page: Page): void {
   const open = new Set<Request>();
   openRequests.set(page, open);
-  page.on('request', (request) => request.resourceType() === 'eventsource' || open.add(request));
+  page.on('request', (request) => request.resourceType() === 'eventsource' || request.url().endsWith('?follow=true') || open.add(request));
   page.on('requestfinished', (request) => open.delete(request));
   page.on('requestfailed', (request) => open.delete(request));
   // The end of a request of the previous document is not always reported.

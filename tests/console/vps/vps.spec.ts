@@ -1,7 +1,9 @@
-import type { Page } from '@playwright/test';
+import { readFileSync } from 'node:fs';
+import type { Download, Page } from '@playwright/test';
 import { forward, read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';
-import { expect, loaded, test } from '../support/test.ts';
+import { EXTRA } from '../support/share.ts';
+import { expect, loaded, picture, test } from '../support/test.ts';
 
 const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 const dialog = (page: Page) => page.getByRole('dialog');
@@ -17,6 +19,22 @@ async function typeAddress(page: Page, address: string): Promise<void> {
   const field = dialog(page).getByLabel('IP address');
   await expect(field).not.toHaveValue('');
   await field.fill(address);
+}
+
+/** Fills in the open dialog for a download, and returns the file. */
+async function download(page: Page, path: string): Promise<Download> {
+  await dialog(page).getByLabel('Path in the server').fill(path);
+  const [file] = await Promise.all([page.waitForEvent('download'), submit(page, 'Download')]);
+  return file;
+}
+
+/** Types a line into the terminal, and waits for the line's output. */
+async function runInTerminal(page: Page, line: string, output: string): Promise<void> {
+  await expect(page.getByText('Connected to pbx1 as root.')).toBeVisible();
+  await expect(page.getByLabel('Terminal input')).toBeFocused();
+  await page.keyboard.insertText(line);
+  await page.keyboard.press('Enter');
+  await expect(page.locator('.xterm-rows')).toContainText(output);
 }
 
 test('a clone gets the next free address and its choice about backups', async ({ watch }) => {
@@ -172,4 +190,148 @@ test('a server that has lost its jobs needs attention', async ({ watch }) => {
   await page.goto(`/vps/${(await read(page, '/vps/pbx1')).id}?part=recovery`);
   await expect(page.getByText('No job copies pbx1 any more.')).toBeVisible();
   await checkLooks(page, 'unprotected');
+});
+
+test('a file that is changed in the terminal comes back from a snapshot, by a download and by a rollback', async ({ watch }) => {
+  const page = await watch.open('/vps/pbx1?part=snapshots');
+  await press(page, 'Upload a file');
+  await dialog(page).getByLabel('File', { exact: true }).setInputFiles({ name: 'dialplan', mimeType: 'text/plain', buffer: Buffer.from('it works') });
+  await dialog(page).getByLabel('Path in the server').fill('/etc/');
+  await submit(page, 'Upload');
+  await press(page, 'Take a snapshot');
+  await dialog(page).getByLabel('Label').fill('good');
+  await submit(page, 'Take a snapshot');
+  const labels = page.getByRole('table', { name: 'Snapshots' }).getByRole('rowheader');
+  await expect(labels).toHaveText(['good']);
+
+  await page.getByRole('link', { name: 'Terminal' }).click();
+  // xterm.js sets a 24-bit colour through an inline style, and all else through style elements.
+  await runInTerminal(page, String.raw`echo broken > /etc/dialplan; printf '\033[38;2;255;200;0m<b>%s\033[0m\n' $(cat /etc/dialplan)`, '<b>broken');
+  await expect(page.locator('.xterm-rows').getByText('<b>broken')).toHaveCSS('color', 'rgb(255, 200, 0)');
+  await expect(page.locator('.xterm-rows')).toHaveCSS('font-size', '13px');
+  await page.keyboard.type('exit 3\n');
+  await expect(page.getByText('The shell has ended with exit code 3.')).toBeVisible();
+  await checkLooks(page, 'terminal');
+
+  await page.getByRole('link', { name: 'Files and snapshots' }).click();
+  await press(page, 'Download a file: good');
+  expect(readFileSync(await (await download(page, '/etc/dialplan')).path(), 'utf8')).toBe('it works');
+  await press(page, 'Roll back to good');
+  await expect(dialog(page)).toContainText('Its present state is kept first');
+  await submit(page, 'Roll back');
+  await expect(page.getByText('Roll back pbx1: completed.')).toBeVisible();
+  await expect(labels).toHaveText([/^before-rollback-/, 'good']);
+  await checkLooks(page, 'snapshots');
+
+  await page.getByRole('link', { name: 'Terminal' }).click();
+  await press(page, 'Reconnect');
+  await runInTerminal(page, 'cat /etc/dialplan; echo $((6 * 7)) > /dev/console', 'it works');
+  await page.getByRole('link', { name: 'Output' }).click();
+  await expect(page.getByRole('region', { name: 'Output' })).toContainText(/^42$/m, { useInnerText: true });
+  await checkLooks(page, 'output');
+});
+
+test('the terminal follows the window, gives a guest no link, and lets the keyboard leave', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps/pbx1?part=terminal');
+  await runInTerminal(page, String.raw`printf '\033]8;;https://example.com\007%s\033]8;;\007\n' $((1111 * 3))`, '3333');
+  // A link would open a dialog of the browser, which fails the test.
+  await page.locator('.xterm-rows').getByText('3333').click({ force: true, position: { x: 10, y: 8 } });
+  await page.setViewportSize({ width: 800, height: 600 });
+  const rows = page.locator('.xterm-rows > div');
+  await expect.poll(() => rows.count()).toBeLessThan(24);
+  await runInTerminal(page, 'echo size $(stty size)', `size ${await rows.count()} `);
+  await page.keyboard.press('Shift+Tab');
+  await expect(page.getByLabel('Screen reader mode')).toBeFocused();
+});
+
+test('a restart ends the shell; a backup gives one file, and replaces the state of its server', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps/pbx1?part=terminal');
+  await write(page, 'PATCH', '/vps/pbx1', { grace_seconds: 2 });
+  await runInTerminal(page, 'cat /etc/dialplan', 'it works');
+  await press(page, 'Restart pbx1');
+  await submit(page, 'Restart');
+  await expect(page.getByText('Restart pbx1: completed.')).toBeVisible();
+  await expect(page.getByRole('button', { name: 'Reconnect' })).toBeVisible();
+  await picture(page, 'terminal-ended');
+
+  await page.getByRole('link', { name: 'Recovery and backups' }).click();
+  const backups = page.getByRole('table', { name: 'Backups' });
+  await backups.getByRole('button', { name: /^Download a file/ }).click();
+  expect(readFileSync(await (await download(page, '/etc/passwd')).path(), 'utf8')).toMatch(/^root:/);
+  await backups.getByRole('button', { name: /^Restore/ }).click();
+  await dialog(page).getByLabel('Restore as').selectOption('The state of pbx1 itself');
+  await checkLooks(page, 'replace-form');
+  await submit(page, 'Replace its state');
+  await expect(page.getByText('Roll back pbx1: completed.')).toBeVisible();
+  await page.getByRole('link', { name: 'Terminal' }).click();
+  await press(page, 'Reconnect');
+  await runInTerminal(page, 'cat /etc/dialplan', 'No such file');
+
+  await page.getByRole('link', { name: 'Files and snapshots' }).click();
+  await press(page, 'Remove before-rollback-1');
+  await submit(page, 'Remove');
+  await expect(page.getByRole('table', { name: 'Snapshots' }).getByRole('rowheader')).toHaveText(['before-rollback-2', 'good']);
+});
+
+test('the files of a server become an image, from which another server is made', EXTRA, async ({ watch }, { outputDir }) => {
+  watch.expectError(/status of 404/);
+  const page = await watch.open('/vps/pbx1?part=snapshots');
+  await press(page, 'Download a file: good');
+  await dialog(page).getByLabel('Path in the server').fill('/no/such/file');
+  await press(page, 'Download');
+  await expect(dialog(page).getByRole('alert')).toContainText('/no/such/file');
+  await dialog(page).getByLabel('As a tar archive').check();
+  const archive = `${outputDir}/root.tar`;
+  await (await download(page, '/')).saveAs(archive);
+
+  await page.getByRole('link', { name: 'Storage and networks' }).click();
+  await press(page, 'Add an image');
+  await dialog(page).getByLabel('Name').fill('own');
+  await dialog(page).getByLabel('Source').fill(archive);
+  await checkLooks(page, 'image-form');
+  await submit(page, 'Add');
+  const images = page.getByRole('table', { name: 'Images' });
+  await expect(images).toContainText(/own.*host1.*no customer/s);
+  await press(page, 'Offer own');
+  await dialog(page).getByLabel('Offer it to all partitions').check();
+  await submit(page, 'Save');
+  await expect(images).toContainText('all partitions');
+  await press(page, 'Edit LAN');
+  await dialog(page).getByLabel('Name servers').fill('10.77.0.53, 10.77.0.54');
+  await submit(page, 'Save');
+  await expect(page.getByRole('table', { name: 'Networks' })).toContainText('DNS 10.77.0.53, 10.77.0.54');
+  await checkLooks(page, 'images');
+
+  await page.getByRole('link', { name: 'Servers', exact: true }).click();
+  await press(page, 'Create a server');
+  await dialog(page).getByLabel('Name').fill('pbx3');
+  await dialog(page).getByLabel('Template').selectOption('own');
+  await dialog(page).getByLabel('Password of root').fill('seven herons');
+  await dialog(page).getByLabel('Time zone').fill('Europe/Berlin');
+  await dialog(page).getByLabel('Start it now').uncheck();
+  await checkLooks(page, 'create-form');
+  await submit(page, 'Create');
+  await expect(servers(page).filter({ hasText: 'pbx3' })).toContainText('Stopped');
+  expect((await read(page, '/vps/pbx3')).time_zone).toBe('Europe/Berlin');
+  await page.goBack();
+  await press(page, 'Remove own');
+  await submit(page, 'Remove');
+  await expect(images).toBeHidden();
+});
+
+test('the accounts of a new telephone system stay in sight until they are confirmed', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps');
+  const { id, address } = await read(page, '/vps/pbx1');
+  // Only a template from Debian's mirror has accounts, so the test answers for the host.
+  const created = { log_index: 1, task: null, vps: id, accounts: [{ number: '101', password: 'first-secret' }, { number: '102', password: 'second-secret' }], echo_number: '600' };
+  await page.route('**/api/v1/vps', (route) => route.fulfill({ status: 202, json: created }));
+  await press(page, 'Create a server');
+  await dialog(page).getByLabel('Name').fill('phones');
+  await press(page, 'Create');
+  const accounts = page.getByRole('dialog', { name: 'SIP accounts of phones' });
+  await expect(accounts).toContainText(`Server: ${address} Account: 101 Password: first-secret Account: 102 Password: second-secret Echo number: 600`);
+  for (let presses = 0; presses < 3; presses += 1) await page.keyboard.press('Escape');
+  await checkLooks(page, 'accounts');
+  await press(page, 'Done');
+  await expect(accounts).toBeHidden();
 });

@@ -2,7 +2,15 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
 
-  const { title, onclose, children }: { title: string; onclose: () => void; children: Snippet } = $props();
+  interface Props {
+    title: string;
+    /** Whether the Escape key leaves the dialog open. */
+    ignoresEscape?: boolean;
+    onclose: () => void;
+    children: Snippet;
+  }
+
+  const { title, ignoresEscape = false, onclose, children }: Props = $props();
 
   const id = $props.id();
 
@@ -11,7 +19,7 @@
   }
 </script>
 
-<dialog aria-labelledby={id} {@attach open} {onclose}>
+<dialog aria-labelledby={id} closedby={ignoresEscape ? 'none' : undefined} oncancel={(event) => ignoresEscape && event.preventDefault()} {@attach open} {onclose}>
   <h2 {id}>{title}</h2>
   {@render children()}
 </dialog>

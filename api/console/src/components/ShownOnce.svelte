@@ -10,15 +10,15 @@
   let copied = $state<boolean | null>(null);
 </script>
 
-<Dialog {title} {onclose}>
+<Dialog {title} ignoresEscape {onclose}>
   <div class="parts">
-    <p class="once">{words.access.once}</p>
+    <p class="once">{words.shownOnce.warning}</p>
     <pre><code>{secret}</code></pre>
     {@render children()}
-    {#if copied === false}<p role="alert">{words.access.notCopied}</p>{/if}
+    {#if copied === false}<p role="alert">{words.shownOnce.notCopied}</p>{/if}
     <div class="buttons">
       <button type="button" class="button main" onclick={async () => (copied = await copyText(secret))}>{copied ? words.copied : words.copy}</button>
-      <button type="button" class="button" onclick={onclose}>{words.access.done}</button>
+      <button type="button" class="button" onclick={onclose}>{words.shownOnce.done}</button>
     </div>
   </div>
 </Dialog>

@@ -7,11 +7,16 @@ const PER = 200;
 const MAX_PAGES = 21;
 
 /** Every row of a list. A row that moves to the next page meanwhile counts once. */
-export async function getAll<Item extends { id?: string; name: string }>(path: string, signal?: AbortSignal): Promise<Item[]> {
+export function getAll<Item extends { id?: string; name: string }>(path: string, signal?: AbortSignal): Promise<Item[]> {
+  return getAllBy<Item>((item) => item.id ?? item.name, path, signal);
+}
+
+/** Every row of a list whose rows differ by this key. */
+export async function getAllBy<Item>(keyOf: (item: Item) => string, path: string, signal?: AbortSignal): Promise<Item[]> {
   const rows = new Map<string, Item>();
   for (let page = 1; page <= MAX_PAGES; page += 1) {
     const { items, total } = await api.get<Page<Item>>(path, { page, per: PER }, signal);
-    for (const item of items) rows.set(item.id ?? item.name, item);
+    for (const item of items) rows.set(keyOf(item), item);
     if (page * PER >= total) break;
   }
   return [...rows.values()];

@@ -11,6 +11,8 @@ export const download = (path: string, params: Params) => PREFIX + path + query(
 
 export const EVENTS_URL = `${PREFIX}/events`;
 
+export const socketUrl = (path: string) => location.origin.replace(/^http/, 'ws') + PREFIX + path;
+
 /** Gets every server time, with the times of the request and of its answer. */
 type ClockListener = (serverNow: string, sentAt: number, receivedAt: number) => void;
 
@@ -36,13 +38,13 @@ interface Send {
 }
 
 /** What only the present has. */
-const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|networks|schedules|datasets|backups)\b/;
+const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|images|networks|schedules|datasets|backups)\b/;
 /** A host that is still reading its log up to the wanted moment is asked again so many times. */
 const MAX_ASKED_AGAIN = 60;
 /** What it answers meanwhile: `busy` until it has found the moment in its log. */
 const NOT_YET = ['busy', 'still_folding'];
 
-type Params = Record<string, string | number | null | undefined>;
+export type Params = Record<string, string | number | null | undefined>;
 
 /** Reads `path` as of the moment that the console shows. */
 export async function get<Answer>(path: string, params: Params = {}, signal?: AbortSignal): Promise<Answer> {
@@ -65,12 +67,33 @@ export function write<Answer>(method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path:
   return send<Answer>(method, path, { body, headers: { ...key, ...headers } });
 }
 
-async function send<Answer>(method: string, path: string, { body, headers = {}, signal }: Send = {}): Promise<Answer> {
-  const sentAt = Date.now();
-  const unreachable = (cause: unknown): never => {
-    if (signal?.aborted) throw cause;
-    throw new Problem(0, 'unreachable', words.failure.unreachable);
-  };
+/** Sends a file, which the browser reads from disk as it goes. */
+export const upload = (path: string, params: Params, file: Blob, signal: AbortSignal) => send<void>('PUT', path + query(params), { body: file, signal });
+
+/** Reads an answer of the present piece by piece. Leaving the loop early ends the request. */
+export async function* stream(path: string, params: Params, signal: AbortSignal): AsyncGenerator<Uint8Array<ArrayBuffer>> {
+  const reader = (await request('GET', path + query(params), { headers: { accept: '*/*' }, signal })).body?.getReader();
+  if (reader === undefined) return;
+  try {
+    for (;;) {
+      const { done, value } = await reader.read().catch(unreachable(signal));
+      if (done) return;
+      yield value;
+    }
+  } finally {
+    // Cancelling a broken stream fails with the error that has already been thrown.
+    reader.cancel().catch(() => {});
+  }
+}
+
+/** Turns the failure of a connection into a problem, unless the caller has aborted the request. */
+const unreachable = (signal: AbortSignal | undefined) => (cause: unknown): never => {
+  if (signal?.aborted) throw cause;
+  throw new Problem(0, 'unreachable', words.failure.unreachable);
+};
+
+/** Returns the successful response; any other is thrown as a problem. */
+async function request(method: string, path: string, { body, headers = {}, signal }: Send): Promise<Response> {
   const response = await fetch(PREFIX + path, {
     method,
     credentials: 'same-origin',
@@ -83,15 +106,21 @@ async function send<Answer>(method: string, path: string, { body, headers = {}, 
     },
     ...(body === undefined ? {} : { body: body instanceof Blob ? body : JSON.stringify(body) }),
     ...(signal === undefined ? {} : { signal }),
-  }).catch(unreachable);
+  }).catch(unreachable(signal));
   if (!response.ok) {
     const problem = await readProblem(response);
     if (problem.code === 'unauthenticated') hooks.onSignedOut();
     throw problem;
   }
+  return response;
+}
+
+async function send<Answer>(method: string, path: string, options: Send = {}): Promise<Answer> {
+  const sentAt = Date.now();
+  const response = await request(method, path, options);
   if (response.status === 204) return undefined as Answer;
   // The connection can also break between the headers and the end of the body.
-  const answer = (await response.json().catch(unreachable)) as Answer;
+  const answer = (await response.json().catch(unreachable(options.signal))) as Answer;
   const now = (answer as { now?: unknown }).now;
   if (typeof now === 'string') hooks.onServerTime(now, sentAt, Date.now());
   return answer;

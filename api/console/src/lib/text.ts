@@ -14,6 +14,11 @@ function escape(character: string): string {
   return code > 0xffff ? `\\u{${code.toString(16)}}` : `\\u${code.toString(16).padStart(4, '0')}`;
 }
 
+/** The whole text, with every invisible character escaped. */
+export function escapeInvisible(text: string): string {
+  return text.replaceAll(new RegExp(INVISIBLE, 'gu'), escape);
+}
+
 /** The text with every invisible character escaped, cut after {@link SHOWN_CHARACTERS}. */
 export function visible(text: string): string {
   let shown = '';

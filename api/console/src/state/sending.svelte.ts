@@ -18,13 +18,14 @@ export class Sending {
     this.problem = new Problem(422, 'invalid_field', text, null, { field });
   }
 
-  /** Returns null if the request was refused. `texts` replace the host's words about a field. */
+  /** Returns null if the request was refused or aborted. `texts` replace the host's words about a field. */
   async run<Answer>(request: () => Promise<Answer>, texts: Record<string, string> = {}): Promise<Answer | null> {
     this.busy = true;
     this.problem = null;
     try {
       return await request();
     } catch (problem) {
+      if (problem instanceof DOMException && problem.name === 'AbortError') return null;
       if (!(problem instanceof Problem)) throw problem;
       this.problem = problem;
       for (const [field, text] of Object.entries(texts)) if (this.isWrong(field)) this.refuse(field, text);

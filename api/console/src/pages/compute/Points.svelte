@@ -9,6 +9,7 @@
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import When from '../../components/When.svelte';
+  import { laterWithTexts } from '../guest/later';
   import type { Point, Started } from './dto';
   import RestoreForm from './RestoreForm.svelte';
   import State from './State.svelte';
@@ -20,13 +21,22 @@
     label: string;
     /** Whether they are of several servers. */
     isMixed?: boolean;
+    /** False for the copies of a virtual machine, whose files the host cannot read. */
+    hasFiles?: boolean;
     more?: Snippet<[Point]>;
   }
 
-  const { points, label, isMixed = false, more }: Props = $props();
+  const { points, label, isMixed = false, hasFiles = true, more }: Props = $props();
 
   const say = words.compute;
   let restoring = $state.raw<Point | null>(null);
+  let downloading = $state.raw<Point | null>(null);
+  const downloadForm = laterWithTexts(() => import('../guest/DownloadForm.svelte'));
+
+  function download(point: Point): Promise<void> {
+    downloading = point;
+    return downloadForm.load();
+  }
 
   async function check({ id, vps }: Point): Promise<void> {
     const started = await attempt(vps.name, () => api.write<Started>('POST', `/points/${id}/check`));
@@ -59,6 +69,7 @@
         <td class="act wide">
           <div>
             {@render more?.(point)}
+            {#if hasFiles && may('vps.enter')}<Act kind="small" label="{say.downloadFile}: {name}" onclick={() => download(point)}>{say.downloadFile}</Act>{/if}
             {#if may('vps.edit')}
               <Act kind="small" label={say.named(say.check, name)} onclick={() => check(point)}>{say.check}</Act>
               <Act kind="small" label={say.named(say.restore, name)} onclick={() => (restoring = point)}>{say.restore}</Act>
@@ -72,6 +83,7 @@
 </table>
 
 {#if restoring !== null}<RestoreForm point={restoring} onclose={() => (restoring = null)} />{/if}
+{#if downloading !== null && downloadForm.Component !== null}<downloadForm.Component vps={downloading.vps} point={downloading} onclose={() => (downloading = null)} />{/if}
 
 <style>
   p {

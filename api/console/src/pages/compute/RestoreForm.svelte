@@ -1,4 +1,4 @@
-<!-- Makes a server of a backup or a recovery point. It never replaces one. -->
+<!-- Makes a new server of a backup or a recovery point, or gives its own server that state again. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -8,7 +8,9 @@
   import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
   import type { Point, Started } from './dto';
+  import Remark from './Remark.svelte';
   import { began, given } from './writes';
 
   const { point, onclose }: { point: Point; onclose: () => void } = $props();
@@ -18,19 +20,30 @@
   let name = $state(untrack(() => (point.vps_exists ? `${point.vps.name.slice(0, 22)}-restored` : point.vps.name)));
   let address = $state('');
   let isolated = $state(false);
+  let replaces = $state(false);
 
   async function send(): Promise<void> {
-    const wish = { name: name.trim(), isolated, address: isolated ? undefined : given(address) };
+    const wish = replaces ? { replace: true } : { name: name.trim(), isolated, address: isolated ? undefined : given(address) };
     const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, wish));
     if (started === null) return;
-    began(wish.name, 'restore', started);
+    began(wish.name ?? point.vps.name, replaces ? 'rollback' : 'restore', started);
     onclose();
   }
 </script>
 
-<DialogForm title={say.named(say.restore, point.vps.name)} submit={say.restore} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <p>{say.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
-  <Field name="name" autocapitalize="off" label={say.name} hint={say.nameHint} {sending} bind:value={name} />
-  <Field name="address" label={say.address} hint={say.restoreAddress} disabled={isolated} {sending} bind:value={address} />
-  <Check label={say.isolated} bind:checked={isolated} />
+<DialogForm title={say.named(say.restore, point.vps.name)} submit={replaces ? say.replace : say.restore} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  {#if point.vps_exists}
+    <Select label={say.restoreAs} bind:value={replaces}>
+      <option value={false}>{say.asNew}</option>
+      <option value={true}>{say.inPlace(point.vps.name)}</option>
+    </Select>
+  {/if}
+  {#if replaces}
+    <Remark>{say.replaceAbout(point.vps.name, fullTime(point.taken_at))}</Remark>
+  {:else}
+    <p>{say.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
+    <Field name="name" autocapitalize="off" label={say.name} hint={say.nameHint} {sending} bind:value={name} />
+    <Field name="address" label={say.address} hint={say.restoreAddress} disabled={isolated} {sending} bind:value={address} />
+    <Check label={say.isolated} bind:checked={isolated} />
+  {/if}
 </DialogForm>

@@ -25,8 +25,9 @@
   });
   $effect(() => tasks.follow());
 
-  const nameOf = (task: Task) => `${say.kinds[task.kind]} ${task.vps?.name ?? task.pool}`;
-  const cancel = (task: Task) => act(task.vps?.name ?? task.pool, `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+  const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.pool;
+  const nameOf = (task: Task) => `${say.kinds[task.kind]} ${subjectOf(task)}`;
+  const cancel = (task: Task) => act(subjectOf(task), `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
 </script>
 
 <Section title={say.tasks}>
@@ -39,7 +40,7 @@
       <tbody>
         {#each tasks.value.items as task (task.id)}
           <tr>
-            <th scope="row" class="wide">{say.kinds[task.kind]} <strong>{task.vps?.name ?? task.pool}</strong><div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div></th>
+            <th scope="row" class="wide">{say.kinds[task.kind]} <strong>{subjectOf(task)}</strong><div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div></th>
             <td class="wide state">
               {#if task.state === 'running'}<Progress {task} />{:else}<State state={task.state} />{/if}
               {#if task.problem !== null}<div class="small problem">{task.problem.detail}</div>{/if}

@@ -24,6 +24,7 @@ export const KINDS = {
     'JobStarted', 'JobStepDone', 'JobStepFailed', 'JobHandedOver', 'JobEnded', 'LeftoversNoted', 'LeftoverRemoved', 'PointKept',
     'DatasetDefined', 'DatasetRemoved', 'ScheduleDefined', 'ScheduleRemoved', 'RunClaimed', 'LinkJudged',
     'JobPlanned', 'BridgeObserved', 'NetworkClassified', 'PointLost', 'PointMeasured', 'PointChecked', 'SlotsReset',
+    'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
   ],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [

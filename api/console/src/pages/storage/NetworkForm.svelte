@@ -10,6 +10,7 @@
   import Select from '../../components/Select.svelte';
   import Remark from '../compute/Remark.svelte';
   import { done, given } from '../compute/writes';
+  import Services, { addressesIn } from './Services.svelte';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -17,10 +18,11 @@
   const shared = words.compute;
   const sending = new Sending();
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', range: '', bridge: '', gateway: '', partition: 'system', decoys: false });
+  const wish = $state({ name: '', range: '', bridge: '', gateway: '', partition: 'system', decoys: false, dns: '', nat: false });
+  const canHaveNat = $derived(given(wish.bridge) === undefined);
 
   async function send(): Promise<void> {
-    const body = { ...wish, name: wish.name.trim(), bridge: given(wish.bridge), gateway: given(wish.gateway) };
+    const body = { ...wish, name: wish.name.trim(), bridge: given(wish.bridge), gateway: given(wish.gateway), dns: addressesIn(wish.dns), nat: canHaveNat && wish.nat };
     if ((await sending.run(() => api.write('POST', '/networks', body))) === null) return;
     done(body.name, shared.added(body.name));
     onclose();
@@ -32,6 +34,7 @@
   <Field name="range" placeholder="10.1.0.0/24" label={say.range} {sending} bind:value={wish.range} />
   <Field name="bridge" autocapitalize="off" label={say.bridge} hint={say.bridgeHint} {sending} bind:value={wish.bridge} />
   <Field name="gateway" label={say.gateway} hint={say.gatewayHint} {sending} bind:value={wish.gateway} />
+  <Services {canHaveNat} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
   {#if partitions.length > 1}
     <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
   {/if}

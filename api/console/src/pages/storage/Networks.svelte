@@ -13,12 +13,14 @@
   import Nothing from '../compute/Nothing.svelte';
   import { act } from '../compute/writes';
   import NetworkForm from './NetworkForm.svelte';
+  import ServicesForm from './ServicesForm.svelte';
 
   const say = words.storage;
   const shared = words.compute;
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => networks.follow());
   let adding = $state(false);
+  let editing = $state.raw<Network | null>(null);
 
   const pathOf = (name: string) => `/networks/${encodeURIComponent(name)}`;
 
@@ -47,7 +49,11 @@
           {@const toggles = decoys ? say.decoysOff : say.decoysOn}
           <tr>
             <th scope="row" class="wide"><strong>{name}</strong><div class="dim small">{network.partition}</div></th>
-            <td><span class="mono">{network.range}</span><div class="dim small">{say.gateway} {network.gateway}</div></td>
+            <td>
+              <span class="mono">{network.range}</span>
+              <div class="dim small">{say.gateway} {network.gateway}{network.nat ? ' · NAT' : ''}</div>
+              {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
+            </td>
             <td data-label={say.bridge}>
               {network.bridge}
               {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
@@ -58,6 +64,7 @@
             <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
             <td class="act wide">
               {#if may('storage.edit')}
+                <Act kind="small" label={shared.named(shared.edit, name)} onclick={() => (editing = network)}>{shared.edit}</Act>
                 <Act kind="small" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
                 <Act kind="small" label={shared.named(shared.remove, name)} refused={servers > 0 ? say.inUse : null} onclick={() => remove(network)}>{shared.remove}</Act>
               {/if}
@@ -70,6 +77,7 @@
 </Section>
 
 {#if adding}<NetworkForm onclose={() => (adding = false)} />{/if}
+{#if editing !== null}<ServicesForm network={editing} onclose={() => (editing = null)} />{/if}
 
 <style>
   .warn {

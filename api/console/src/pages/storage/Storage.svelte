@@ -1,4 +1,4 @@
-<!-- What servers need: pools on the hosts, and networks. -->
+<!-- What servers need: networks, images, and pools on the hosts. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
@@ -9,6 +9,7 @@
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage } from '../compute/dto';
   import HostPools from './HostPools.svelte';
+  import Images from './Images.svelte';
   import Networks from './Networks.svelte';
 
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
@@ -18,6 +19,7 @@
 <Head title={words.titles.storage} about={route.at === null ? '' : words.compute.onlyNow} />
 
 <Networks />
+<Images hosts={storage.value?.items ?? []} />
 {#if may('host.read')}
   <Loading of={storage} />
   {#each storage.value?.items ?? [] as row (row.host.id)}<HostPools {row} />{/each}

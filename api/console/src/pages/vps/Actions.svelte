@@ -4,7 +4,7 @@
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import type { Vps } from '../compute/dto';
-  import { forms, remove, start } from './asked.svelte';
+  import { forms, remove, restart, start } from './asked.svelte';
   import { isHeld } from './servers';
 
   const { vps, inRow = false }: { vps: Vps; inRow?: boolean } = $props();
@@ -22,6 +22,7 @@
 {#if may('vps.operate')}
   {@render button(isOn ? say.stop : say.start, isOn ? ask('stop') : () => start(vps))}
   {#if !isOn && vps.wanted === 'running'}{@render button(say.stop, ask('stop'))}{/if}
+  {#if isOn && !inRow}{@render button(say.restart, () => restart(vps))}{/if}
 {/if}
 {#if may('vps.edit')}
   {@render button(say.clone, ask('clone'))}

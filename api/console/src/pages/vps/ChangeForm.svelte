@@ -15,6 +15,7 @@
   import { readCpus, writeCpus } from './cpus';
   import Exclusion from './Exclusion.svelte';
   import { storageFacts } from './facts';
+  import ZoneField from './ZoneField.svelte';
 
   const { vps, onlyName, onclose }: { vps: Vps; onlyName: boolean; onclose: () => void } = $props();
 
@@ -24,13 +25,13 @@
   const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
   $effect(() => (onlyName ? undefined : usage.follow()));
 
-  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), exclusion: vps.exclude_from_backup })));
+  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), zone: vps.time_zone ?? '', exclusion: vps.exclude_from_backup })));
 
   /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses any `cpus`. */
   function changes() {
     const cpus = readCpus(wish.cpus, vps.engine) ?? refuse('cpus', say.notCpus[vps.engine](wish.cpus));
-    const before = { ...vps, cpus: vps.cpus ?? 0 };
-    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), exclude_from_backup: wish.exclusion };
+    const before = { ...vps, cpus: vps.cpus ?? 0, time_zone: vps.time_zone ?? '' };
+    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), time_zone: wish.zone.trim(), exclude_from_backup: wish.exclusion };
     return Object.fromEntries(Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value));
   }
 
@@ -47,6 +48,7 @@
     <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {say.atNextStart}" {sending} bind:value={wish.memory} />
     <Field name="cpus" inputmode="decimal" label={say.cpus} hint="{say.cpusHint[vps.engine]} {vps.engine === 'qemu' ? say.atNextStart : say.atOnce}" {sending} bind:value={wish.cpus} />
     <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
+    {#if vps.engine === 'lxc'}<ZoneField hint="{say.timeZoneHint} {say.atNextStart}" {sending} bind:value={wish.zone} />{/if}
     <Exclusion bind:value={wish.exclusion} />
     <div>
       <h3>{say.parts.storage}</h3>

@@ -7,6 +7,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -25,7 +26,7 @@
   const jobs = new Resource<Page<Job>>(() => '/schedules');
   $effect(() => (mayInclude ? jobs.follow() : undefined));
 
-  const wish = $state(untrack(() => ({ name: `${vps.name.slice(0, 25)}-clone`, network: vps.network ?? '', address: '', replicate: '' })));
+  const wish = $state(untrack(() => ({ name: `${vps.name.slice(0, 25)}-clone`, network: vps.network ?? '', address: '', replicate: '', start: true })));
   let exclusion = $state<Vps['exclude_from_backup']>('never');
   let bridge = $state<string | null>(null);
 
@@ -36,7 +37,7 @@
   const leavesBridge = $derived(first !== undefined && first.addresses.length > 1 && bridge !== null && bridge !== first.bridge);
 
   async function send(): Promise<void> {
-    const body = { name: wish.name.trim(), network: given(wish.network), address: given(wish.address), replicate: given(wish.replicate), exclude_from_backup: exclusion };
+    const body = { name: wish.name.trim(), network: given(wish.network), address: given(wish.address), replicate: given(wish.replicate), exclude_from_backup: exclusion, start: wish.start };
     const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/clone`, body));
     if (started === null) return;
     began(body.name, 'clone', started);
@@ -56,4 +57,5 @@
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />
+  <Check label={say.startNow} bind:checked={wish.start} />
 </DialogForm>

@@ -1,6 +1,7 @@
 <!-- A new server, from a template or an image. -->
 <script lang="ts">
   import { words } from '../../words';
+  import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
@@ -9,30 +10,37 @@
   import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
+  import Lines, { linesOf } from '../../components/Lines.svelte';
   import Select from '../../components/Select.svelte';
   import Card from '../compute/Card.svelte';
-  import type { HostStorage, Started, Templates } from '../compute/dto';
+  import type { Created, HostStorage, Image, Templates } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
   import { began, bytes, given, refuse } from '../compute/writes';
+  import { forms } from './asked.svelte';
   import { readCpus } from './cpus';
+  import ZoneField from './ZoneField.svelte';
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const IMAGE = 'image';
+  /** The choice of an image by its path. The other choices are `ENGINE TEMPLATE` and `image NAME`. */
+  const BY_PATH = 'image';
   const say = words.vps;
   const shared = words.compute;
   const sending = new Sending();
   const templates = new Polled<Templates>(() => '/templates');
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
+  const images = new Polled<Image[]>(() => '/images', { fetch: getAll });
   $effect(() => templates.follow());
+  $effect(() => images.follow());
   $effect(() => storage.follow());
 
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false });
+  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
 
   const template = $derived(templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source));
-  const isImage = $derived(wish.source === IMAGE);
+  const offered = $derived((images.value ?? []).filter((image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition)));
+  const isImage = $derived(wish.source.startsWith('image'));
   const kind = $derived(wish.source.startsWith('qemu ') ? 'qemu' : 'lxc');
   const lack = $derived(storage.value?.items.find(({ host }) => host.name === wish.host)?.missing ?? templates.value?.missing ?? template?.missing);
 
@@ -40,8 +48,8 @@
     const [engine, name] = wish.source.split(' ');
     return {
       name: wish.name.trim(),
-      ...(isImage ? { image: wish.image.trim() } : { template: name, engine }),
-      root_password: wish.password || undefined,
+      ...(isImage ? { image: name ?? wish.image.trim() } : { template: name, engine }),
+      ...(kind === 'lxc' && { root_password: wish.password || undefined, ssh_keys: linesOf(wish.keys), env: linesOf(wish.env), time_zone: given(wish.zone) }),
       memory_bytes: bytes('memory', wish.memory),
       // An older cluster refuses this member, even as 0.
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', say.notCpus[kind](wish.cpus))) || undefined,
@@ -55,10 +63,12 @@
   }
 
   async function send(): Promise<void> {
-    const started = await sending.run(() => api.write<Started>('POST', '/vps', request()));
-    if (started === null) return;
-    began(wish.name.trim(), 'create', started);
+    const name = wish.name.trim();
+    const created = await sending.run(() => api.write<Created>('POST', '/vps', request()));
+    if (created === null) return;
+    began(name, 'create', created);
     onclose();
+    if (created.accounts.length > 0) forms.accounts = [...forms.accounts, { name, vps: created.vps, accounts: created.accounts, echo: created.echo_number }];
   }
 </script>
 
@@ -66,11 +76,16 @@
   <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
   <Select label={shared.template} hint={template?.about ?? ''} bind:value={wish.source}>
     {#each templates.value?.items ?? [] as { name, engine } (`${engine} ${name}`)}<option value="{engine} {name}">{name} ({engine})</option>{/each}
-    {#if may('storage.edit')}<option value={IMAGE}>{say.ownImage}</option>{/if}
+    {#if offered.length > 0}<optgroup label={say.images}>{#each offered as { id, name } (id)}<option value="image {name}">{name}</option>{/each}</optgroup>{/if}
+    {#if may('storage.edit')}<option value={BY_PATH}>{say.ownImage}</option>{/if}
   </Select>
-  {#if isImage}<Field name="image" label={say.image} hint={say.imageHint} {sending} bind:value={wish.image} />{/if}
-  {#if template?.engine === 'qemu'}<Check label={say.emulate} bind:checked={wish.emulate} />
-  {:else}<Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />{/if}
+  {#if wish.source === BY_PATH}<Field name="image" label={say.image} hint={say.imageHint} {sending} bind:value={wish.image} />{/if}
+  {#if kind === 'qemu'}
+    <Check label={say.emulate} bind:checked={wish.emulate} />
+  {:else}
+    <Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />
+    <Lines name="ssh_keys" label={say.sshKeys} hint={say.sshKeysHint} {sending} bind:value={wish.keys} />
+  {/if}
   <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />
   <Field name="cpus" inputmode="decimal" label={say.cpus} hint={say.cpusHint[kind]} {sending} bind:value={wish.cpus} />
   {#if partitions.length > 1}
@@ -83,6 +98,10 @@
     </Select>
   {/if}
   <Card {partition} {sending} bind:network={wish.network} bind:address={wish.address} />
+  {#if kind === 'lxc'}
+    <ZoneField hint={say.timeZoneHint} {sending} bind:value={wish.zone} />
+    <Lines name="env" label={say.variables} hint={say.variablesHint} {sending} bind:value={wish.env} />
+  {/if}
   <Check label={say.startNow} bind:checked={wish.start} />
   {#if lack}<Missing {lack} about={say.notReady} />{/if}
 </DialogForm>

@@ -1,7 +1,8 @@
-<!-- The form that is asked for. -->
+<!-- The form that is asked for, and the accounts of a new telephone system. -->
 <script lang="ts">
+  import Accounts from './Accounts.svelte';
   import AddressForm from './AddressForm.svelte';
-  import type { Asked } from './asked.svelte';
+  import { forms } from './asked.svelte';
   import ChangeForm from './ChangeForm.svelte';
   import CloneForm from './CloneForm.svelte';
   import CreateForm from './CreateForm.svelte';
@@ -10,14 +11,17 @@
   import StopForm from './StopForm.svelte';
   import TakeoverForm from './TakeoverForm.svelte';
 
-  const { asked, onclose }: { asked: Asked; onclose: () => void } = $props();
+  const onclose = () => (forms.open = null);
 </script>
 
-{#if asked.form === 'create'}<CreateForm {onclose} />
-{:else if asked.form === 'takeover'}<TakeoverForm vps={asked.vps} point={asked.point} {onclose} />
-{:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
-{:else if asked.form === 'move'}<MoveForm vps={asked.vps} {onclose} />
-{:else if asked.form === 'stop'}<StopForm vps={asked.vps} {onclose} />
-{:else if asked.form === 'mac'}<MacForm vps={asked.vps} {onclose} />
-{:else if asked.form === 'address'}<AddressForm vps={asked.vps} old={asked.old} {onclose} />
-{:else}<ChangeForm vps={asked.vps} onlyName={asked.form === 'rename'} {onclose} />{/if}
+{#each forms.open === null ? [] : [forms.open] as asked (asked)}
+  {#if asked.form === 'create'}<CreateForm {onclose} />
+  {:else if asked.form === 'takeover'}<TakeoverForm vps={asked.vps} point={asked.point} {onclose} />
+  {:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
+  {:else if asked.form === 'move'}<MoveForm vps={asked.vps} {onclose} />
+  {:else if asked.form === 'stop'}<StopForm vps={asked.vps} {onclose} />
+  {:else if asked.form === 'mac'}<MacForm vps={asked.vps} {onclose} />
+  {:else if asked.form === 'address'}<AddressForm vps={asked.vps} old={asked.old} {onclose} />
+  {:else}<ChangeForm vps={asked.vps} onlyName={asked.form === 'rename'} {onclose} />{/if}
+{/each}
+{#each forms.accounts.slice(0, 1) as first (first)}<Accounts {...first} onclose={() => (forms.accounts = forms.accounts.slice(1))} />{/each}

@@ -6,11 +6,9 @@
   const later = new Later(() => import('./Forms.svelte'));
 
   $effect(() => {
-    if (forms.open !== null) void later.load();
+    if (forms.open !== null || forms.accounts.length > 0) void later.load();
   });
   $effect(() => () => (forms.open = null));
 </script>
 
-{#if later.Component !== null}
-  {#each forms.open === null ? [] : [forms.open] as asked (asked)}<later.Component {asked} onclose={() => (forms.open = null)} />{/each}
-{/if}
+{#if later.Component !== null}<later.Component />{/if}

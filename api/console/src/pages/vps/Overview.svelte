@@ -36,6 +36,7 @@
     [say.cpus, shownCpus(vps)],
     [shared.template, `${vps.template} (${vps.engine})`],
     [shared.partition, vps.partition],
+    [say.timeZone, vps.time_zone],
     [say.grace, String(vps.grace_seconds)],
     [say.lastStop, stop && (stop.graceful ? say.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds))],
     [say.created, shortTime(vps.created_at, clock.now)],

@@ -12,28 +12,37 @@
   import Remark from '../compute/Remark.svelte';
   import Tasks from '../compute/Tasks.svelte';
   import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import Actions from './Actions.svelte';
   import { storageFacts } from './facts';
-  import Network from './Network.svelte';
   import OpenForm from './OpenForm.svelte';
   import Overview from './Overview.svelte';
-  import { isAtWork } from './servers';
+  import { isAtWork, isHeld, partsOf } from './servers';
 
   const say = words.vps;
   const typed = $derived(/^\/vps\/([^/]+)$/.exec(route.path)?.[1]);
-  const parts = $derived((Object.keys(say.parts) as (keyof typeof say.parts)[]).filter((name) => name !== 'attacks' || may('sip.read')));
-  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
   const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), { isBusy: isAtWork });
   $effect(() => server.follow());
 
   const vps = $derived(server.value);
-  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const mayEnter = $derived(vps?.engine === 'lxc' && may('vps.enter'));
+  const parts = $derived(partsOf({ mayEnter, seesAttacks: may('sip.read') }));
+  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
+  const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
+  const output = laterWithTexts(() => import('../guest/Output.svelte'));
+  const snapshots = laterWithTexts(() => import('../guest/Snapshots.svelte'));
+  const network = new Later(() => import('./Network.svelte'));
   const recovery = new Later(() => import('./Recovery.svelte'));
   const attacks = new Later(() => import('./Attacks.svelte'));
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = { terminal, output, snapshots, network, recovery, attacks };
+  /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
+  let entered = $state<string | null>(null);
 
+  $effect(() => void fetchedLater[part]?.load());
   $effect(() => {
-    if (part === 'recovery') void recovery.load();
-    if (part === 'attacks') void attacks.load();
+    if (part === 'terminal') entered = vps?.id ?? null;
+    else if (entered !== typed) entered = null;
   });
   // A name in the address would lead nowhere after a rename.
   $effect(() => {
@@ -55,13 +64,16 @@
   {/if}
   {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
   {#if part === 'overview'}<Overview {vps} />
-  {:else if part === 'network'}<Network {vps} />
+  {:else if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
+  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}
+  {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'storage'}
     <Facts facts={[[words.compute.host, vps.host.name], ...storageFacts(vps)]} />
     <p class="dim more">{say.storageMore}</p>
   {:else if part === 'recovery'}{#if recovery.Component !== null}<recovery.Component {vps} />{/if}
   {:else if part === 'attacks'}{#if attacks.Component !== null}<attacks.Component {vps} />{/if}
   {/if}
+  {#if mayEnter && entered === typed && terminal.Component !== null}<terminal.Component {vps} isShown={part === 'terminal'} />{/if}
   {#if part === 'tasks'}<Tasks vps={vps.id} per={25} />{:else if vps.task !== null}<Tasks vps={vps.id} per={3} />{/if}
 {:else if server.problem !== null}
   <p><a href="/vps">{say.toList}</a></p>

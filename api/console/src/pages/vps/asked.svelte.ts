@@ -5,7 +5,7 @@ import * as api from '../../lib/api';
 import { attempt } from '../../state/attempt';
 import { questions } from '../../state/questions.svelte';
 import { route } from '../../state/route.svelte';
-import type { Point, Started, Vps, VpsAddress } from '../compute/dto';
+import type { Created, Point, Started, Vps, VpsAddress } from '../compute/dto';
 import { act, began } from '../compute/writes';
 import { addressesOf, cardOfOnly } from './cards';
 
@@ -15,7 +15,17 @@ export type Asked =
   | { form: 'address'; vps: Vps; old: VpsAddress | null }
   | { form: 'takeover'; vps: Vps; point: Point };
 
+/** The SIP accounts of a telephone system that has just been created. */
+export interface NewAccounts {
+  name: string;
+  vps: string | null;
+  accounts: Created['accounts'];
+  echo: string | null;
+}
+
 class Forms {
+  /** Accounts that the user has not confirmed yet. They outlive their form and their page, since the host cannot repeat them. */
+  accounts = $state.raw<NewAccounts[]>([]);
   open = $state.raw<Asked | null>(null);
   /** When the grace time ends of each server that this browser has stopped. */
   deadlines = $state<Record<string, number>>({});
@@ -26,6 +36,13 @@ export const forms = new Forms();
 export function start({ id, name }: Vps): Promise<void> {
   delete forms.deadlines[id];
   return act(name, words.vps.starts(name), () => api.write('POST', `/vps/${id}/start`));
+}
+
+export async function restart({ id, name }: Vps): Promise<void> {
+  const say = words.vps;
+  if (!(await questions.ask({ title: words.compute.named(say.restart, name), text: say.stopMore, yes: say.restart }))) return;
+  const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/restart`));
+  if (started !== null) began(name, 'restart', started);
 }
 
 export async function remove({ id, name }: Vps): Promise<void> {

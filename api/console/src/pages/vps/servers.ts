@@ -1,4 +1,4 @@
-/** The rows of the list of servers. Pure. */
+/** The rows of the list of servers, and the tabs of one server. Pure. */
 
 import type { Vps } from '../compute/dto';
 import { addressesOf, networksOf } from './cards';
@@ -28,6 +28,13 @@ export function addressesInRow(vps: Vps, search: string): { shown: string[]; mor
   const sought = search.toLowerCase().match(/\S+/g) ?? [];
   const shown = all.filter((address, place) => place < ADDRESSES_IN_ROW || sought.some((word) => address.includes(word)));
   return { shown, more: all.length - shown.length };
+}
+
+const PARTS = ['overview', 'terminal', 'output', 'snapshots', 'network', 'storage', 'recovery', 'attacks', 'tasks'] as const;
+
+/** The tabs of a server's page that this user gets. */
+export function partsOf({ mayEnter, seesAttacks }: { mayEnter: boolean; seesAttacks: boolean }): (typeof PARTS)[number][] {
+  return PARTS.filter((name) => (name === 'terminal' || name === 'output' ? mayEnter : name !== 'attacks' || seesAttacks));
 }
 
 /** Whether a task holds the server, so that the host refuses changes. */

@@ -332,6 +332,7 @@ export const common: typeof english = {
 
   copy: 'Kopieren',
   copied: 'Kopiert',
+  shownOnce: { warning: 'Das wird nur einmal angezeigt. Kopieren Sie es jetzt.', notCopied: 'Der Browser hat nicht kopiert. Markieren und kopieren Sie den Text.', done: 'Fertig' },
 
   userAgent: {
     known: 'Bekanntes Angriffswerkzeug',

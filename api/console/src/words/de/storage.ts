@@ -1,4 +1,4 @@
-/** Pools and networks, in German. */
+/** Pools, networks and images, in German. */
 import type { Words } from '../en';
 
 export const storage: Words['storage'] = {
@@ -29,6 +29,9 @@ export const storage: Words['storage'] = {
   bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',
   gateway: 'Gateway',
   gatewayHint: 'Leer: die erste Adresse des Bereichs.',
+  dns: 'Nameserver',
+  dnsHint: 'Adressen, durch Kommas getrennt. Leer: die des Hosts. Ein Container erhält sie beim Start.',
+  natOn: 'NAT: Server erreichen andere Netze unter der Adresse ihres Hosts',
   nextFree: 'Nächste freie',
   full: 'keine',
   inUse: 'Löschen Sie zuerst seine Server',
@@ -37,4 +40,24 @@ export const storage: Words['storage'] = {
   decoysOn: 'Köder einschalten',
   decoysOff: 'Köder ausschalten',
   decoysMore: 'SIP an eine ungenutzte Adresse des Bereichs gilt dann als Angriff. Nur sinnvoll, wenn der Bereich keine anderen Telefonanlagen hat.',
+
+  images: 'Images',
+  image: 'Image',
+  addImage: 'Image hinzufügen',
+  noImages: 'Es gibt noch kein Image.',
+  noImagesMore: 'Fügen Sie Ihre eigene Telefonanlage einmal hinzu, und legen Sie daraus beliebig viele Container an.',
+  source: 'Quelle',
+  sourceHint: 'Der Pfad eines Ordners, Archivs oder OCI-Layouts, etwa /srv/pbx.tar.zst oder /srv/pbx:1.2; oder docker://registry/name:tag.',
+  sourceHost: 'Der gewählte Host liest die Quelle. Andere Hosts holen das Image, wenn sie es brauchen.',
+  automatic: 'Automatisch',
+  thisHost: 'Der Host dieser Konsole',
+  unpackedOn: 'Entpackt auf',
+  offeredTo: 'Freigegeben für',
+  allPartitions: 'alle Partitionen',
+  onlySystem: 'keinen Kunden',
+  offer: 'Freigeben',
+  offerOf: (name) => `${name} freigeben`,
+  offerToAll: 'Für alle Partitionen freigeben, auch für spätere',
+  offerHint: 'Die Partition system kann es immer nutzen.',
+  removeImageMore: 'Aus diesem Image lässt sich kein neuer Server mehr anlegen. Vorhandene Server bleiben unberührt.',
 };

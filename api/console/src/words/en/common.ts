@@ -335,6 +335,7 @@ export const common = {
 
   copy: 'Copy',
   copied: 'Copied',
+  shownOnce: { warning: 'This is shown only once. Copy it now.', notCopied: 'The browser did not copy it. Select the text and copy it.', done: 'Done' },
 
   userAgent: {
     known: 'Known attack tool',

@@ -11,6 +11,7 @@ import type { endpoints } from './endpoints';
 import type { events } from './events';
 import type { feeds } from './feeds';
 import type { firewall } from './firewall';
+import type { guest } from './guest';
 import type { health } from './health';
 import type { hosts } from './hosts';
 import type { ip } from './ip';
@@ -54,6 +55,7 @@ export type Words = typeof common & {
   users: typeof users;
   compute: typeof compute;
   vps: typeof vps;
+  guest: typeof guest;
   storage: typeof storage;
   jobs: typeof jobs;
   backups: typeof backups;

@@ -1,4 +1,4 @@
-/** Pools and networks, in English. */
+/** Pools, networks and images, in English. */
 
 export const storage = {
   poolsOf: (host: string) => `Pools of ${host}`,
@@ -28,6 +28,9 @@ export const storage = {
   bridgeHint: 'One that the hosts have, such as br0. Empty: they make one.',
   gateway: 'Gateway',
   gatewayHint: 'Empty: the first address of the range.',
+  dns: 'Name servers',
+  dnsHint: 'Addresses, separated by commas. Empty: those of the host. A container gets them when it starts.',
+  natOn: 'NAT: servers reach other networks under their host’s address',
   nextFree: 'Next free',
   full: 'none',
   inUse: 'Delete its servers first',
@@ -36,4 +39,24 @@ export const storage = {
   decoysOn: 'Turn decoys on',
   decoysOff: 'Turn decoys off',
   decoysMore: 'SIP to an unused address of the range then counts as an attack. Use this only if the range has no other telephone systems.',
+
+  images: 'Images',
+  image: 'Image',
+  addImage: 'Add an image',
+  noImages: 'There is no image yet.',
+  noImagesMore: 'Add your own telephone system once, and make any number of containers from it.',
+  source: 'Source',
+  sourceHint: 'The path of a folder, an archive or an OCI layout, such as /srv/pbx.tar.zst or /srv/pbx:1.2; or docker://registry/name:tag.',
+  sourceHost: 'The chosen host reads the source. Other hosts fetch the image when they need it.',
+  automatic: 'Automatic',
+  thisHost: 'The host of this console',
+  unpackedOn: 'Unpacked on',
+  offeredTo: 'Offered to',
+  allPartitions: 'all partitions',
+  onlySystem: 'no customer',
+  offer: 'Offer',
+  offerOf: (name: string) => `Offer ${name}`,
+  offerToAll: 'Offer it to all partitions, even new ones',
+  offerHint: 'The partition system can always use it.',
+  removeImageMore: 'No new server can be made from this image. Existing servers are not affected.',
 };

@@ -1,0 +1,38 @@
+<!-- Copies a file or a folder out of a container, or out of one of its snapshots, recovery points or backups. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { fullTime } from '../../lib/format';
+  import { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Point } from '../compute/dto';
+  import { refuse } from '../compute/writes';
+  import { savedName } from './paths';
+  import { save } from './save';
+
+  const { vps, point = null, onclose }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
+
+  const say = words.guest;
+  const sending = new Sending();
+  const request = new AbortController();
+  $effect(() => () => request.abort());
+  let typed = $state('');
+  let isArchive = $state(false);
+
+  function download(): Promise<void> {
+    const path = typed.trim();
+    if (!path.startsWith('/')) refuse('path', say.notPath(path));
+    return save(`/vps/${vps.id}/files`, { path, from: point?.id, archive: isArchive ? 'true' : null }, savedName(path, isArchive), request.signal);
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(download)) !== null) onclose();
+  }
+</script>
+
+<DialogForm title={say.downloadFrom(vps.name)} submit={sending.busy ? say.downloading : say.download} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  {#if point !== null}<p>{say.asOf(fullTime(point.taken_at))}</p>{/if}
+  <Field name="path" autocapitalize="off" label={say.path} hint={say.pathHint} {sending} bind:value={typed} />
+  <Check label={say.asArchive} bind:checked={isArchive} />
+</DialogForm>

@@ -1,0 +1,27 @@
+<!-- Takes a snapshot of a server. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Started, Vps } from '../compute/dto';
+  import { began } from '../compute/writes';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const say = words.guest;
+  const sending = new Sending();
+  let label = $state('');
+
+  async function send(): Promise<void> {
+    const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/snapshots`, { label: label.trim() }));
+    if (started === null) return;
+    began(vps.name, 'snapshot', started);
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.snapshotOf(vps.name)} submit={say.take} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <Field name="label" autocapitalize="off" placeholder="before-upgrade" label={say.label} hint={words.compute.nameHint} {sending} bind:value={label} />
+</DialogForm>

@@ -1,0 +1,109 @@
+<!-- The snapshots of a server, and the buttons that copy files in and out. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAllBy } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { attempt } from '../../state/attempt';
+  import { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import type { Point, Started, Vps } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { act, began } from '../compute/writes';
+  import DownloadForm from './DownloadForm.svelte';
+  import SnapshotForm from './SnapshotForm.svelte';
+  import UploadForm from './UploadForm.svelte';
+
+  interface Props {
+    vps: Vps;
+    /** Whether the user may copy this server's files. */
+    hasFiles: boolean;
+    /** Why the server cannot be changed now; null if it can. */
+    refused: string | null;
+  }
+
+  const { vps, hasFiles, refused }: Props = $props();
+
+  const say = words.guest;
+  const shared = words.compute;
+  const keyOf = ({ id, kind, host, pool }: Point) => `${id} ${kind} ${host.id} ${pool}`;
+  const points = new Polled<Point[]>(() => `/vps/${vps.id}/points`, { fetch: (path, signal) => getAllBy(keyOf, path, signal), isBusy: () => vps.task !== null });
+  $effect(() => points.follow());
+
+  const snapshots = $derived((points.value ?? []).filter(({ kind }) => kind === 'snapshot'));
+  let open = $state.raw<{ form: 'snapshot' | 'upload' } | { form: 'download'; point: Point | null } | null>(null);
+  const onclose = () => (open = null);
+
+  async function rollBack({ id, taken_at: at }: Point, label: string): Promise<void> {
+    if (!(await questions.ask({ title: say.rollBackTo(label), text: shared.replaceAbout(vps.name, fullTime(at)), yes: say.rollBack }))) return;
+    const started = await attempt(vps.name, () => api.write<Started>('POST', `/vps/${vps.id}/rollback`, { to: id }));
+    if (started !== null) began(vps.name, 'rollback', started);
+  }
+
+  async function remove({ taken_at: at }: Point, label: string): Promise<void> {
+    if (!(await questions.ask({ title: shared.named(shared.remove, label), text: shared.removeCopyMore(fullTime(at)), yes: shared.remove }))) return;
+    await act(vps.name, shared.removed(label), () => api.write('DELETE', `/vps/${vps.id}/snapshots/${encodeURIComponent(label)}`));
+  }
+</script>
+
+{#if hasFiles}
+  <Section title={say.files}>
+    <p class="dim">{say.filesMore}</p>
+    <div class="filters">
+      <Act onclick={() => (open = { form: 'download', point: null })}>{shared.downloadFile}</Act>
+      <Act {refused} onclick={() => (open = { form: 'upload' })}>{say.uploadFile}</Act>
+    </div>
+  </Section>
+{/if}
+
+<Section title={say.snapshots}>
+  {#snippet actions()}{#if may('vps.edit')}<Act kind="small" {refused} onclick={() => (open = { form: 'snapshot' })}>{say.take}</Act>{/if}{/snippet}
+  <Loading of={points} />
+  {#if snapshots.length > 0}
+    <table class="rows" aria-label={say.snapshots}>
+      <thead><tr><th>{say.label}</th><th>{shared.taken}</th><th>{shared.host}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>
+        {#each snapshots as point (keyOf(point))}
+          {@const label = point.keeper ?? point.id}
+          <tr>
+            <th scope="row" class="wide"><strong>{label}</strong></th>
+            <td><When at={point.taken_at} /></td>
+            <td>{point.host.name} <span class="dim">{point.pool}</span></td>
+            <td class="act wide">
+              <div class="buttons">
+                {#if hasFiles}<Act kind="small" label="{shared.downloadFile}: {label}" onclick={() => (open = { form: 'download', point })}>{shared.downloadFile}</Act>{/if}
+                {#if may('vps.edit')}
+                  <Act kind="small" label={say.rollBackTo(label)} {refused} onclick={() => rollBack(point, label)}>{say.rollBack}</Act>
+                  <Act kind="small" label={shared.named(shared.remove, label)} onclick={() => remove(point, label)}>{shared.remove}</Act>
+                {/if}
+              </div>
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  {:else if points.value !== null}
+    <Nothing text={say.noSnapshots} more={say.noSnapshotsMore} />
+  {/if}
+</Section>
+
+{#if open?.form === 'download'}<DownloadForm {vps} point={open.point} {onclose} />
+{:else if open?.form === 'upload'}<UploadForm {vps} {onclose} />
+{:else if open?.form === 'snapshot'}<SnapshotForm {vps} {onclose} />{/if}
+
+<style>
+  p {
+    max-width: 80ch;
+  }
+
+  .buttons {
+    display: inline-flex;
+    flex-wrap: wrap;
+    gap: 4px;
+  }
+</style>

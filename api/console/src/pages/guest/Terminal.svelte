@@ -1,0 +1,113 @@
+<!-- A shell of root in a container. The shell ends when this component leaves the page. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import { sentence } from '../../lib/text';
+  import Act from '../../components/Act.svelte';
+  import Check from '../../components/Check.svelte';
+  import type { Vps } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { Shell, type ShellState } from './shell.svelte';
+  import { openTerminal } from './xterm';
+
+  const { vps, isShown }: { vps: Vps; isShown: boolean } = $props();
+
+  const say = words.guest;
+  let shell = $state.raw<Shell | null>(null);
+  let forScreenReader = $state(false);
+
+  const session: ShellState = $derived(shell?.state ?? { kind: 'idle' });
+  const isRunning = $derived(vps.state === 'running');
+  const hasEnded = $derived(!['idle', 'connecting', 'open'].includes(session.kind));
+
+  function describe(state: ShellState): string {
+    if (state.kind === 'exit') return say.exited(state.code);
+    if (state.kind === 'failure') return say.failed(sentence(state.detail || state.code));
+    return say.session[state.kind](vps.name);
+  }
+
+  function open(screen: HTMLElement): () => void {
+    const opened = untrack(() => new Shell(vps.id, openTerminal(screen)));
+    opened.terminal.textarea?.setAttribute('aria-label', say.input);
+    opened.terminal.textarea?.setAttribute('aria-describedby', 'terminal-keys');
+    shell = opened;
+    return () => {
+      opened.close();
+      opened.terminal.dispose();
+    };
+  }
+
+  function reconnect(): void {
+    shell?.connect();
+    shell?.terminal.focus();
+  }
+
+  // Only the first shell starts by itself: each one stands in the audit log.
+  $effect(() => {
+    if (isShown && isRunning && session.kind === 'idle') untrack(() => shell?.connect());
+  });
+  $effect(() => {
+    if (isShown) shell?.terminal.focus();
+  });
+  $effect(() => {
+    if (shell !== null) shell.terminal.options.screenReaderMode = forScreenReader;
+  });
+</script>
+
+<section aria-label={words.vps.parts.terminal} hidden={!isShown}>
+  <div class="filters">
+    <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
+    {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.vps.notRunning} onclick={reconnect}>{say.reconnect}</Act>{/if}
+    <div class="reader"><Check label={say.screenReader} bind:checked={forScreenReader} /></div>
+  </div>
+  {#if shell?.hasDropped}<Remark>{say.dropped}</Remark>{/if}
+  <div class="frame"><div class="screen" {@attach open}></div></div>
+  <p id="terminal-keys" class="dim small">{say.keys}</p>
+</section>
+
+<style>
+  .filters {
+    min-height: 52px;
+    overflow-wrap: anywhere;
+  }
+
+  .reader {
+    margin-inline-start: auto;
+  }
+
+  .frame {
+    margin-bottom: 8px;
+    padding: 8px 2px 8px 10px;
+    border: 1px solid var(--line-strong);
+    border-radius: var(--round);
+    background: var(--terminal);
+  }
+
+  .frame:focus-within {
+    outline: 2px solid var(--accent);
+    outline-offset: 1px;
+  }
+
+  /* The page decides the size, and the terminal follows. */
+  .screen {
+    height: max(280px, 100dvh - 290px);
+    overflow: hidden;
+    contain: size;
+  }
+
+  .screen :global(.xterm-viewport) {
+    overflow: hidden;
+    background: none;
+  }
+
+  /* A phone's keyboard takes half of the screen. */
+  @media (max-width: 720px) {
+    .screen {
+      height: 45dvh;
+    }
+
+    .reader {
+      margin-inline-start: 0;
+    }
+  }
+</style>

@@ -1,0 +1,42 @@
+<!-- Copies a file into a container. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { visible } from '../../lib/text';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Vps } from '../compute/dto';
+  import { done, refuse } from '../compute/writes';
+  import { targetPath } from './paths';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const id = $props.id();
+  const say = words.guest;
+  const sending = new Sending();
+  const request = new AbortController();
+  $effect(() => () => request.abort());
+  let files = $state<FileList | null>(null);
+  let typed = $state('/root/');
+
+  async function upload(): Promise<void> {
+    const file = files?.[0] ?? refuse('file', say.noFile);
+    const path = targetPath(typed.trim(), file.name);
+    if (!path.startsWith('/')) refuse('path', say.notPath(path));
+    await api.upload(`/vps/${vps.id}/files`, { path }, file, request.signal);
+    done(vps.name, say.uploaded(visible(path), vps.name));
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(upload)) !== null) onclose();
+  }
+</script>
+
+<DialogForm title={say.uploadTo(vps.name)} submit={sending.busy ? say.uploading : say.upload} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <div>
+    <label for={id}>{say.file}</label>
+    <input {id} type="file" class="field" aria-invalid={sending.isWrong('file')} bind:files />
+  </div>
+  <Field name="path" autocapitalize="off" label={say.path} hint={say.targetHint} {sending} bind:value={typed} />
+</DialogForm>

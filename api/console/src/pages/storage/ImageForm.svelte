@@ -1,0 +1,62 @@
+<!-- A new image, or the partitions to which an existing image is offered. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import { sessions } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import Checks from '../../components/Checks.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { HostStorage, Image, Started } from '../compute/dto';
+  import { began, done, given } from '../compute/writes';
+
+  const { image, hosts, onclose }: { image: Image | null; hosts: readonly HostStorage[]; onclose: () => void } = $props();
+
+  const say = words.storage;
+  const shared = words.compute;
+  const sending = new Sending();
+  const wish = $state(untrack(() => ({ name: '', source: '', host: '', pool: '', toAll: image?.offered_to_all ?? false, to: image?.offered_to ?? [] })));
+  const customers = untrack(() => [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'));
+  // A qcow2 pool holds only virtual machines.
+  const poolsOf = ({ pools }: HostStorage) => pools.filter(({ kind }) => kind !== 'qcow2');
+  const pools = $derived(hosts.filter(({ host }) => host.name === wish.host).flatMap(poolsOf));
+
+  async function write(): Promise<void> {
+    const offer = wish.toAll ? { offered_to_all: true } : { offered_to_all: false, offered_to: wish.to };
+    if (image !== null) {
+      const { name } = image;
+      await api.write('PATCH', `/images/${name}`, offer);
+      return done(name, shared.saved(name));
+    }
+    const body = { name: wish.name.trim(), source: wish.source.trim(), host: given(wish.host), pool: pools.find(({ name }) => name === wish.pool)?.name, ...offer };
+    began(body.name, 'add_image', await api.write<Started>('POST', '/images', body));
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(write)) !== null) onclose();
+  }
+</script>
+
+<DialogForm title={image === null ? say.addImage : say.offerOf(image.name)} submit={image === null ? shared.add : shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  {#if image === null}
+    <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
+    <Field name="source" autocapitalize="off" label={say.source} hint={say.sourceHint} {sending} bind:value={wish.source} />
+    {#if hosts.length > 1}
+      <Select label={shared.host} hint={say.sourceHost} bind:value={wish.host}>
+        <option value="">{say.thisHost}</option>
+        {#each hosts.filter((row) => poolsOf(row).length > 0) as { host } (host.id)}<option>{host.name}</option>{/each}
+      </Select>
+    {/if}
+    {#if pools.length > 1}
+      <Select label={shared.pool} bind:value={wish.pool}>
+        <option value="">{say.automatic}</option>
+        {#each pools as { name } (name)}<option>{name}</option>{/each}
+      </Select>
+    {/if}
+  {/if}
+  <Check label={say.offerToAll} bind:checked={wish.toAll} />
+  {#if !wish.toAll && customers.length > 0}<Checks legend={say.offeredTo} hint={say.offerHint} names={customers} bind:chosen={wish.to} />{/if}
+</DialogForm>

@@ -1,0 +1,70 @@
+<!-- The images from which containers are made, and the partitions to which each is offered. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { visible } from '../../lib/text';
+  import { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { HostStorage, Image } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { size } from '../compute/units';
+  import { act } from '../compute/writes';
+  import ImageForm from './ImageForm.svelte';
+
+  const { hosts }: { hosts: readonly HostStorage[] } = $props();
+
+  const say = words.storage;
+  const shared = words.compute;
+  const images = new Polled<Image[]>(() => '/images', { fetch: getAll });
+  $effect(() => images.follow());
+  /** The image whose offer is being changed, or `new` while one is being added. */
+  let open = $state.raw<Image | 'new' | null>(null);
+  const mayEdit = $derived(may('storage.edit'));
+
+  async function remove({ name }: Image): Promise<void> {
+    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeImageMore, yes: shared.remove }))) return;
+    await act(name, shared.removed(name), () => api.write('DELETE', `/images/${name}`));
+  }
+</script>
+
+<Section title={say.images}>
+  {#snippet actions()}{#if mayEdit}<Act kind="small" onclick={() => (open = 'new')}>{say.addImage}</Act>{/if}{/snippet}
+  <Loading of={images} />
+  {#if images.value?.length === 0}
+    <Nothing text={say.noImages} more={mayEdit ? say.noImagesMore : ''} />
+  {:else if images.value !== null}
+    {@const hasPlaces = images.value.some(({ places }) => places.length > 0)}
+    <table class="rows" aria-label={say.images}>
+      <thead><tr><th>{say.image}</th><th>{say.size}</th>{#if hasPlaces}<th>{say.unpackedOn}</th>{/if}{#if mayEdit}<th>{say.offeredTo}</th><th><span class="unseen">{words.blocks.actions}</span></th>{/if}</tr></thead>
+      <tbody>
+        {#each images.value as image (image.id)}
+          <tr>
+            <th scope="row" class="wide"><strong>{image.name}</strong><div class="dim small"><bdi>{visible(image.source ?? '')}</bdi></div></th>
+            <td class="figures nowrap" data-label={say.size}>{size(image.size_bytes)}</td>
+            {#if hasPlaces}<td data-label={say.unpackedOn}>{image.places.map(({ host, pool }) => `${host.name} (${pool})`).join(', ')}</td>{/if}
+            {#if mayEdit}
+              <td data-label={say.offeredTo}>{image.offered_to_all ? say.allPartitions : image.offered_to.join(', ') || say.onlySystem}</td>
+              <td class="act wide">
+                <Act kind="small" label={say.offerOf(image.name)} onclick={() => (open = image)}>{say.offer}</Act>
+                <Act kind="small" label={shared.named(shared.remove, image.name)} onclick={() => remove(image)}>{shared.remove}</Act>
+              </td>
+            {/if}
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  {/if}
+</Section>
+
+{#if open !== null}<ImageForm image={open === 'new' ? null : open} {hosts} onclose={() => (open = null)} />{/if}
+
+<style>
+  bdi {
+    overflow-wrap: anywhere;
+  }
+</style>

@@ -1,0 +1,19 @@
+<!-- The fields for the name servers and the NAT of a network. -->
+<script lang="ts" module>
+  export const addressesIn = (text: string): string[] => text.match(/[^\s,;]+/g) ?? [];
+</script>
+
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
+  import Field from '../../components/Field.svelte';
+
+  /** Only a network whose bridge the hosts make can have NAT. */
+  let { dns = $bindable(), nat = $bindable(), canHaveNat, sending }: { dns: string; nat: boolean; canHaveNat: boolean; sending: Sending } = $props();
+
+  const say = words.storage;
+</script>
+
+<Field name="dns" label={say.dns} hint={say.dnsHint} {sending} bind:value={dns} />
+{#if canHaveNat}<Check label={say.natOn} bind:checked={nat} />{/if}

@@ -1,0 +1,53 @@
+/** The inside of a server: terminal, output, files and snapshots, in German. */
+import type { Words } from '../en';
+
+export const guest: Words['guest'] = {
+  session: {
+    idle: (name) => `Das Terminal öffnet sich, sobald ${name} läuft.`,
+    connecting: (name) => `Verbindung zu ${name} wird aufgebaut…`,
+    open: (name) => `Als root mit ${name} verbunden.`,
+    refused: (name) => `Keine Verbindung zu ${name}: Der Host antwortete nicht oder lehnte sie ab. Ein Proxy vor dem Host muss WebSockets durchlassen.`,
+    cut: (name) => `Die Verbindung zu ${name} ist abgerissen.`,
+  },
+  exited: (code) => `Die Shell endete mit dem Exit-Code ${code}.`,
+  failed: (reason) => `Das Terminal ist geschlossen: ${reason}`,
+  reconnect: 'Neu verbinden',
+  input: 'Eingabe des Terminals',
+  screenReader: 'Modus für Screenreader',
+  dropped: 'Der Server schrieb schneller, als der Browser zeichnen kann; ein Teil der Ausgabe fehlt.',
+  keys: 'Strg+C kopiert eine Markierung, Strg+Umschalt+V fügt ein, Umschalt+Tab verlässt das Terminal. Die Shell endet, wenn Sie die Seite dieses Servers verlassen.',
+
+  following: 'Neue Ausgaben erscheinen, sobald der Server sie schreibt.',
+  outputEnded: 'Es kommen keine neuen Ausgaben an.',
+  downloadOutput: 'Alles herunterladen',
+  noOutput: 'Bisher keine Ausgabe.',
+  noOutputMore: 'Hier steht, was der Server auf seine Konsole schreibt, auch vor seinen letzten Neustarts.',
+
+  files: 'Dateien',
+  filesMore: 'Kopieren Sie Dateien aus dem Server oder hinein. Eine frühere Fassung einer Datei liefert die Schaltfläche neben einem Snapshot, einem Wiederherstellungspunkt oder einer Sicherung.',
+  path: 'Pfad im Server',
+  pathHint: 'Etwa /etc/asterisk/pjsip.conf.',
+  notPath: (text) => `„${text}“ ist kein vollständiger Pfad wie /etc/hosts.`,
+  downloadFrom: (name) => `Von ${name} herunterladen`,
+  asOf: (time) => `Sie erhalten die Datei mit dem Stand von ${time}. Der Server ändert sich nicht.`,
+  asArchive: 'Als tar-Archiv; für einen Ordner nötig',
+  download: 'Herunterladen',
+  downloading: 'Lädt herunter…',
+  uploadFile: 'Datei hochladen',
+  uploadTo: (name) => `Auf ${name} hochladen`,
+  file: 'Datei',
+  noFile: 'Wählen Sie zuerst eine Datei.',
+  targetHint: 'Mit / am Ende behält die Datei in diesem Ordner ihren Namen. Eine vorhandene Datei wird ersetzt.',
+  upload: 'Hochladen',
+  uploading: 'Lädt hoch…',
+  uploaded: (path, name) => `${path} ist in ${name} gespeichert.`,
+
+  snapshots: 'Snapshots',
+  noSnapshots: 'Dieser Server hat keinen Snapshot.',
+  noSnapshotsMore: 'Erstellen Sie vor einem Upgrade einen, dann können Sie den Server darauf zurücksetzen. Ein Snapshot bleibt im Pool des Servers und ist daher keine Sicherung.',
+  take: 'Snapshot erstellen',
+  snapshotOf: (name) => `Snapshot von ${name}`,
+  label: 'Bezeichnung',
+  rollBack: 'Zurücksetzen',
+  rollBackTo: (label) => `Zurücksetzen auf ${label}`,
+};
