@@ -5,6 +5,8 @@
 
 mod extensions;
 mod reader;
+#[cfg(test)]
+mod tests;
 mod writer;
 
 use std::io;
