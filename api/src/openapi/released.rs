@@ -30,6 +30,7 @@ fn each_kind_of_loss_is_found() {
     for (parent, part, expected) in [
         ("/paths", "/vps", "GET /vps"),
         ("/paths/~1vps/get/responses", "404", "GET /vps: 404"),
+        ("/paths/~1vps/get/responses/200", "content", "GET /vps: 200>VpsList"),
         ("/paths/~1vps/get", "parameters", "GET /vps: query.page"),
         ("/components/schemas/Vps/properties", "epoch", "Vps: epoch:integer"),
         ("/components/schemas/Problem/properties/code", "enum", "Problem: code=not_found"),
@@ -49,13 +50,22 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
     for (name, words) in released.lines().map(|line| line.split_once('\t').unwrap()) {
         match kept.get(name) {
             None => lost.push(name.to_owned()),
-            Some(kept) => {
-                let missing = words.split_whitespace().filter(|word| !kept.contains(*word));
+            Some(own) => {
+                let missing = words.split_whitespace().filter(|word| !is_kept(word, own, &kept));
                 lost.extend(missing.map(|word| format!("{name}: {word}")));
             }
         }
     }
     lost
+}
+
+/// A response may have another schema than before, if that promises all that the former one does.
+fn is_kept(word: &str, own: &BTreeSet<String>, all: &Inventory) -> bool {
+    let Some((status, former)) = word.split_once('>').filter(|_| word.starts_with('2')) else {
+        return own.contains(word);
+    };
+    let mut present = own.iter().filter_map(|word| all.get(word.strip_prefix(status)?.strip_prefix('>')?));
+    present.any(|present| all.get(former).is_some_and(|former| present.is_superset(former)))
 }
 
 fn inventory(document: &Value) -> Inventory {
