@@ -149,6 +149,14 @@ fn a_data_directory_of_format_9_opens_completely() {
     opens_completely("format-9.tar.gz", &["options=[cpus/1.5]", "eth0/fd00:9::2,eth1/10.99.0.5"]);
 }
 
+#[test]
+fn a_data_directory_of_format_10_opens_completely() {
+    opens_completely(
+        "format-10.tar.gz",
+        &["ImageDefined", "NetworkServicesSet", "GuestSetupSealed", "VpsEntered", "step=replace_volume"],
+    );
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
