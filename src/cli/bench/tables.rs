@@ -4,7 +4,7 @@
 //! expires. Frames that cause a report come at the rate at which the engine reports.
 
 use std::fmt::Write as _;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use log_format::time::Timestamp;
@@ -74,6 +74,8 @@ struct Crowd {
     now: Timestamp,
     /// Time between two frames.
     pace: Duration,
+    /// The victim's port in segments.
+    tcp_port: u16,
     frame: Vec<u8>,
     findings: Vec<Finding>,
 }
@@ -90,9 +92,10 @@ struct Dialog<'a> {
 
 impl Crowd {
     fn new() -> Self {
-        let engine = Engine::new(Policy { guests: vec![GUEST], ..Policy::default() }, SECRET);
+        let protected = vec![IpAddr::from(PBX).into()];
+        let engine = Engine::new(Policy { guests: vec![GUEST], protected, ..Policy::default() }, SECRET);
         let now = Timestamp::from_seconds(1_700_000_000);
-        Self { engine, frames: 0, now, pace: PACE, frame: Vec::new(), findings: Vec::new() }
+        Self { engine, frames: 0, now, pace: PACE, tcp_port: SIP, frame: Vec::new(), findings: Vec::new() }
     }
 
     /// A share of the whole crowd comes, and does everything that is remembered. What is remembered
@@ -115,6 +118,7 @@ impl Crowd {
         (0..many(32_768)).for_each(|number| self.be_rejected_unseen(number));
         (0..many(32_768)).for_each(|number| self.sign_unheard(number));
         (0..many(16_384)).for_each(|number| self.hang_up(number));
+        (0..many(32_768)).for_each(|number| self.connect_for_tls(number));
         (0..many(32_768)).for_each(|number| self.connect(number));
         (0..many(16_384)).for_each(|number| self.begin_over_tcp(number, true));
         (0..many(4_096)).for_each(|number| self.begin_over_tcp(number, false));
@@ -266,6 +270,16 @@ impl Crowd {
         self.segment((address(34, number), PBX), (1, 0, SYN), b"");
     }
 
+    /// Opens a connection to the TLS port, and sends the first byte.
+    fn connect_for_tls(&mut self, number: u32) {
+        let source = address(60, number);
+        self.tcp_port = SIP + 1;
+        self.segment((source, PBX), (1, 0, SYN), b"");
+        self.segment((PBX, source), (1, 2, SYN | ACK), b"");
+        self.segment((source, PBX), (2, 2, ACK), &[0x16]);
+        self.tcp_port = SIP;
+    }
+
     /// Begins a message over TCP: in a connection whose victim acknowledges it, or in one of which
     /// nothing else is seen.
     fn begin_over_tcp(&mut self, number: u32, is_acknowledged: bool) {
@@ -350,7 +364,7 @@ impl Crowd {
         self.show();
     }
 
-    /// A segment between a client's port 40000 and the victim's SIP port: sequence,
+    /// A segment between a client's port 40000 and the victim's port: sequence,
     /// acknowledgement, flags (RFC 9293, 3.1).
     fn segment(
         &mut self,
@@ -358,7 +372,7 @@ impl Crowd {
         (sequence, ack, flags): (u32, u32, u8),
         data: &[u8],
     ) {
-        let ports = if target == PBX { (40_000, SIP) } else { (SIP, 40_000) };
+        let ports = if target == PBX { (40_000, self.tcp_port) } else { (self.tcp_port, 40_000) };
         let mut header = Vec::with_capacity(12 + data.len());
         header.extend(sequence.to_be_bytes());
         header.extend(ack.to_be_bytes());

@@ -45,7 +45,7 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_name = "NAME")]
         pool: Option<String>,
         #[command(flatten)]
-        offer: Offer,
+        offer: Audience,
         #[command(flatten)]
         wait: Wait,
     },
@@ -56,14 +56,14 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         image: NameArguments,
         #[command(flatten)]
-        offer: Offer,
+        offer: Audience,
     },
     /// Remove an image from all pools. The servers that were made from it are not affected
     Remove(NameArguments),
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Offer {
+pub(in crate::cli) struct Audience {
     /// Let these partitions make servers from the image
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     partitions: Vec<String>,
@@ -72,7 +72,7 @@ pub(in crate::cli) struct Offer {
     all_partitions: bool,
 }
 
-impl Offer {
+impl Audience {
     fn request_body(&self) -> Value {
         json!({ "offered_to_all": self.all_partitions, "offered_to": self.partitions })
     }
