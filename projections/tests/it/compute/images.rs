@@ -32,7 +32,7 @@ impl Cluster {
 fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     let mut cluster = Cluster::new();
     let image = cluster.add_image("pbx");
-    cluster.refuse(add("pbx", "/other"), "exists", "image");
+    cluster.refuse(add("pbx", "/other"), "already_exists", "image");
     cluster.refuse(
         ComputeCommand::Create(NewVps::named("a", Source::Added(image))),
         "invalid_value",
@@ -40,7 +40,7 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     );
     cluster.grant(with_key("a", image, TWO));
     assert_eq!(cluster.state().secret_keys(), [SecretId::new([9; 16])].into());
-    cluster.refuse(ComputeCommand::RemoveImage("pbx".to_owned()), "in_use", "tasks at work");
+    cluster.refuse(ComputeCommand::RemoveImage("pbx".to_owned()), "still_in_use", "tasks at work");
     cluster.work_until(None);
     assert_eq!(cluster.state().secret_keys(), [].into());
 
@@ -56,7 +56,7 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
 fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
     let mut cluster = Cluster::new();
     cluster.grant(add("pbx", "/srv/cut.tar"));
-    cluster.refuse(add("pbx", "/other"), "exists", "image");
+    cluster.refuse(add("pbx", "/other"), "already_exists", "image");
     cluster.answer(trouble(ProblemCode::Invalid));
     assert_eq!((cluster.state().images().count(), cluster.state().leftovers().count()), (0, 1));
 }

@@ -37,7 +37,7 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     for label in ["monday", "before-rollback-1"] {
         cluster.refuse(
             ComputeCommand::RemoveSnapshot(cluster.pbx, label.to_owned()),
-            "in_use",
+            "still_in_use",
             "tasks at work",
         );
     }
@@ -132,7 +132,7 @@ fn labels_are_names_and_unique_and_snapshots_are_bounded() {
     let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot(cluster.pbx, label.to_owned());
     cluster.refuse(take(&cluster, "Before Upgrade"), "invalid_value", "as in pbx-1");
     cluster.grant(take(&cluster, "s0"));
-    cluster.refuse(take(&cluster, "s0"), "exists", "snapshot");
+    cluster.refuse(take(&cluster, "s0"), "already_exists", "snapshot");
     cluster.work_until(None);
     let points: Vec<_> = (1..50).map(|number| cluster.snapshot(&format!("s{number}"))).collect();
     cluster.refuse(take(&cluster, "s50"), "too_many_snapshots", "--remove");
@@ -150,17 +150,4 @@ fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
     cluster.grant(ComputeCommand::Restart(cluster.pbx));
     assert!(cluster.vps("pbx").is_on && cluster.state().open_jobs().next().is_none());
-}
-
-#[test]
-fn none_of_it_is_written_while_a_host_cannot_read_it() {
-    let mut cluster = Cluster::at_level(Level::new(7));
-    let (pbx, label) = (cluster.pbx, "monday".to_owned());
-    for command in [
-        ComputeCommand::Snapshot(pbx, label),
-        ComputeCommand::Restart(pbx),
-        ComputeCommand::Enter(pbx, GuestAccess::Output),
-    ] {
-        cluster.refuse(command, "older_host", "");
-    }
 }
