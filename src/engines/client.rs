@@ -29,7 +29,7 @@ impl Client {
     /// A client for the service of the host with this data directory. The service's folder is next
     /// to that directory, not inside it, so that the host's user cannot replace it.
     pub fn beside(data: &Path) -> Self {
-        // The package also makes the host's user the owner of the data directory's parent.
+        // With the package, the parent of the data directory belongs to the host's user too.
         let owned = if data.starts_with(PACKAGE_STATE_DIR) { Path::new(PACKAGE_STATE_DIR) } else { data };
         let mut directory = owned.components().as_path().as_os_str().to_owned();
         directory.push("-engines");

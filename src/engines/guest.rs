@@ -23,7 +23,8 @@ use crate::records;
 
 const HOST_NAME_FILE: &str = "etc/hostname";
 
-/// Gives a new volume what its server gets only once. `draft` holds the container's files already.
+/// Writes what a new server gets only once, such as its machine id and SSH keys. `draft` already
+/// holds the container's files.
 pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Problem> {
     let is_new = !matches!(source.contents, Contents::Point { .. });
     add_variables(draft, &source.setup.environment)?;

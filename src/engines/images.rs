@@ -41,7 +41,7 @@ use crate::stores::CallContext;
 use crate::user::User;
 use crate::{guest, records};
 
-/// The files that are the same for all servers from one image or large template.
+/// The source of the files that all servers from one image or large template share.
 pub(crate) struct Base<'a> {
     origin: Origin<'a>,
     /// A hash that changes whenever unpacking would give other files.
@@ -110,7 +110,8 @@ pub(crate) fn check(source: &VolumeSource<'_>) -> Result<(), Problem> {
     source.password.map_or(Ok(()), password::check)
 }
 
-/// Completes a server's draft. The draft is a copy of a snapshot, or empty for a small template.
+/// Adds a new server's own files to its draft, which is a copy of a snapshot or, for a small
+/// template, empty.
 pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
     close_volume(draft)?;
     let rootfs = draft.join(ROOTFS);
@@ -140,7 +141,7 @@ const fn is_image(contents: &Contents) -> bool {
     matches!(contents, Contents::Image(_) | Contents::Added(_))
 }
 
-/// No user of the host may reach the container's set-user-id programs.
+/// Closes the volume to the host's users, who must not reach its set-user-id programs.
 fn close_volume(draft: &Path) -> Result<(), Problem> {
     std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
     fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")

@@ -56,7 +56,7 @@ fn replace(path: &Path, value: &impl Serialize, sync: fn(&File) -> io::Result<()
 fn replace_bytes(path: &Path, bytes: &[u8], sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
     let draft = path.with_extension("new");
     let steps = || {
-        // A volume from another host could have a link under the draft's name.
+        // Remove any old draft first: a volume from another host could have a link of that name.
         remove(&draft)?;
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
         file.write_all(bytes)?;

@@ -161,7 +161,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         let stops: Vec<_> = all.iter().map(|place| scope.spawn(|| stop(place))).collect();
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
-    // NAT goes last, since a telephone system signs off from its carrier while it stops.
+    // Remove NAT last, since a telephone system signs off from its carrier while it stops.
     stopped.and(Nat::new(&directory, &places.tag).remove())
 }
 

@@ -47,7 +47,7 @@ impl User {
         let as_user = || {
             if self.uid != 0 {
                 // Linux keeps user and group ids per thread, so only this short-lived thread
-                // changes.
+                // changes its user.
                 set_thread_groups(&[])?;
                 set_thread_res_gid(Gid::ROOT, Gid::from_raw(self.gid), Gid::ROOT)?;
                 set_thread_res_uid(Uid::ROOT, Uid::from_raw(self.uid), Uid::ROOT)?;

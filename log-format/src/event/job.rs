@@ -271,7 +271,7 @@ pub enum Output {
     Lapsed,
     /// Whether the server answered SIP, in a test boot or in service just before its snapshot.
     Tried(bool),
-    /// The image is unpacked, and its files have so many bytes.
+    /// The image is unpacked. The number is the size of its files in bytes.
     Unpacked(u64),
 }
 

@@ -209,7 +209,7 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
     })
 }
 
-/// The transfer that brings the point of a rollback from its pool to that of its server.
+/// The transfer that copies the point of a rollback to the pool of the server.
 fn returning_transfer(compute: &Compute, job: &Job) -> Option<TransferRequest> {
     let (JobKind::Rollback { point, from, .. }, Some(Step::Send)) = (&job.work, job.step()) else {
         return None;

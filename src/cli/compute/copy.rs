@@ -171,7 +171,7 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
     let (fetched, unpacked) = thread::scope(|scope| {
         let unpacking = scope.spawn(|| staging.unpack(reader));
         let fetched = fetch(&mut writer);
-        // If unpacking has failed first, that is why the download has.
+        // If unpacking has failed first, report its error, since it also ended the download.
         let has_failed_first = writer.write(&[0]).is_err();
         drop(writer);
         let unpacked = unpacking.join().unwrap_or_else(|_| Err(io::ErrorKind::Other.into()));

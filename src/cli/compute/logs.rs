@@ -58,7 +58,8 @@ fn as_text(line: &str) -> String {
     let (mut text, mut characters) = (String::new(), line.chars().peekable());
     while let Some(character) = characters.next() {
         match character {
-            // Such a sequence ends with its first character from `@` on (ECMA-48, section 5.4).
+            // A control sequence ends with the first character in the range `@` to `~` (ECMA-48,
+            // 5.4).
             ESCAPE if characters.next_if_eq(&'[').is_some() => drop(characters.find(|next| '@' <= *next)),
             '\r' | '\n' => {}
             '\t' | ' '..='~' => text.push(character),

@@ -29,7 +29,7 @@ const ROOT_GROUP: Option<Gid> = Some(Gid::from_raw_unchecked(FIRST_ID));
 
 pub(super) struct GuestFiles(Root);
 
-/// What a container has at a path.
+/// The kind and contents of whatever is at a path in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Entry {
     Missing,
@@ -50,7 +50,7 @@ impl GuestFiles {
         Root::open(&volume.join(ROOTFS)).map(Self)
     }
 
-    /// What is at a path. A link at the end of the path is not followed.
+    /// Reads whatever is at a path. A link at the end of the path is not followed.
     pub(super) fn entry(&self, path: &str) -> Entry {
         let read = |found: OwnedFd| match rustix::fs::readlinkat(&found, "", Vec::new()) {
             Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),

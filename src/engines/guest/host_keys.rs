@@ -20,7 +20,7 @@ const DROPBEAR_KEY: &str = "etc/dropbear/dropbear_ed25519_host_key";
 /// The most files of settings that are read, and the most key files that they may name.
 const MAX_SETTINGS_FILES: usize = 64;
 const MAX_NAMED_KEYS: usize = 16;
-/// Where the private number lies in the PKCS #8 document of a P-256 key from `ring`.
+/// The position of the private key in the PKCS #8 document of a P-256 key from `ring`.
 const P256_SECRET_BYTES: std::ops::Range<usize> = 36..68;
 /// OpenSSH pads the private part of an unencrypted key to a multiple of this many bytes.
 const BLOCK_BYTES: usize = 8;
@@ -95,7 +95,7 @@ impl HostKey {
         let pair = EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source).map_err(no_key)?;
         let (number, point) =
             (document.as_ref().get(P256_SECRET_BYTES).unwrap_or_default(), pair.public_key().as_ref());
-        // This fails if a later version of `ring` puts the private number elsewhere.
+        // This check fails if a later version of `ring` stores the private key at another offset.
         EcdsaKeyPair::from_private_key_and_public_key(curve, number, point, &source).map_err(no_key)?;
         // SSH writes a number without leading zeros, except for one that keeps the sign bit clear.
         let mut digits: Vec<u8> = number.iter().copied().skip_while(|byte| *byte == 0).collect();

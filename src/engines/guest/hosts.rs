@@ -17,7 +17,7 @@ const LOCALHOST: &str = "localhost";
 
 pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Result<(), Problem> {
     let found = managed.files.entry(FILE);
-    // The file is recorded as a whole only until the first start of a new server or of a clone.
+    // The whole file may be replaced only at the first start of a new server or a clone.
     let is_inherited = managed.is_replaceable(FILE, &found);
     let old = match &found {
         Entry::File(bytes) => bytes.clone(),
@@ -37,7 +37,8 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
         kept.extend(lines.iter().flat_map(|line| line.bytes().chain([b'\n'])));
         let wanted = Entry::File(kept);
         if wanted != found {
-            // Old and new lines are both recorded until the file is written.
+            // Record the old lines beside the new ones, so that neither look hand-written after a
+            // crash.
             managed.record.host_lines.retain(|line| has_lines(&old, std::slice::from_ref(line)));
             managed.record.host_lines.retain(|line| !lines.contains(line));
             managed.record.host_lines.extend(lines.iter().cloned());

@@ -30,7 +30,7 @@ pub(super) struct Record {
 pub(super) struct ManagedFiles {
     pub(super) files: GuestFiles,
     pub(super) record: Record,
-    /// The record as it is in the volume.
+    /// The record as it was last read or written.
     saved: Record,
     volume: PathBuf,
 }
@@ -62,13 +62,15 @@ impl ManagedFiles {
         self.record.replaceable.retain(|_, hashes| !hashes.is_empty());
     }
 
-    /// Whether `found`, which is at `path`, is missing or still as recorded.
+    /// Whether the file may be replaced: it is missing, or still has contents that the service
+    /// recorded.
     pub(super) fn is_replaceable(&self, path: &str, found: &Entry) -> bool {
         let recorded = hash_of(found).zip(self.record.replaceable.get(path));
         *found == Entry::Missing || recorded.is_some_and(|(hash, hashes)| hashes.contains(&hash))
     }
 
-    /// Puts `wanted` at a path, and returns true. Returns false if a change by hand is in the way.
+    /// Writes `wanted` to a path, unless the file was changed by hand. Returns whether the file now
+    /// has that content.
     pub(super) fn provide(&mut self, path: &str, wanted: &Entry) -> Result<bool, Problem> {
         let found = self.files.entry(path);
         if !self.is_replaceable(path, &found) {

@@ -20,9 +20,11 @@ pub(super) const DEFAULT_ACL: &str = "system.posix_acl_default";
 const CAPABILITY: &str = "security.capability";
 /// The kernel's limit for a value, and for the list of a file's names.
 const MAX_VALUE_BYTES: usize = 64 << 10;
-/// The revision of a capability that names the root of a user namespace, and holds only in there.
+/// The revision of the capability attribute that names a user namespace's root, and is valid only
+/// in that namespace.
 const CAPABILITY_REVISION: u8 = 3;
-/// An ACL is this version, and then eight bytes for each rule: tag, permissions and id.
+/// An ACL attribute holds this version number, and then eight bytes for each rule: tag, permissions
+/// and id.
 const ACL_VERSION: [u8; 4] = 2_u32.to_le_bytes();
 const TAG_OWNER: u16 = 0x01;
 const TAG_NAMED_USER: u16 = 0x02;
@@ -62,7 +64,7 @@ pub(super) fn set(path: &Path, name: &str, value: &[u8]) -> io::Result<bool> {
 
 /// Reads the attributes of a file whose ids on the disk begin at `first_id`.
 pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8>)>> {
-    // Most files have no attributes, which a buffer of one byte is enough to show.
+    // Most files have no attributes, so first ask with a tiny buffer whether there are any.
     if matches!(llistxattr(path, &mut [0_u8; 1]), Ok(0) | Err(Errno::OPNOTSUPP)) {
         return Ok(Vec::new());
     }
@@ -90,7 +92,7 @@ fn capability_for_container(value: &[u8]) -> io::Result<Vec<u8>> {
         _ => return Err(bad_data("its file capability is damaged")),
     };
     let mut rewritten = [&[flags, 0, 0, CAPABILITY_REVISION], sets].concat();
-    // Revision 1 has only the first 32 capabilities.
+    // Revision 1 of the attribute has only the first 32 capabilities, so pad it with zeros.
     rewritten.resize(20, 0);
     rewritten.extend(FIRST_ID.to_le_bytes());
     Ok(rewritten)
@@ -122,7 +124,7 @@ pub(super) fn parse_acl(text: &str, accounts: &Accounts) -> io::Result<Vec<u8>> 
         })
     };
     let mut rules = lines.filter(|line| !line.is_empty()).map(parse).collect::<io::Result<Vec<_>>>()?;
-    // The kernel demands the order of tags, and then of ids.
+    // The kernel wants the rules of an ACL sorted by tag, and then by id.
     rules.sort_unstable();
     let mut acl = ACL_VERSION.to_vec();
     for (tag, id, permissions) in rules {

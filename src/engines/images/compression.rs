@@ -89,14 +89,14 @@ fn through_xz<T>(
     }
     let (input, mut feed) = io::pipe().doing("start xz")?;
     thread::scope(|scope| {
-        // An error of the source ends the input early, which `xz` reports.
+        // A read error is ignored here: it cuts the input short, and `xz` then reports that.
         let feeding = move || drop(io::copy(&mut source, &mut feed));
         thread::Builder::new().spawn_scoped(scope, feeding).doing("start a thread")?;
         let mut xz = user.command("xz");
         xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT]).stdin(input);
         let mut early_problem = None;
         let ended = program::read_from(&mut xz, context, |pipe| match read(pipe) {
-            // If `xz` has more output, it is not the cause of the problem, and must be killed.
+            // If `xz` still has output, the error is not its fault, and it must be killed.
             Err(problem) if pipe.read(&mut [0])? != 0 => {
                 early_problem = Some(problem);
                 Err(io::ErrorKind::Other.into())

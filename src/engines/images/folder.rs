@@ -30,7 +30,8 @@ const MAX_LINKED_BYTES: usize = 128 << 20;
 const MAX_LINKED_FILES: usize = 1 << 20;
 /// The most extents that are written for one file. Its later holes are written as zeros.
 const MAX_EXTENTS: usize = 16 << 10;
-/// If the kernel's file systems are mounted on these top folders, the folders count as empty.
+/// Top folders such as /proc, which count as empty if the kernel's file systems are mounted on
+/// them.
 const KERNEL_FOLDERS: [&str; 4] = ["dev", "proc", "run", "sys"];
 
 /// A file, a folder or a link that a walk has reached.

@@ -26,14 +26,14 @@ use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records;
 use crate::stores::CallContext;
 
-/// The name of the folder in a draft that holds an archive's files or a download for a while.
+/// The name of the temporary folder in a draft for an archive's files or a download.
 const SCRATCH: &str = "scratch";
 const INIT: &str = "sbin/init";
 /// The files that list the images of an OCI layout, and those of `docker save`.
 const LAYOUT_LISTS: [&str; 2] = ["index.json", "manifest.json"];
 const BUFFER_BYTES: usize = 128 << 10;
 
-/// What a folder holds, and in which subfolder.
+/// The kind of image that a folder holds, and the subfolder in which it lies.
 enum Form {
     RootFileSystem(PathBuf),
     /// An OCI layout, or the files of `docker save`.
@@ -77,7 +77,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
     Ok(launch)
 }
 
-/// Hashes the state of the files that decide what the image in a folder is.
+/// Hashes the size and change time of the files that define the image in a folder.
 pub(super) fn hash_folder(
     top: &OwnedFd,
     hasher: &mut blake3::Hasher,
@@ -87,7 +87,7 @@ pub(super) fn hash_folder(
     match recognise(&path)? {
         Form::RootFileSystem(_) => folder::hash_tree(top, hasher, context),
         Form::Layout(inner) => {
-            // These lists fix all other files by their digests.
+            // Hashing the lists is enough, since they hold the digests of all other files.
             let lists =
                 LAYOUT_LISTS.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
             lists.for_each(|list| folder::hash_state(&list, hasher));
@@ -163,7 +163,7 @@ fn copy_folder(
             thread::Builder::new().spawn_scoped(scope, || source.reader.run(pack)).doing("start a thread")?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
         let unpacked = super::layer::apply(&mut input, root, context);
-        // If the packer is still writing, the unpacking has failed first and has the cause.
+        // If the packing thread is still writing, unpacking has failed first, so report that error.
         if unpacked.is_err() && !matches!(input.read(&mut [0]), Ok(0)) {
             return unpacked;
         }
@@ -172,7 +172,8 @@ fn copy_folder(
     })
 }
 
-/// Looks at `top`, and at its only subfolder if an archive was made from the folder above.
+/// Recognises the kind of image in `top`, or in its only subfolder if the archive was made one
+/// level higher.
 fn recognise(top: &Path) -> Result<Form, Problem> {
     let names: Vec<_> = fs::read_dir(top).doing("examine the image")?.flatten().take(2).collect();
     let only_name = names.first().filter(|_| names.len() == 1).map(|entry| PathBuf::from(entry.file_name()));

@@ -42,8 +42,9 @@ const OPAQUE_WHITEOUT: &[u8] = b".wh..opq";
 pub(super) enum Role {
     /// A layer: the caller checks its digest, and its whiteouts remove files of lower layers.
     Layer,
-    /// Any other archive. An owner that no container has is reported only by [`Unpacker::finish`],
-    /// since owners do not matter if the archive turns out to hold a layout.
+    /// Any other archive. An owner outside the containers' id range is reported only by
+    /// [`Unpacker::finish`], since owners do not matter if the archive turns out to hold an OCI
+    /// layout.
     Whole,
 }
 
@@ -56,11 +57,11 @@ pub(super) struct Unpacker<'a> {
     piece: Vec<u8>,
     /// The paths that this layer has made, with their parents. Whiteouts hide only lower layers.
     own: BTreeSet<PathBuf>,
-    /// ACLs are set last: a text names accounts that may come later in the archive, and files would
-    /// inherit the default ACL of their folder.
+    /// The ACLs, which are set last: they may name accounts that come later in the archive, and
+    /// files would inherit the default ACL of their folder.
     acls: Vec<(PathBuf, String, Acl)>,
     remembered_bytes: usize,
-    /// The first entry whose owner no container has.
+    /// The first entry whose owner is outside the containers' id range.
     foreign_entry: Option<PathBuf>,
     /// How many attributes the pool could not store.
     lost_attributes: u64,
@@ -169,7 +170,8 @@ impl<'a> Unpacker<'a> {
                 if extents.last().is_none_or(|last| last.length == 0 || last.offset + last.length < *size) {
                     file.set_len(*size)?;
                 }
-                // On zfs-fuse a write clears these two bits, even if root writes.
+                // On zfs-fuse a write clears the set-id bits, even if root writes, so set them
+                // again.
                 if access.mode & SET_ID_BITS != 0 {
                     file.set_permissions(Permissions::from_mode(access.mode & 0o7777))?;
                 }
@@ -214,7 +216,7 @@ impl<'a> Unpacker<'a> {
         Ok(())
     }
 
-    /// Counts an item with this many bytes of text that stays in memory until the archive's end.
+    /// Counts memory that stays in use until the archive's end, and fails above the limit.
     fn remember(&mut self, bytes: usize) -> io::Result<()> {
         self.remembered_bytes += bytes + size_of::<(PathBuf, Acl)>();
         if self.remembered_bytes > MAX_REMEMBERED_BYTES {

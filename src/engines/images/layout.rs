@@ -44,8 +44,8 @@ struct Layer {
     is_digest_of_archive: bool,
 }
 
-/// A reader that hashes what passes, since a file could change between a separate check and a
-/// second read.
+/// A reader that hashes the bytes as they are read. A separate check would miss a file that changes
+/// afterwards.
 struct Verifier<'a, R> {
     source: R,
     digest: &'a str,

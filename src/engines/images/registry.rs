@@ -38,7 +38,7 @@ pub(super) fn check(reference: &str) -> Result<(), Problem> {
     first_missing_program(&[("skopeo", "skopeo")]).map_or(Ok(()), |lack| Err(missing(lack)))
 }
 
-/// The manifest to which the reference leads now.
+/// Fetches the manifest that the image's reference points to now.
 pub(super) fn manifest(reference: &str, user: User, context: &CallContext) -> Result<String, Problem> {
     let mut skopeo = user.command("skopeo");
     set_environment(skopeo.args([MANIFEST_TIMEOUT, "inspect", "--raw", reference]), user, context);
@@ -69,7 +69,8 @@ pub(super) fn download(
     let downloads = folder::open(folder).doing("prepare the download")?;
     let (download, mut interruption, mut counted_bytes) = (CallContext::default(), Ok(()), 0);
     let result = program::run_watched(&mut command, &download, || {
-        // A measurement fails if skopeo renames a file meanwhile. The next one makes up for that.
+        // Measuring fails if skopeo renames a file meanwhile. That is ignored, since it is
+        // repeated.
         let bytes = folder::measure(&downloads, context).unwrap_or_default().max(counted_bytes);
         let taken = room.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
         if let Err(problem) =

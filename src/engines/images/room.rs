@@ -12,8 +12,8 @@ use crate::problem::IoContext;
 use crate::records;
 use crate::stores::{SPARE_BYTES, is_on_btrfs};
 
-/// An image must leave this many bytes of its pool free. The bytes beyond the pool's spare ones
-/// allow for metadata, and for the writes between two measurements.
+/// An image must leave this many bytes of its pool free. That is more than a pool usually keeps
+/// spare, to allow for metadata and for the writes between two measurements.
 pub(crate) const RESERVED_BYTES: u64 = 2 * SPARE_BYTES;
 /// The pool is measured again after this many bytes.
 const STEP_BYTES: u64 = 4 << 20;
@@ -47,7 +47,7 @@ impl Room {
         if free_bytes(&self.folder)? < unsynced.saturating_add(RESERVED_BYTES)
             && is_on_btrfs(&records::path_of(&self.folder))
         {
-            // The sync makes the figure exact. btrfs may have taken much for its metadata.
+            // Sync before measuring again: only then is the free space of btrfs exact.
             rustix::fs::syncfs(&self.folder)?;
             self.written_at_last_sync = self.written;
         }

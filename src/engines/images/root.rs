@@ -31,7 +31,8 @@ pub(crate) struct Access {
     pub(crate) mode: u32,
 }
 
-/// A path through `/proc/self/fd` to an entry of a container's folder, which is kept open.
+/// A path through `/proc/self/fd` to an entry in a container's folder. The folder is kept open, so
+/// that the path stays valid.
 pub(crate) struct ResolvedPath {
     _folder: OwnedFd,
     pub(crate) path: PathBuf,

@@ -86,7 +86,7 @@ impl<'a> Source<'a> {
 }
 
 fn open(path: &Path) -> io::Result<Place<'_>> {
-    // The magic links in /proc/self would lead to the service's own files.
+    // Refuse the magic links in /proc/self, which would lead to the service's own files.
     let found =
         openat2(CWD, path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), ResolveFlags::NO_MAGICLINKS)?;
     if fs::metadata(records::path_of(&found))?.is_dir() {

@@ -88,7 +88,7 @@ impl RunningContainer {
         let Self { container, .. } = self;
         let mut command = clean_start();
         command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.place.name);
-        // A session of its own keeps the command away from a terminal that the service may have.
+        // `setsid` keeps the command away from any terminal that the service has.
         command.arg("setsid");
         let [input, output, errors] = match streams {
             Streams::Pipes(pipes) => pipes,

@@ -70,7 +70,8 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         lines.push(format!("seccomp.profile = {SECCOMP}"));
     }
     if machine.has_apparmor {
-        // The services of systemd make mount namespaces, which counts as nesting.
+        // Allow nesting, since AppArmor would otherwise refuse the mount namespaces of systemd's
+        // services.
         lines.extend(["apparmor.profile = generated", "apparmor.allow_nesting = 1"].map(str::to_owned));
     } else {
         lines.push("apparmor.profile = unconfined".to_owned());

@@ -63,7 +63,8 @@ impl ConsoleReader {
 
     /// Copies what was added to the log since the last call.
     pub(crate) fn copy_new(&mut self, out: &mut impl Write) -> io::Result<()> {
-        // The newer file is opened first. If LXC renames it just then, both names give one file.
+        // Open the newer file first. If LXC renames it just then, one file is opened twice and none
+        // is missed.
         let [newer, older] = [FILE, OLDER_FILE].map(|name| File::open(self.folder.join(name)).ok());
         let last_inode = self.file.as_ref().and_then(inode);
         let is_unchanged = last_inode.is_some() && newer.as_ref().and_then(inode) == last_inode;

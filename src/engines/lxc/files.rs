@@ -30,7 +30,7 @@ pub(crate) struct GuestFiles {
     volume_device: u64,
 }
 
-/// A file, a folder or a link that was looked up, but not opened for reading or writing.
+/// A file, a folder or a link that was found, but not yet opened for reading or writing.
 pub(crate) struct Found {
     pub(crate) handle: File,
     pub(crate) metadata: Metadata,

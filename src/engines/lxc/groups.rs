@@ -16,7 +16,8 @@ use crate::stores::{CallContext, program};
 const PERL: &str = "/usr/bin/perl";
 /// The folder of the container in which Perl and its libraries are mounted.
 const FOLDER: &str = "dev/.palisade";
-/// Variables whose names begin like this would change how Perl starts, so Perl sets them itself.
+/// The prefixes of variables that would change how Perl starts. The Perl script sets them itself,
+/// just before it runs the first process.
 const LATE_VARIABLES: [&str; 4] = ["LD_", "PERL", "LANG", "LC_"];
 
 /// How LXC is to start the first process.
@@ -57,8 +58,8 @@ impl FirstProcess {
 fn arguments_with_perl(launch: &Launch) -> Vec<String> {
     let is_late = |variable: &&String| LATE_VARIABLES.iter().any(|start| variable.starts_with(start));
     let late: Vec<String> = launch.environment.iter().filter(is_late).cloned().collect();
-    // The late variables are emptied for this start alone. They stay in LXC's configuration, from
-    // which commands that are run in the container get them.
+    // The variables that would affect Perl are emptied only for this start. They stay in LXC's
+    // configuration, so that later commands in the container get them.
     let names = late.iter().filter_map(|variable| variable.split('=').next());
     let mut arguments: Vec<String> = names.map(|name| format!("--define=lxc.environment={name}=")).collect();
     let (folder, loader, perl) =

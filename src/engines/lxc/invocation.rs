@@ -17,7 +17,7 @@ const MAX_ACCOUNT_BYTES: usize = 4 << 10;
 const FALLBACK_SHELL: &str = "/bin/sh";
 /// Starts the shell `$0` as a login shell in the user's home folder.
 const LOGIN_SCRIPT: &str = r#"cd 2>/dev/null; exec "$0" -l"#;
-/// The programs that accounts of daemons have in place of a shell.
+/// The programs that daemons' accounts have in place of a shell, and that refuse a login.
 const REFUSING_SHELLS: [&str; 2] = ["/nologin", "/false"];
 
 /// What `lxc-attach` is asked to run. LXC itself adds `PATH` and the variables of `launch.json`.
@@ -152,7 +152,7 @@ impl Account {
             let (name, home) = if uid == 0 { ("root", "/root") } else { (user, "/") };
             Self { name: name.to_owned(), uid, gid: uid, home: home.to_owned(), shell: String::new() }
         };
-        // A name made of digits must not stand in for the root that the service asks for as "0".
+        // "0" always means root, even if the container has a user of that name.
         let by_name = accounts().find(|account| account.name == user && user != "0");
         let found = by_name.or_else(|| accounts().find(|account| Some(account.uid) == number));
         found.or_else(|| number.map(unlisted)).ok_or_else(|| {

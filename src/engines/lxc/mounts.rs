@@ -51,7 +51,8 @@ impl Machine {
 /// root file system as descriptor 4.
 pub(super) fn render(name: &str, machine: &Machine) -> String {
     let mut lines = vec![
-        // The container's root is an ordinary user here, who may not enter the service's folder.
+        // The server's folder is mounted again below /run, since the container's root is an
+        // ordinary user on the host and may not enter the service's folder.
         "palisade /run tmpfs mode=755".to_owned(),
         format!("/proc/self/fd/3 /run/vps/{name} none bind,X-mount.mkdir"),
         "/proc/self/fd/4 /run/rootfs none bind,nodev,X-mount.mkdir".to_owned(),

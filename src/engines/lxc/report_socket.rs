@@ -27,13 +27,15 @@ pub(crate) struct ReportSocket {
 }
 
 impl ReportSocket {
-    /// `None`: the server is no running container that reports, or its network is not ready yet.
+    /// Opens the socket in a container; `None` if it does not run, sends no reports, or has no
+    /// network yet.
     pub(crate) fn open(place: &InstanceDir) -> Option<Self> {
         let container = Container::find(place)?;
         Launch::read(&place.folder).ok().filter(|launch| launch.reports_sip)?;
         let process = container.init()?;
         let init = pidfd_open(Pid::from_raw(process.id().try_into().ok()?)?, PidfdFlags::empty()).ok()?;
-        // Entering the network fails if the process has ended, so the pidfd is of the same process.
+        // Entering the network fails if the process has ended, so the pidfd cannot be that of
+        // another process with the same id.
         let socket = process.in_network(|| bind(&container.monitor).doing("listen for reports")).ok()?;
         Some(Self { socket, init })
     }

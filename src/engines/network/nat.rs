@@ -30,7 +30,8 @@ const IPV6_SETTINGS: &str = "/proc/sys/net/ipv6/conf";
 pub(crate) struct Nat {
     directory: PathBuf,
     table: String,
-    /// What this process last wrote into the table. The lock also guards the files.
+    /// The rules that this process last wrote into the nftables table. The lock also guards the two
+    /// files.
     applied: Mutex<Option<Applied>>,
 }
 
@@ -70,7 +71,7 @@ impl Nat {
         let mut applied = held(&self.applied);
         let before = self.recorded();
         let (mut networks, mut has_nat) = (before.clone(), false);
-        // An isolated card, as in a test boot, says nothing about its network.
+        // Skip isolated cards, as in a test boot: they do not carry their network's NAT setting.
         for own in definition.addresses().filter(|own| own.bridge.is_some()) {
             let range = own.address.trunc();
             networks.retain(|other| !range.contains(&other.range) && !other.range.contains(&range));
@@ -100,7 +101,8 @@ impl Nat {
         Ok(())
     }
 
-    /// Restores the table if another program has changed it. Without NAT it starts no program.
+    /// Restores the nftables table if another program has changed it. Does nothing if no network
+    /// has NAT.
     pub(crate) fn repair(&self) -> Result<(), Problem> {
         let mut applied = held(&self.applied);
         if !self.directory.join(RECORD_FILE).exists() {

@@ -82,7 +82,8 @@ pub struct NicConfig {
     /// The number in the card's name. All addresses of a card have the same bridge and MAC address.
     #[serde(default, skip_serializing_if = "is_default")]
     pub number: u8,
-    /// Whether the host gives what leaves this address's network its own source address.
+    /// Whether packets that leave this address's network get the host's address as their source
+    /// (NAT).
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_nat: bool,
 }
@@ -228,10 +229,9 @@ pub enum EngineRequest {
         pool: String,
         /// The template, image or snapshot that the volume is filled from.
         contents: Contents,
-        /// The root password. For an OCI image it is required, and must differ from the image's
-        /// own.
+        /// The root password. An image needs this or an SSH key, and its own password is refused.
         password: Option<Password>,
-        /// What else the new guest is given.
+        /// The new guest's SSH keys, variables and SIP accounts.
         #[serde(default, skip_serializing_if = "is_default")]
         setup: GuestSetup,
     },
@@ -433,7 +433,8 @@ pub struct TransferRequest {
     pub expected_base: Option<PointId>,
     /// The transfer's rate limit in Mbit/s, if any.
     pub limit_mbps: Option<u32>,
-    /// Whether the snapshot goes back for a rollback, to a pool that may have dropped it before.
+    /// Whether the snapshot is sent back for a rollback. The target then accepts it even if it has
+    /// dropped it before.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_return: bool,
 }

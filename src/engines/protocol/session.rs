@@ -153,7 +153,7 @@ impl Frame {
         [&[kind][..], &body].concat()
     }
 
-    /// Reads [`Self::into_message`].
+    /// Parses a message that [`Self::into_message`] has written.
     pub fn from_message(message: &[u8]) -> Option<Self> {
         let (kind, body) = message.split_first()?;
         Self::from_parts(*kind, body.to_vec())

@@ -24,8 +24,8 @@ impl SipAccount {
     pub const NUMBERS: [&str; 2] = ["100", "101"];
 }
 
-/// What a new container gets beside root's password. Variables may hold secrets, so a trace shows
-/// none of it.
+/// The settings of a new container, apart from its root password. Variables may hold secrets, so
+/// the `Debug` output shows nothing.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GuestSetup {

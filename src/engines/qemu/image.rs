@@ -56,7 +56,7 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;
-    // The UEFI check is skipped for a snapshot, which must be restored whatever it holds.
+    // A snapshot must be restored whatever it holds, so it is not checked for needing UEFI.
     if has_kernel || matches!(source.contents, Contents::Point { .. }) {
         Ok(())
     } else {

@@ -111,8 +111,8 @@ fn open_terminal(size: TerminalSize) -> io::Result<(File, OwnedFd)> {
     Ok((master, slave))
 }
 
-/// Lets the terminal's output pass unchanged. Before it starts the command, `lxc-attach` makes the
-/// terminal add a carriage return to each line feed, which the command's own terminal does already.
+/// Turns off the terminal's output processing, and resumes its output. Otherwise each line feed
+/// would get a second carriage return, since the command's own terminal adds one already.
 fn release_output(slave: OwnedFd) -> io::Result<()> {
     let mut settings = tcgetattr(&slave)?;
     settings.make_raw();

@@ -18,7 +18,8 @@ use crate::records;
 use crate::stores::CallContext;
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
-/// The file in a server's folder that exists from the start of `before` to the end of `after`.
+/// The marker in a server's folder that exists from the start of the hook's `before` run to the end
+/// of its `after` run.
 const AFTER_IS_DUE: &str = "snapshot-hook-started";
 /// How long one run of a hook may take.
 const DEFAULT_LIMIT_SECONDS: u32 = 30;
@@ -122,7 +123,8 @@ fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
 }
 
 impl HookOutput {
-    /// Also returns the hook's streams: an empty input, and the pipe for both outputs.
+    /// Returns the container with its hook, and the hook's streams: an empty input, and one pipe
+    /// for both outputs.
     fn new(invocation: &Invocation) -> std::io::Result<(Self, Streams<'static>)> {
         let ((empty_input, _), (reader, writer)) = (attach::pipe(invocation)?, attach::pipe(invocation)?);
         rustix::io::ioctl_fionbio(&reader, true)?;
@@ -137,7 +139,7 @@ impl HookOutput {
         !matches!(result, Ok(0))
     }
 
-    /// The end of a sentence that quotes the output on one line; empty if there was no output.
+    /// The hook's output on one line, for the end of an error message; empty if there was none.
     fn quote(&self) -> String {
         let text = String::from_utf8_lossy(&self.tail).replace(char::is_control, " ");
         match text.trim() {

@@ -28,7 +28,8 @@ const MAX_IDLE_TIME: Duration = Duration::from_secs(14 * 24 * 3_600);
 const LOW_SPACE_PERCENT: u64 = 10;
 
 impl Service {
-    /// Makes a server's draft as a snapshot of the unpacked base, and first unpacks it if needed.
+    /// Makes a server's draft as a snapshot of the cached image, and first unpacks that image if
+    /// needed.
     pub(super) fn draft_from_cache(
         &self,
         vps: VpsId,

@@ -109,7 +109,7 @@ impl Service {
         fill: impl FnOnce(&Path) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
         let (store, (id, point)) = (self.pools.get(pool)?, image.snapshot());
-        // Without this check, the temporary volume's removal could hit a server.
+        // If a server had this id, removing the temporary volume would remove that server's volume.
         if store.volume(id)?.is_some() {
             return Err(invalid(format!("the pool has a volume with the id of the image {image}")));
         }
@@ -149,7 +149,7 @@ fn has_image(store: &dyn VolumeStore, image: ImageId) -> Result<bool, Problem> {
     Ok(store.snapshots(id)?.iter().any(|snapshot| snapshot.point == point))
 }
 
-/// A store calls every missing snapshot a recovery point. This names the image instead.
+/// Rewords a store's error about a missing recovery point so that it names the image.
 fn name_missing_image(problem: Problem, image: ImageId, pool: &str) -> Problem {
     if problem.code == ProblemCode::Missing {
         return missing(format!("the pool {} does not have the image {image}", quoted(pool)));

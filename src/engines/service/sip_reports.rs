@@ -27,9 +27,10 @@ const BUDGET_INTERVAL: Duration = Duration::from_millis(100);
 /// The bytes that are relayed for one container in a [`BUDGET_INTERVAL`]. Further datagrams wait in
 /// the container's own socket, which drops them when it is full.
 const BUDGET_BYTES: usize = 100 << 10;
-/// The bytes that a short report counts as. A container is thus limited to 2,000 reports a second.
+/// The fewest bytes that one report takes from the budget. That limits a container to 2,000 reports
+/// a second.
 const MIN_REPORT_COST: usize = 512;
-/// The bytes that a skipped datagram counts as.
+/// The bytes that a skipped datagram takes from the budget.
 const SKIPPED_COST: usize = 64;
 /// The most reports that wait for the host. Further ones are dropped.
 const MAX_WAITING: usize = 1_024;

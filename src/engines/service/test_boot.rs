@@ -22,7 +22,7 @@ const TEST_BOOT_MARKER: &str = "trial";
 /// How long a server must stay up in a test boot, even if it answers SIP sooner.
 const MIN_TEST_BOOT_TIME: Duration = Duration::from_secs(1);
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
-/// How many OPTIONS requests a running server is sent, and the timeout of each.
+/// How many OPTIONS requests are sent to a running server, and the timeout of each.
 const LIVE_PROBES: (usize, Duration) = (4, Duration::from_millis(450));
 /// A server that is expected to answer SIP is waited for in steps. One step is the engine's boot
 /// limit divided by this number.

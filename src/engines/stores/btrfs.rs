@@ -116,7 +116,8 @@ impl VolumeStore for Btrfs {
     }
 
     fn finish_from_image(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        // Taking a snapshot writes this one subvolume to the disk, and `syncfs` would write all.
+        // A temporary snapshot flushes only this subvolume, while `syncfs` would flush the whole
+        // pool.
         let (key, context) = ((vps, PointId::default()), CallContext::default());
         let _guard = self.inbox().locks().wait(key, &context)?;
         self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(vps), path, &context))?;
@@ -258,7 +259,8 @@ impl VolumeStore for Btrfs {
                 return Err(bad_stream("it holds another snapshot than was announced"));
             }
             input.approve()?;
-            // A read-only subvolume cannot be moved. Its snapshot has the same identity.
+            // A read-only subvolume cannot be moved, so take a snapshot of it, which keeps its
+            // received UUID.
             snapshot_read_only(&arrived, &self.tree.point(key), context)
         })
     }

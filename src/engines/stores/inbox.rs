@@ -14,8 +14,8 @@ use super::locks::{Guard, Locks};
 use super::{CallContext, files};
 use crate::records::held;
 
-/// How many dropped snapshots a pool remembers. That is ample: a late transfer is only minutes
-/// late.
+/// How many dropped snapshots a pool remembers, in order to refuse a late transfer of one. That is
+/// ample, since a transfer is at most minutes late.
 const MAX_DROPPED: usize = 4_096;
 /// How many snapshots a pool remembers whose incremental stream it has refused.
 const MAX_REFUSED: usize = 256;

@@ -168,7 +168,7 @@ impl Zfs {
         Ok(format!("{}/{:08x}", self.parent(vps), u128::from_be_bytes(files::random()?) as u32))
     }
 
-    /// Demotes the draft and the volume to datasets that only hold snapshots, and frees the data
+    /// Turns the draft and the volume into datasets that only hold snapshots, and frees the data
     /// that is in no snapshot.
     fn demote_writable_datasets(&self, vps: VpsId, family: &ServerDatasets) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {

@@ -47,7 +47,7 @@ impl Meter {
         Self { probe, state: Mutex::default() }
     }
 
-    /// Notes an acknowledgement. The first one starts the clocks.
+    /// Records an acknowledgement from the target. The rate is measured from the first one on.
     pub(super) fn ack(&self, offset: u64) {
         let mut state = self.lock();
         if state.start.is_none() {

@@ -49,8 +49,8 @@ impl Reading {
             _ if is_small && self.millis < MIN_TRANSFER_MILLIS => Limiter::TooLittleData,
             _ if millis < 2 * paced => Limiter::Limit,
             _ if is_small && self.millis < CONCLUSIVE_MILLIS => Limiter::TooLittleData,
-            // The source is checked before the link: over a long distance even a trickle keeps the
-            // connection busy.
+            // Check for a slow source before a slow link: over a long distance, even little data
+            // keeps the connection busy.
             _ if millis < 2 * starved => Limiter::Source,
             // The data was ready but left slowly. Without the kernel's counters, a slow target
             // looks the same as a slow link.

@@ -29,13 +29,13 @@ use super::host::EngineHost;
 
 /// The first byte of a raw stream that carries a session. A transfer begins with another one.
 pub(super) const SESSION_MARK: u8 = b'S';
-/// The frames that wait in each direction. A full queue holds their sender up.
+/// The most frames that wait in each direction. A full queue makes their sender wait.
 const QUEUED_FRAMES: usize = 2;
 /// How long a service may take to accept a session. It may first have to mount a snapshot.
 const OPENING_TIME: Duration = Duration::from_secs(60);
 /// How long the other host has to read the last frame and close the connection.
 const CLOSING_TIME: Duration = Duration::from_secs(5);
-/// After so long a silence, and then at this interval, the kernel asks whether the other host lives.
+/// The idle time before the first TCP keep-alive probe, and the interval between further ones.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a host checks whether the other one has reset the connection.
 const RESET_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -102,14 +102,16 @@ impl EngineHost {
 
 async fn ask_for_session(stream: &mut RawStream, request: &SessionRequest) -> io::Result<Frame> {
     keep_alive(&SockRef::from(&*stream))?;
-    // Closing then resets the connection, which the other host notices even while it reads nothing.
+    // With no linger time, closing resets the connection, which the other host notices even while
+    // it reads nothing.
     SockRef::from(&*stream).set_linger(Some(Duration::ZERO))?;
     stream.write_u8(SESSION_MARK).await?;
     write_frame(stream, Frame::Data(serde_json::to_vec(request)?)).await?;
     read_frame(stream).await
 }
 
-/// Makes a silent session end within a minute once the other host is gone.
+/// Turns TCP keep-alive on, so that an idle session ends within a minute once the other host is
+/// gone.
 fn keep_alive(socket: &Socket) -> io::Result<()> {
     socket.set_tcp_keepalive(
         &TcpKeepalive::new().with_time(KEEPALIVE_INTERVAL).with_interval(KEEPALIVE_INTERVAL),
@@ -131,7 +133,7 @@ fn connect_channels(
                 && write_frame(&mut writer, frame).await.is_ok()
             {}
             drop(inputs);
-            // A service that reads no more still sends its last frame.
+            // A service that has stopped reading still sends its last frame, so wait for that.
             pending().await
         };
         let receiving = async {

@@ -22,7 +22,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct SipReportTask {
     engines: Arc<EngineHost>,
     sensors: Arc<SensorState>,
-    /// The session that the last run has opened. That run ends first, which clears its old problem.
+    /// The session that the last run of this task has opened. Opening has a run of its own, so that
+    /// its success clears an earlier problem from the task's status.
     opened: Option<UnixStream>,
 }
 

@@ -21,15 +21,16 @@ use crate::write::IdempotentWrite;
 
 /// How often the rights of an open session are checked while the log does not change.
 const RIGHTS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A host that has not heard the leader for so long ends the sessions of users, since it would not
+/// A host that has not heard from the leader for this long ends users' sessions, since it would not
 /// learn that a token was revoked.
 const MAX_STALENESS: Duration = Duration::from_secs(60);
 
-/// A caller's stay in one virtual server. It holds one of the caller's places for streams.
+/// One access of a caller to a virtual server: a command, a copy, or reading its output. It counts
+/// towards the caller's limit of open streams.
 pub(super) struct Visit {
     pub(super) app: Arc<App>,
     vps: VpsId,
-    /// The server's partition, which the caller must go on reaching.
+    /// The server's partition. The session ends if the caller loses access to it.
     partition: String,
     /// The host of the server, or of the snapshot that is read.
     host: HostId,
@@ -40,7 +41,7 @@ pub(super) struct Visit {
 }
 
 impl Visit {
-    /// Begins a visit of a server as it is now.
+    /// An access to the running server or its volume, and not to a snapshot.
     pub(super) async fn of_server(call: &mut Call) -> Result<Self, ApiError> {
         let id = call.vps().await?;
         let found = call
@@ -61,9 +62,10 @@ impl Visit {
         partition: String,
         host: HostId,
     ) -> Result<Self, ApiError> {
-        // Some of these routes are GET, and a page of another site can make a browser send that.
+        // Some of these routes use GET, which a page of another site can make a browser send.
         auth::check_origin(&call.request.headers, call.app.auth.cookie())?;
-        // A repeated Idempotency-Key must not open a second session under the first one's record.
+        // A request with a repeated Idempotency-Key must not open a second session without an audit
+        // record of its own.
         call.hide_body()?;
         let (pass, write, _place) = (call.pass()?, call.write()?, call.stream_place()?);
         let stall_exemption = call.request.connection.stall_exemption.clone();
@@ -75,7 +77,8 @@ impl Visit {
         self.vps
     }
 
-    /// Has the leader check the caller and record the access, and then opens the session.
+    /// Asks the leader to check the caller's rights and to record the access, and then opens the
+    /// session.
     pub(super) async fn enter(
         &self,
         access: GuestAccess,

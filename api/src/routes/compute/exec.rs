@@ -95,7 +95,7 @@ async fn serve(visit: &Visit, socket: Socket) {
     };
     let closing = async {
         if let Err(error) = result {
-            // The same form as `Frame::Failed`, but with the code of the API's error.
+            // The error is sent in the same form as `Frame::Failed`, but with the API's error code.
             let text = format!("{} {}", error.code(), error.detail());
             to_client.send(Message::binary([&[Frame::FAILED], text.as_bytes()].concat())).await?;
         }
@@ -133,7 +133,7 @@ async fn start_command(
     visit.enter(access, SessionRequest::Exec(visit.vps(), exec)).await
 }
 
-/// Passes the client's frames on until the client leaves, or sends something else.
+/// Forwards the client's frames until the client disconnects or sends an invalid message.
 async fn forward_input(from_client: &mut SplitStream<Socket>, input: mpsc::Sender<Frame>) -> ApiError {
     while let Some(Ok(message)) = from_client.next().await {
         let frame = match message {
@@ -150,8 +150,8 @@ async fn forward_input(from_client: &mut SplitStream<Socket>, input: mpsc::Sende
     ApiError::new(Code::InvalidParameter, "send binary messages of the kinds 0, 2 and 3, of up to 256 KiB")
 }
 
-/// Passes the command's frames on, up to its exit code. Pings keep proxies from closing a silent
-/// shell, and show that a client is gone.
+/// Forwards the command's frames, up to its exit code. Pings keep proxies from closing an idle
+/// shell, and reveal a client that is gone.
 async fn forward_output(
     mut output: mpsc::Receiver<Frame>,
     to_client: &mut SplitSink<Socket, Message>,

@@ -103,8 +103,8 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
     Ok(response)
 }
 
-/// The copy of a server's point that is read: one on a host that answers, if there is one. A backup
-/// is also found under the name or the id that its deleted server had.
+/// Finds the snapshot to read from, preferring a copy on a host that answers. A backup is also
+/// found by the name or the id of its deleted server.
 fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str) -> Result<Point, ApiError> {
     let living = find_vps(views, rights, server).ok().and_then(|id| views.compute.vps(id));
     let id = match living.map(|vps| find_point_of(views, vps.id, typed)) {
@@ -120,15 +120,15 @@ fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str
     };
     let shown = ComputeView::new(views, views.last_accepted_at());
     let copies = views.compute.points().filter(|point| point.id == id).filter(is_of_server);
-    // A base can be dropped at any moment, when the next copy ends.
+    // Prefer a copy that is kept: a base snapshot can be dropped as soon as the next transfer ends.
     let best = copies.min_by_key(|point| {
         (!shown.is_active(point.place.host), matches!(point.keeper, SnapshotPurpose::Base(_)))
     });
     Ok(best.cloned().ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
 }
 
-/// Answers with the data of a session. If the session fails, the connection is closed before the
-/// body's end, so that no client takes a part for the whole.
+/// Streams a session's data as the response. If the session fails, the connection is closed before
+/// the body ends, so that the client notices the incomplete data.
 fn stream_output(visit: Visit, mut session: GuestSession, cut: Arc<Notify>) -> Response {
     let (body, mut parts) = mpsc::channel(1);
     tokio::spawn(async move {
@@ -158,7 +158,7 @@ fn stream_output(visit: Visit, mut session: GuestSession, cut: Arc<Notify>) -> R
     });
     let mut response =
         warp::reply::stream(stream::poll_fn(move |context| parts.poll_recv(context))).into_response();
-    // Never a type that a browser would show or run: a guest has written these bytes.
+    // A guest has written these bytes, so they get a content type that no browser shows or runs.
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     response
 }
@@ -189,7 +189,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     result.map(|()| StatusCode::NO_CONTENT.into_response()).map_err(ApiError::closing)
 }
 
-/// Passes a body to the engine service. It returns only if the body does not arrive whole.
+/// Forwards a request's body to the engine service. Returns only if the body is cut short.
 async fn forward_body(parts: &mut BodyParts, input: mpsc::Sender<Frame>) -> ApiError {
     loop {
         let frames = match timeout(MAX_UPLOAD_PAUSE, parts.next()).await {

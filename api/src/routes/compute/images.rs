@@ -30,7 +30,8 @@ fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
     }
 }
 
-/// Reads the image of a new server: a path or a registry's address has a slash, and a name has none.
+/// Parses the image of a new server. A text with a slash is a path or a registry's address; any
+/// other is the name of an added image.
 pub(super) fn find_source(views: &ReadModels, rights: &Rights, typed: String) -> Result<Source, ApiError> {
     if typed.contains('/') {
         return Ok(Source::Image(typed));

@@ -199,7 +199,7 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
         selection: Selection::All,
         is_enabled: true,
         cycle_minutes: form.every_minutes.ok_or_else(|| missing("every_minutes", "240"))?,
-        // Jobs without a start time count from now, which spreads them.
+        // A job without a start time counts from now, so that such jobs do not all run at once.
         start_minute: zone.minute_at(call.app.ports.reads.now()),
         time_zone: zone.name().to_owned(),
         limit_mbps: None,

@@ -36,7 +36,7 @@ pub(super) async fn seal_root_password(
     Ok(Some(secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?))
 }
 
-/// Checks and encrypts what a new guest is given; `None`: it is given nothing.
+/// Validates and encrypts a new guest's SSH keys, variables and SIP accounts; `None`: it has none.
 pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Option<SealedSetup>, ApiError> {
     if *setup == GuestSetup::default() {
         return Ok(None);
@@ -55,7 +55,7 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
     Ok(Some(SealedSetup { sealed, has_ssh_key: !setup.ssh_keys.is_empty() }))
 }
 
-/// The accounts of a server from this source, each with a new password of 80 random bits.
+/// The SIP accounts for a server from this template, each with a new password of 80 random bits.
 pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccount>, ApiError> {
     let account = |number: &str| {
         let random: [u8; 16] = auth::draw(&call.app.ports.random)?;
@@ -85,13 +85,14 @@ pub(super) fn check_variables(variables: &[String]) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Refuses what is not one line of `authorized_keys`: options if any, the key's type, the key in
-/// base64, and a comment if any.
+/// Refuses a text that is not one line of `authorized_keys`: options if any, the key's type, the
+/// key in base64, and a comment if any.
 fn check_ssh_key(line: &str) -> Result<(), ApiError> {
     let words: Vec<&str> = line.split_ascii_whitespace().collect();
     let is_key = |pair: &[&str]| {
         let [kind, key] = pair else { return false };
-        // A key begins with its type again, after that type's length in four bytes.
+        // The decoded key must begin with the length of its type's name, in four bytes, and that
+        // name.
         let start = [&u32::try_from(kind.len()).unwrap_or_default().to_be_bytes(), kind.as_bytes()].concat();
         STANDARD.decode(key).is_ok_and(|key| key.starts_with(&start) && start.len() + 32 < key.len())
     };

@@ -28,8 +28,8 @@ impl<'a> Rules<'a> {
         Ok(self.address_change_events(vps, spec_without_address(&vps.profile, address)))
     }
 
-    /// The new address takes the place of the old one where it can, so the card keeps its name and
-    /// its MAC address, to which licences inside are bound.
+    /// Replaces an address on the same card if possible, so that the card keeps its name and its
+    /// MAC address, to which licences in the guest may be bound.
     pub(super) fn change_address(&self, id: VpsId, old: IpAddr, request: NicRequest) -> Decided {
         let vps = self.vps_free_for_address_change(id)?;
         let network = self.usable_network(vps, &request, Some(network_of(vps, old)?))?;

@@ -91,12 +91,12 @@ pub struct VpsChange {
     pub rules: Option<OwnRules>,
 }
 
-/// What a new guest gets beside root's password.
+/// The encrypted settings of a new guest, apart from its root password.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedSetup {
     /// The guest's SSH keys, variables and SIP accounts, encrypted.
     pub sealed: Sealed,
-    /// Whether there is an SSH key among them, with which root can sign in.
+    /// Whether the settings include an SSH key with which root can sign in.
     pub has_ssh_key: bool,
 }
 
@@ -337,7 +337,8 @@ impl ComputeCommand {
         }
     }
 
-    /// The oldest command that makes this clone, so that a leader of an older version can read it.
+    /// Builds the oldest form of the command that can express this clone, so that a leader of an
+    /// older version can handle the plain case.
     pub fn create_clone(new: NewClone) -> Self {
         match new {
             NewClone { original, name, card, replicate, exclusion, is_on: true } => {
@@ -347,7 +348,8 @@ impl ComputeCommand {
         }
     }
 
-    /// The oldest command that adds this network, so that a leader of an older version can read it.
+    /// Builds the oldest form of the command that can express this network, so that a leader of an
+    /// older version can handle the plain case.
     pub fn add_network(network: VpsNetwork, services: NetworkServices) -> Self {
         match services == NetworkServices::default() {
             true => Self::AddNetwork(network),
@@ -355,7 +357,8 @@ impl ComputeCommand {
         }
     }
 
-    /// The oldest command that changes a network so, so that an older leader can read it.
+    /// Builds the oldest form of the command that can express this change, so that a leader of an
+    /// older version can handle the plain case.
     pub fn change_network(name: String, change: NetworkChange) -> Self {
         match change {
             NetworkChange { has_decoys: Some(has_decoys), name_servers: None, has_nat: None } => {

@@ -6,7 +6,8 @@ use log_format::ids::VpsId;
 use super::rules::{Decided, Rules};
 use crate::decide::Refused;
 
-/// The longest path that Linux takes, in bytes. It also bounds the other texts of an access.
+/// The longest path that Linux allows, in bytes. It also limits the recorded names of programs and
+/// users.
 const LONGEST_PATH: usize = 4_095;
 
 impl Rules<'_> {

@@ -26,7 +26,7 @@ const MAX_OFFERS: usize = 1_000;
 /// An image of the cluster, with the pools that hold it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddedImage {
-    /// The image's name, source and offer.
+    /// The image's name, its source, and the partitions that may use it.
     pub image: Image,
     /// The pools into which the image was unpacked.
     pub places: BTreeSet<PoolRef>,
@@ -104,8 +104,8 @@ impl<'a> Rules<'a> {
         Ok(Vec::from_iter((image != *before).then(|| ImageDefined { image }.into())))
     }
 
-    /// Every pool for containers is told to drop the image, also those that the log does not name:
-    /// a pool keeps an image that it has fetched for a creation that then failed.
+    /// Removes an image. All pools for containers are told to drop it, since a pool may have
+    /// fetched it for a creation that failed, which the log does not record.
     pub(super) fn remove_image(&self, name: &str) -> Decided {
         let id = self.image_to_change(name)?.image.id;
         if self.compute.open_jobs().any(|job| job.source_image() == Some(id)) {
@@ -137,7 +137,8 @@ impl<'a> Rules<'a> {
         Ok(ImageOffer::Partitions(names))
     }
 
-    /// The image for a new server of this partition. The provider may use every image anywhere.
+    /// Finds an image that a new server of this partition may use. The provider may use any image
+    /// in any partition.
     pub(super) fn offered_image(&self, id: ImageId, partition: &str) -> Result<&'a Image, Refused> {
         let may_use = |added: &&AddedImage| added.is_offered_to(partition) || self.rights.reaches(SYSTEM);
         let added = self.compute.image(id).filter(may_use);
@@ -157,7 +158,8 @@ impl<'a> Rules<'a> {
         })
     }
 
-    /// Records where an ending job has put an image, or has a failed one removed from its pool.
+    /// For a job that ends: records the pool that now holds its image, or marks a failed image for
+    /// removal.
     pub(super) fn record_image_of(
         &self,
         job: &Job,

@@ -189,8 +189,8 @@ impl Job {
         self.changes_host() || matches!(self.work, JobKind::Rollback { .. })
     }
 
-    /// Whether the job is a rollback that may have removed its server's volume. Only its own steps
-    /// can then give the server one again, so the job is not cancelled.
+    /// Whether the job is a rollback that may have removed its server's volume. Such a job cannot
+    /// be cancelled, since that would leave the server without a volume.
     pub fn is_replacing_volume(&self) -> bool {
         matches!(self.step(), Some(Step::ReplaceVolume | Step::RecoverVolume))
     }

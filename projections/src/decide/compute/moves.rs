@@ -53,7 +53,7 @@ impl Rules<'_> {
                 );
                 Some(Problem::new(ProblemCode::EngineFailed, detail))
             }
-            // A server that did run on the target may have written there, and stays there.
+            // A server that has run on the target may have written data there, so it stays there.
             (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(job.at.host).is_none() => {
                 let detail = format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
                 Some(Problem::new(cause.code, detail))
@@ -73,8 +73,8 @@ impl Rules<'_> {
         vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
     }
 
-    /// What a completed move leaves at its source. Until the target has confirmed the start, the
-    /// source's volume may be the only one that works, so it stays as a snapshot.
+    /// The data that a completed move leaves on its source host. Until the target has confirmed the
+    /// start, the source's volume may be the only one that works, so it stays as a snapshot.
     pub(super) fn remains_at_source(&self, job: &Job) -> LeftoverKind {
         if job.has_switched() && job.output_of(Step::Start).is_none() {
             LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))

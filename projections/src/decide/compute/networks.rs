@@ -47,7 +47,8 @@ impl Compute {
             open.push(network.range);
         }
         let mut decoys = Vec::new();
-        // Each split lengthens a prefix, so each taken address causes at most 128 of them.
+        // The loop ends: each split lengthens a prefix, so a taken address causes at most 128
+        // splits.
         while let Some(range) = open.pop() {
             if taken.range(range.network()..=range.broadcast()).next().is_none() {
                 decoys.push(range);
@@ -146,7 +147,7 @@ impl<'a> Rules<'a> {
         Ok(defined.into_iter().chain(self.set_services(before, services)?).collect())
     }
 
-    /// The event that gives a network these name servers and this NAT, unless it has them.
+    /// The event that sets a network's name servers and NAT; `None` if nothing would change.
     fn set_services(&self, network: &VpsNetwork, services: NetworkServices) -> Decided {
         if let Some(extra) = services.name_servers.get(MAX_NAME_SERVERS) {
             let advice = format!("is one too many; guests use at most {MAX_NAME_SERVERS} name servers");

@@ -114,7 +114,7 @@ impl Rules<'_> {
         })
     }
 
-    /// Ends a job whose step has failed for good, unless it is a rollback that can go another way.
+    /// Ends a job whose step has failed for good. A rollback may instead go on with other steps.
     fn after_failed_step(&self, job: &Job, problem: Problem) -> Vec<Event> {
         if let Some(planned) = self.replan_rollback(job, &problem) {
             return vec![planned];

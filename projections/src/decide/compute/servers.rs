@@ -215,7 +215,8 @@ impl<'a> Rules<'a> {
         if after == before && !is_live {
             return Ok(Vec::new());
         }
-        // While a server is being created, its job names the addresses when it completes.
+        // A server that is still being created has no named endpoints yet; its job names them at
+        // its end.
         let is_renamed = after.name != before.name && state != VpsState::Creating;
         let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
         Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())

@@ -40,7 +40,7 @@ impl Slots {
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
         let all =
             days.flat_map(move |day| minutes(day).map(move |minute| self.calendar.minute_of(day, minute)));
-        // All slots in the hour that daylight saving skips fall on one moment; keep one of them.
+        // When daylight saving skips an hour, its slots all fall on one moment. Keep one of them.
         let mut last = time;
         all.filter(move |slot| {
             last < *slot && {

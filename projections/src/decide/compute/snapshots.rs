@@ -19,9 +19,9 @@ use super::state::{Compute, Vps};
 use super::values::check_name;
 use crate::decide::Refused;
 
-/// The most snapshots that a server can have when a user takes one.
+/// The most snapshots that a user can take of one server.
 const MAX_SNAPSHOTS: usize = 50;
-/// The most snapshots that a server can have after a rollback, which keeps one more.
+/// The most snapshots of one server, including those that rollbacks take of the replaced data.
 const MAX_WITH_ROLLBACKS: usize = 64;
 
 impl Compute {
@@ -108,8 +108,8 @@ impl Rules<'_> {
         if count < most { Ok(()) } else { Err(Refused::Conflict("too_many_snapshots", detail)) }
     }
 
-    /// Keeps the snapshot that this step has taken, if the job has a label for it. A rollback so
-    /// has the replaced data in the log before it touches the volume.
+    /// Records the snapshot that this step has taken, if the job has a label for it. That way a
+    /// rollback has the old data in the log before it replaces the volume.
     pub(super) fn keep_labelled_snapshot(&self, job: &Job, done: Step) -> Option<Event> {
         let (vps, label) = (self.compute.vps(job.vps()?)?, job.label()?);
         let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| job.point())?;
@@ -134,7 +134,8 @@ impl Rules<'_> {
     }
 }
 
-/// The outcome of a rollback that has turned back. `recovery` is how its last step went.
+/// The outcome of a rollback that has failed and tried to restore the old volume. `recovery` is the
+/// result of that attempt.
 pub(super) fn failed_rollback(job: &Job, recovery: Result<(), &Problem>) -> Option<JobOutcome> {
     let (name, label) = (&job.subject.as_ref()?.name, job.label()?);
     let cause = job.cause.as_ref().filter(|_| job.steps().contains(&Step::RecoverVolume))?;
@@ -148,8 +149,8 @@ pub(super) fn failed_rollback(job: &Job, recovery: Result<(), &Problem>) -> Opti
     Some(JobOutcome::Failed(Problem::new(cause.code, detail)))
 }
 
-/// What an ending snapshot job or rollback leaves in the server's pool: a snapshot that the log
-/// has not kept, and the copy of a point that was sent there.
+/// The snapshots to remove from the server's pool when a snapshot job or a rollback ends: one that
+/// the log has not recorded, and a temporary copy of the point that was rolled back to.
 pub(super) fn unkept_snapshots_of(job: &Job) -> Vec<Leftover> {
     let is_kept = job.result_of(Step::Snapshot).or(job.result_of(Step::LastSnapshot)).is_some();
     let sent = job.source_point().filter(|_| job.steps().contains(&Step::Send));

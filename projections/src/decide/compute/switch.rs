@@ -66,7 +66,8 @@ impl<'a> Rules<'a> {
         let gives_way = |job: &Job| match job.work {
             JobKind::Takeover { .. } => is_forced,
             JobKind::Clone { original } => original == id,
-            // A host that answers finishes the replacement, or the server could be left without data.
+            // Wait for a rollback on a host that answers, or the server could be left without a
+            // volume.
             JobKind::Rollback { .. } => {
                 !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
             }

@@ -25,9 +25,9 @@ const FAILED_KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 const MAX_SENT: usize = 100;
 /// The retry delay after a first failure. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// The longest pause of a queue, so that a server that is back gets its messages soon.
+/// The longest retry delay of a queue, so that a server that is back gets its messages soon.
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
-/// The longest pause of a single message, such as one for a full mailbox.
+/// The longest retry delay of a single message, such as one for a full mailbox.
 const LONGEST_DEFERRAL: Duration = Duration::from_secs(3_600);
 /// How long a host's exclusive right to send a message lasts: longer than any attempt may take.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(300);

@@ -35,7 +35,8 @@ fn check_key(line: &str) -> Result<(), Problem> {
     if line.contains("PRIVATE KEY") {
         return Err(invalid("this SSH key is a private one; give the public key, such as id_ed25519.pub"));
     }
-    // Options may come first. The key is the name of its algorithm, and data that repeat the name.
+    // Options may come first. A key is an algorithm's name, then Base64 data that begin with that
+    // name.
     let is_key = |(algorithm, data): (&str, &str)| {
         let bytes = BASE64.decode(data.as_bytes()).unwrap_or_default();
         bytes.get(LENGTH_BYTES..).is_some_and(|rest| rest.starts_with(algorithm.as_bytes()))

@@ -31,7 +31,8 @@ struct Packer<'a, W: Write> {
     /// The path in the container that was asked for, and the name that it has in the archive.
     top_path: &'a Path,
     top_name: &'a Path,
-    /// A dropped builder would write the end of the archive, also after a failure.
+    /// The builder is never dropped, since that would write the archive's end mark even after a
+    /// failure.
     archive: ManuallyDrop<Builder<W>>,
 }
 
@@ -138,7 +139,8 @@ impl<W: Write> Packer<'_, W> {
         } else if found.metadata.is_symlink() {
             header.set_entry_type(EntryType::Symlink);
             let target = readlinkat(&found.handle, "", Vec::new())?;
-            // `append_link` takes a target of any length, but tidies a short one up.
+            // `append_link` would normalise a short target, so it is used only for one that is too
+            // long for the header.
             match header.set_link_name_literal(target.as_bytes()) {
                 Ok(()) => self.archive.append_data(&mut header, name, io::empty()),
                 Err(_) => self.archive.append_link(&mut header, name, OsStr::from_bytes(target.as_bytes())),

@@ -41,7 +41,8 @@ const MAX_MEMORY_BYTES: u64 = 256 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct Record {
-    /// The beginning of all temporary names. Its random part proves that a file is the upload's.
+    /// The prefix of all temporary names. Its random part proves that a file belongs to this
+    /// upload.
     prefix: String,
     /// The paths of the folders with staged files, in Base64, since a path need not be UTF-8.
     folders: BTreeSet<String>,
@@ -106,7 +107,7 @@ fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Pr
     let space = rustix::fs::fstatvfs(&folder.handle).doing("measure a file system")?;
     let used = space.f_blocks.saturating_sub(space.f_bfree).saturating_mul(space.f_frsize);
     let bytes = |(_, entry): (_, &Entry)| if let Entry::File { bytes, .. } = entry { *bytes } else { 0 };
-    // A file system that reports no size does not count its use either.
+    // A file system that reports no size does not report its use either, so it cannot be checked.
     if space.f_blocks == 0 || used.saturating_add(entries_of(spool, step).map(bytes).sum()) > MAX_MEMORY_BYTES
     {
         let folder = quoted_path(&step.folder);
@@ -123,7 +124,8 @@ fn as_permitted_user(folder: &Found, work: impl FnOnce() -> io::Result<()> + Sen
     if folder.storage != Storage::Memory {
         return work();
     }
-    // Linux keeps ids and capabilities for each thread, so only this short-lived thread changes.
+    // Linux keeps ids and capabilities for each thread, so only this short-lived thread changes its
+    // user.
     let as_guest_root = || {
         let all = capabilities(None)?;
         set_thread_res_gid(Gid::ROOT, Gid::from_raw(FIRST_ID), Gid::ROOT)?;
@@ -161,7 +163,8 @@ fn stage(
                 // On btrfs this shares the blocks instead of copying them.
                 io::copy(&mut spool.open(*number)?, &mut file)?;
                 set_owner_and_mode(&file, step.kept_mode.unwrap_or(*mode))?;
-                // After a power cut, a replaced file must have its old or its new contents.
+                // Sync a file that replaces another, so that a power cut leaves the old or the new
+                // contents.
                 step.kept_mode.map(|_| file.sync_all()).transpose()?;
             }
             Entry::Folder { mode } => {

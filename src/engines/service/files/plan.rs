@@ -38,7 +38,7 @@ pub(super) struct Step<'a> {
     pub(super) kept_mode: Option<u32>,
 }
 
-/// A name in an existing folder of the container, and what has that name now.
+/// A name in an existing folder of the container, and the file that has this name now, if any.
 struct Target {
     folder_path: PathBuf,
     folder: Found,

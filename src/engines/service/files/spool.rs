@@ -50,8 +50,8 @@ pub(super) enum Entry {
     Link { target: PathBuf },
 }
 
-/// Gives the tar reader at most `allowance` bytes. The tar reader stops at the block that ends an
-/// archive, so it meets the end of its input only if the archive is cut.
+/// Limits how many bytes the tar reader may take. That reader stops at an archive's end mark, so
+/// reaching the end of the input means that the archive is cut.
 struct ArchiveInput<'a, R> {
     input: R,
     allowance: &'a Cell<u64>,
@@ -167,7 +167,7 @@ impl Spool {
     }
 
     fn receive_file(&mut self, mut contents: impl Read, mode: u32) -> Result<Entry, Problem> {
-        // Every file adds an entry, so the number of entries is a new number each time.
+        // The count of entries grows with each file, so it serves as the file's unique number.
         let (number, mut bytes) = (self.entries.len(), 0);
         let mut file = File::create_new(self.folder.join(number.to_string())).doing("store the upload")?;
         loop {
@@ -196,7 +196,8 @@ fn is_usable_path(path: &Path) -> bool {
     (1..=MAX_PATH_BYTES).contains(&bytes.len()) && !bytes.contains(&0)
 }
 
-/// Fails if so many more bytes would fill the pool that holds `file`, which other servers need too.
+/// Fails if this many more bytes would fill the pool that holds `file`, which other servers need
+/// too.
 fn check_room(file: &File, bytes: u64) -> Result<(), Problem> {
     let space = rustix::fs::fstatvfs(file).doing("measure the pool's free space")?;
     if space.f_bavail.saturating_mul(space.f_frsize) < bytes.saturating_add(SPARE_BYTES) {

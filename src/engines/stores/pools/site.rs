@@ -147,7 +147,7 @@ impl Site<'_> {
         if self.has_zpool()? {
             zfs::call("zpool", &["destroy", &self.zpool()], &context)?;
         }
-        // The marker goes last, so that an interrupted removal can be repeated.
+        // Remove the marker last, so that an interrupted removal can be repeated.
         ["mount", LOOP_FILE, HOME, UNFINISHED_MARKER]
             .iter()
             .try_for_each(|name| files::remove(&self.records.join(name)))
@@ -166,7 +166,7 @@ impl Site<'_> {
         let home = self.home();
         Ok(match self.record.kind {
             StoreKind::Zfs => Arc::new(Zfs::open(&self.dataset(), &self.records)?),
-            // The pool's disk is not mounted. An empty pool must not be made on the disk beneath.
+            // The pool's disk is not mounted. Do not make an empty pool in the bare mount point.
             _ if !home.is_dir() => {
                 return Err(Problem::new(ProblemCode::Missing, format!("{} is not there", home.display())));
             }

@@ -36,7 +36,8 @@ impl Zfs {
         (vps, point): (VpsId, PointId),
         mark: &ZfsSnapshot,
     ) -> Result<bool, Problem> {
-        // The two ids of an image are equal. So no other snapshot costs a listing of the pool.
+        // An image's snapshot has the same id for server and point. Any other needs no further
+        // check.
         if vps.get() != point.get() {
             return Ok(false);
         }

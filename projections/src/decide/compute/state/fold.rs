@@ -27,7 +27,8 @@ impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
-            // An access changes no state, and must not make every host plan its actions again.
+            // Entering a server changes no state, and must not make every host plan its actions
+            // again.
             self.revision += u64::from(!matches!(**event, ComputeEvent::VpsEntered(_)));
             self.evolve_compute_event(event, command, at);
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
