@@ -20,7 +20,7 @@ pub(crate) const FIRST_ID: u32 = 0x7000_0000;
 /// How many user ids and group ids a container has.
 pub(crate) const IDS: u32 = 65_536;
 /// How long a killed server may take to end: its last writes may wait for a busy disk.
-pub(crate) const KILL_LIMIT: Duration = Duration::from_secs(120);
+pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The folder and the name under which a virtual server is defined on this host.
 #[derive(Debug, Clone)]

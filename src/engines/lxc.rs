@@ -34,7 +34,7 @@ use log_format::ids::PointId;
 use self::cgroup::Cgroups;
 use self::groups::FirstProcess;
 use self::launch::Launch;
-use crate::engine::{Guest, InstanceDir, KILL_LIMIT, Load, State, VolumeSource, VpsEngine};
+use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::network::{self, ports};
@@ -46,7 +46,7 @@ use crate::{images, records};
 /// The folder in a volume that holds the container's root file system.
 pub(crate) const ROOTFS: &str = "rootfs";
 /// How long a new container may take to install its signal handlers or to get a usable address.
-const SETTLE_TIME: Duration = Duration::from_secs(3);
+const READY_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) struct Lxc;
 
@@ -211,7 +211,7 @@ fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
         let bits = init.status(set).and_then(|bits| u64::from_str_radix(&bits, 16).ok());
         bits.is_some_and(|bits| bits >> (signal - 1) & 1 == 1)
     };
-    has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= SETTLE_TIME)
+    has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= READY_TIMEOUT)
 }
 
 impl Guest for Container {
@@ -258,7 +258,7 @@ impl Guest for Container {
 
     fn kill(&self) -> Result<(), Problem> {
         // The monitor ends by itself, after it has removed the cgroups and the card.
-        let has_ended = wait_for(KILL_LIMIT, || {
+        let has_ended = wait_for(KILL_TIMEOUT, || {
             if let Some(init) = self.init() {
                 init.kill();
                 self.recover();
@@ -279,7 +279,7 @@ impl Guest for Container {
     fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
         // An IPv6 address is unusable until duplicate address detection has finished, so retry.
         let mut probe = self.in_network(|| SipProbe::new(card));
-        wait_for(SETTLE_TIME, || {
+        wait_for(READY_TIMEOUT, || {
             probe.is_ok() || {
                 probe = self.in_network(|| SipProbe::new(card));
                 false

@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use self::image::{INITRD, KERNEL};
 use self::qmp::Qmp;
 use crate::engine::{
-    FIRST_ID, Guest, IDS, InstanceDir, KILL_LIMIT, Load, Pause, State, VolumeSource, VpsEngine,
+    FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, Pause, State, VolumeSource, VpsEngine,
 };
 use crate::network::netlink::{self, Link};
 use crate::network::sip::SipProbe;
@@ -318,7 +318,7 @@ impl Guest for Machine {
 
     fn kill(&self) -> Result<(), Problem> {
         self.process.kill();
-        let has_ended = wait_for(KILL_LIMIT, || self.has_ended());
+        let has_ended = wait_for(KILL_TIMEOUT, || self.has_ended());
         if has_ended { Ok(()) } else { Err(failed("QEMU was killed, but has not ended")) }
     }
 

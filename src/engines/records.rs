@@ -36,7 +36,7 @@ pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> 
 
 /// Replaces a JSON file that is meaningless after a reboot. It skips the sync, so it does not wait
 /// for a busy disk.
-pub(crate) fn write_for_this_boot(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
+pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
     replace(path, value, |_| Ok(()))
 }
 

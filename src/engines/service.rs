@@ -60,7 +60,7 @@ use crate::user::User;
 /// The most open connections. A host needs a few, and one long-lived connection for each job.
 const MAX_CONNECTIONS: usize = 256;
 /// The time without a request after which the service is idle. A running host polls every 2 s.
-const IDLE_LIMIT: Duration = Duration::from_secs(15);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after a connection could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
@@ -193,7 +193,8 @@ impl Service {
     fn is_idle(&self) -> bool {
         let is_quiet = {
             let activity = held(&self.activity);
-            activity.connections <= self.sessions.sip_report_count() && activity.last.elapsed() >= IDLE_LIMIT
+            activity.connections <= self.sessions.sip_report_count()
+                && activity.last.elapsed() >= IDLE_TIMEOUT
         };
         is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
     }

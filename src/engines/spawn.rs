@@ -20,7 +20,7 @@ use crate::{Client, User, records};
 
 /// How long the service may take to start. It may have to end an older service, and to mount pools
 /// on a busy disk.
-const START_LIMIT: Duration = Duration::from_secs(180);
+const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// A log file larger than this is deleted when the service is started.
 const MAX_LOG_BYTES: u64 = 1 << 20;
 
@@ -49,7 +49,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output);
     let mut child = command.spawn().doing("start the engine service")?;
     let mut has_failed = false;
-    let answers = wait_for(START_LIMIT, || {
+    let answers = wait_for(START_TIMEOUT, || {
         let status = child.try_wait().ok().flatten();
         has_failed = status.is_some_and(|status| status.code().is_some());
         // If a signal ended the child, another service has replaced it, which is just as good.

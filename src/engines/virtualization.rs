@@ -23,7 +23,7 @@ const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
 /// How long the result of the check is cached.
 const CACHE_LIFETIME: Duration = Duration::from_secs(600);
 /// The timeout for the test guest. QEMU needs 0.1 s, but a busy host must not fail the check.
-const RUN_LIMIT: Duration = Duration::from_secs(20);
+const TEST_GUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The test guest's machine code, at the reset vector: `mov al, 0x2a; out 0xf4, al; hlt`.
 const TEST_GUEST_CODE: [u8; 5] = [0xb0, 0x2a, 0xe6, 0xf4, 0xf4];
 /// QEMU's exit code after the test guest has written 0x2a to the `isa-debug-exit` port.
@@ -107,7 +107,7 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     command.args(["-accel", accelerator, "-device", "isa-debug-exit,iobase=0xf4", "-bios"]);
     command.arg(format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd()));
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(number)?;
-    let is_in_time = wait_for(RUN_LIMIT, || !matches!(child.try_wait(), Ok(None)));
+    let is_in_time = wait_for(TEST_GUEST_TIMEOUT, || !matches!(child.try_wait(), Ok(None)));
     let _ended = child.kill();
     if child.wait().map_err(number)?.code() == Some(GUEST_EXIT) {
         return Ok(());

@@ -22,7 +22,7 @@ use crate::records;
 /// The name of a new file until it is complete. The next write removes one that a crash left.
 const DRAFT_NAME: &str = ".palisade-new";
 /// The most entries of a folder that are looked at.
-const MAX_LISTED: usize = 4_096;
+const MAX_FOLDER_ENTRIES: usize = 4_096;
 /// The ids that the container's root has on the host.
 const ROOT_USER: Option<Uid> = Some(Uid::from_raw_unchecked(FIRST_ID));
 const ROOT_GROUP: Option<Gid> = Some(Gid::from_raw_unchecked(FIRST_ID));
@@ -76,7 +76,8 @@ impl GuestFiles {
     /// The paths of those entries of a folder whose names `is_wanted` accepts, in sorted order.
     pub(super) fn list(&self, folder: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
         let Ok(open) = self.0.find(Path::new(folder), OFlags::DIRECTORY) else { return Vec::new() };
-        let entries = fs::read_dir(records::path_of(&open)).into_iter().flatten().take(MAX_LISTED).flatten();
+        let entries =
+            fs::read_dir(records::path_of(&open)).into_iter().flatten().take(MAX_FOLDER_ENTRIES).flatten();
         let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
         let mut paths: Vec<_> =
             names.filter(|name| is_wanted(name)).map(|name| format!("{folder}/{name}")).collect();

@@ -15,11 +15,11 @@ use super::identity::random;
 const SETTINGS: &str = "etc/ssh/sshd_config";
 /// The key files that sshd reads unless its settings name others. No RSA key is made: `ring`
 /// cannot generate one, and sshd starts without it.
-const USUAL_KEYS: [&str; 2] = ["etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ecdsa_key"];
+const DEFAULT_KEY_FILES: [&str; 2] = ["etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ecdsa_key"];
 const DROPBEAR_KEY: &str = "etc/dropbear/dropbear_ed25519_host_key";
 /// The most files of settings that are read, and the most key files that they may name.
 const MAX_SETTINGS_FILES: usize = 64;
-const MAX_NAMED_KEYS: usize = 16;
+const MAX_CONFIGURED_KEY_FILES: usize = 16;
 /// The position of the private key in the PKCS #8 document of a P-256 key from `ring`.
 const P256_SECRET_BYTES: std::ops::Range<usize> = 36..68;
 /// OpenSSH pads the private part of an unencrypted key to a multiple of this many bytes.
@@ -44,14 +44,15 @@ pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
         let key = [field(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
         files.write(DROPBEAR_KEY, &Entry::File(key), 0o600)?;
     }
-    let (old, named) = (files.list("etc/ssh", |name| name.starts_with("ssh_host_")), named_keys(files));
+    let (old, named) =
+        (files.list("etc/ssh", |name| name.starts_with("ssh_host_")), configured_key_files(files));
     if old.is_empty() && named.is_empty() && files.entry(SETTINGS) == Entry::Missing {
         return Ok(());
     }
     old.iter().try_for_each(|path| files.remove(path))?;
     let ecdsa = HostKey::ecdsa()?;
     // sshd reads a key's algorithm from the file, so a file named for RSA can hold an Ed25519 key.
-    for path in USUAL_KEYS.into_iter().chain(named.iter().map(String::as_str)) {
+    for path in DEFAULT_KEY_FILES.into_iter().chain(named.iter().map(String::as_str)) {
         let key = if path.contains("ecdsa") { &ecdsa } else { &ed25519 };
         files.write(path, &Entry::text(key.private_file()?), 0o600)?;
         files.write(&format!("{path}.pub"), &Entry::text(key.public_file()), 0o644)?;
@@ -61,7 +62,7 @@ pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
 }
 
 /// The private key files that `HostKey` lines name in sshd's settings.
-fn named_keys(files: &GuestFiles) -> Vec<String> {
+fn configured_key_files(files: &GuestFiles) -> Vec<String> {
     let key_in = |line: &str| {
         let (keyword, rest) = line.trim().split_once([' ', '\t', '='])?;
         let rest = rest.trim_start_matches([' ', '\t', '=']);
@@ -74,15 +75,16 @@ fn named_keys(files: &GuestFiles) -> Vec<String> {
     };
     let more = files.list("etc/ssh/sshd_config.d", |name| name.ends_with(".conf"));
     let paths = [SETTINGS].into_iter().chain(more.iter().map(String::as_str)).take(MAX_SETTINGS_FILES);
-    let keys_in =
-        |path| files.read_text(path).lines().filter_map(key_in).take(MAX_NAMED_KEYS).collect::<Vec<_>>();
-    paths.flat_map(keys_in).take(MAX_NAMED_KEYS).collect()
+    let keys_in = |path| {
+        files.read_text(path).lines().filter_map(key_in).take(MAX_CONFIGURED_KEY_FILES).collect::<Vec<_>>()
+    };
+    paths.flat_map(keys_in).take(MAX_CONFIGURED_KEY_FILES).collect()
 }
 
 impl HostKey {
     fn ed25519() -> io::Result<Self> {
         let (algorithm, seed) = ("ssh-ed25519", random::<32>()?);
-        let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(no_key)?;
+        let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(key_generation_error)?;
         let point = pair.public_key().as_ref();
         let public = [algorithm.as_bytes(), point].map(field).concat();
         Ok(Self { algorithm, public, secret: field(&[&seed, point].concat()) })
@@ -91,12 +93,14 @@ impl HostKey {
     fn ecdsa() -> io::Result<Self> {
         let (algorithm, curve, source) =
             ("ecdsa-sha2-nistp256", &ECDSA_P256_SHA256_ASN1_SIGNING, SystemRandom::new());
-        let document = EcdsaKeyPair::generate_pkcs8(curve, &source).map_err(no_key)?;
-        let pair = EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source).map_err(no_key)?;
+        let document = EcdsaKeyPair::generate_pkcs8(curve, &source).map_err(key_generation_error)?;
+        let pair =
+            EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source).map_err(key_generation_error)?;
         let (number, point) =
             (document.as_ref().get(P256_SECRET_BYTES).unwrap_or_default(), pair.public_key().as_ref());
         // This check fails if a later version of `ring` stores the private key at another offset.
-        EcdsaKeyPair::from_private_key_and_public_key(curve, number, point, &source).map_err(no_key)?;
+        EcdsaKeyPair::from_private_key_and_public_key(curve, number, point, &source)
+            .map_err(key_generation_error)?;
         // SSH writes a number without leading zeros, except for one that keeps the sign bit clear.
         let mut digits: Vec<u8> = number.iter().copied().skip_while(|byte| *byte == 0).collect();
         if digits.first().is_some_and(|first| *first >= 0x80) {
@@ -130,6 +134,6 @@ fn field(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
 }
 
-fn no_key(error: impl std::fmt::Display) -> io::Error {
+fn key_generation_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(format!("no key could be generated: {error}"))
 }

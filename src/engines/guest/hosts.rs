@@ -10,9 +10,9 @@ use super::managed::ManagedFiles;
 
 pub(super) const FILE: &str = "etc/hosts";
 /// The comment at the end of each line that the service adds.
-const MARK: &str = "# added by Palisade";
+const LINE_MARKER: &str = "# added by Palisade";
 /// The address at which Debian puts the name of a machine that has no fixed address.
-const OWN_LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 1, 1));
+const HOST_NAME_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 1, 1));
 const LOCALHOST: &str = "localhost";
 
 pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Result<(), Problem> {
@@ -24,7 +24,7 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
         Entry::Missing | Entry::Link(_) if is_inherited => managed.files.read(FILE).unwrap_or_default(),
         Entry::Missing | Entry::Link(_) | Entry::Other => return Ok(()),
     };
-    let address = definition.addresses().next().map_or(OWN_LOOPBACK, |own| own.address.addr());
+    let address = definition.addresses().next().map_or(HOST_NAME_ADDRESS, |own| own.address.addr());
     let mut kept = without_lines(&old, &managed.record.host_lines);
     if is_inherited {
         kept = without_former_names(&kept, &definition.name);
@@ -74,7 +74,7 @@ fn parse(line: &str) -> Option<(IpAddr, Vec<&str>)> {
 fn without_former_names(file: &[u8], name: &str) -> Vec<u8> {
     let is_own = |other: &&str| other.eq_ignore_ascii_case(name);
     let rewrite = |line: &[u8]| match parse(&String::from_utf8_lossy(line)) {
-        Some((address, names)) if address == OWN_LOOPBACK || names.iter().all(is_own) => Vec::new(),
+        Some((address, names)) if address == HOST_NAME_ADDRESS || names.iter().all(is_own) => Vec::new(),
         Some((address, mut names)) if names.iter().any(is_own) => {
             names.retain(|other| !is_own(other));
             format!("{address} {}\n", names.join(" ")).into_bytes()
@@ -93,11 +93,11 @@ fn missing_lines(text: &str, name: &str, address: IpAddr) -> Vec<String> {
     let (local, mut lines) = (addresses_of(LOCALHOST), Vec::new());
     for loopback in [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()] {
         if local.iter().all(|other| other.is_ipv4() != loopback.is_ipv4()) {
-            lines.push(format!("{loopback} {LOCALHOST} {MARK}"));
+            lines.push(format!("{loopback} {LOCALHOST} {LINE_MARKER}"));
         }
     }
     if addresses_of(name).is_empty() && !name.eq_ignore_ascii_case(LOCALHOST) {
-        lines.push(format!("{address} {name} {MARK}"));
+        lines.push(format!("{address} {name} {LINE_MARKER}"));
     }
     lines
 }

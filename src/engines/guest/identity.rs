@@ -10,7 +10,7 @@ const MACHINE_ID: &str = "etc/machine-id";
 /// The machine id of D-Bus. It is either a link to [`MACHINE_ID`] or a copy.
 const DBUS_MACHINE_ID: &str = "var/lib/dbus/machine-id";
 /// Random seeds and DHCP identities. The programs that use them make new ones.
-const SEEDS: [&str; 6] = [
+const RANDOM_SEED_FILES: [&str; 6] = [
     "var/lib/systemd/random-seed",
     "var/lib/urandom/random-seed",
     "var/lib/dhcpcd/duid",
@@ -36,7 +36,7 @@ pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
     if matches!(files.entry(DBUS_MACHINE_ID), Entry::File(_)) {
         files.write(DBUS_MACHINE_ID, &id, 0o444)?;
     }
-    SEEDS.iter().try_for_each(|path| files.remove(path))
+    RANDOM_SEED_FILES.iter().try_for_each(|path| files.remove(path))
 }
 
 /// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.

@@ -15,7 +15,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 const START_BYTES: u64 = 33 << 10;
 const XZ_MEMORY_LIMIT: &str = "--memlimit-decompress=512MiB";
 /// Files that are no image for a container: the offset and bytes of a signature, and the advice.
-const OTHER_FORMS: [(usize, &[u8], &str); 6] = [
+const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 6] = [
     (0, b"hsqs", "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng"),
     (0, b"QFI\xfb", "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2"),
     (
@@ -46,7 +46,7 @@ pub(super) fn with_decompressed<T>(
     let mut whole = BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(source));
     let read = |plain: &mut dyn Read| {
         let start = read_start(plain)?;
-        refuse_other_forms(&start)?;
+        refuse_unsupported_formats(&start)?;
         read(&mut BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(plain)))
     };
     match start[..] {
@@ -69,10 +69,10 @@ fn read_start(source: &mut (impl Read + ?Sized)) -> Result<Vec<u8>, Problem> {
     Ok(start)
 }
 
-fn refuse_other_forms(start: &[u8]) -> Result<(), Problem> {
+fn refuse_unsupported_formats(start: &[u8]) -> Result<(), Problem> {
     let has =
         |(offset, bytes): (usize, &[u8])| start.get(offset..).is_some_and(|rest| rest.starts_with(bytes));
-    match OTHER_FORMS.iter().find(|(offset, bytes, _)| has((*offset, bytes))) {
+    match UNSUPPORTED_FORMATS.iter().find(|(offset, bytes, _)| has((*offset, bytes))) {
         Some((_, _, advice)) if !has(TAR_SIGNATURE) => Err(invalid(format!("the image is {advice}"))),
         Some(_) | None => Ok(()),
     }

@@ -25,9 +25,9 @@ use crate::records;
 use crate::stores::CallContext;
 
 /// Maximum bytes of the paths of files with several names, which stay in memory.
-const MAX_LINKED_BYTES: usize = 128 << 20;
+const MAX_HARD_LINK_PATH_BYTES: usize = 128 << 20;
 /// The most files with several names that a measurement counts only once.
-const MAX_LINKED_FILES: usize = 1 << 20;
+const MAX_HARD_LINKED_FILES: usize = 1 << 20;
 /// The most extents that are written for one file. Its later holes are written as zeros.
 const MAX_EXTENTS: usize = 16 << 10;
 /// Top folders such as /proc, which count as empty if the kernel's file systems are mounted on
@@ -74,7 +74,7 @@ pub(super) fn pack(
         };
         if contents.is_some() && metadata.nlink() > 1 {
             linked_bytes += path.as_os_str().len() + size_of::<(PathBuf, u128)>();
-            if linked_bytes > MAX_LINKED_BYTES {
+            if linked_bytes > MAX_HARD_LINK_PATH_BYTES {
                 return Err(bad_data("the folder has too many hard links"));
             }
             first_names.insert(inode, path.to_owned());
@@ -102,8 +102,9 @@ pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Probl
     walk(top, Path::new(""), context, &mut |&Found { metadata, .. }| {
         if metadata.is_file() && !counted.contains(&metadata.ino()) {
             bytes = bytes.saturating_add(metadata.len());
-            counted
-                .extend((metadata.nlink() > 1 && counted.len() < MAX_LINKED_FILES).then(|| metadata.ino()));
+            counted.extend(
+                (metadata.nlink() > 1 && counted.len() < MAX_HARD_LINKED_FILES).then(|| metadata.ino()),
+            );
         }
         Ok(())
     })?;

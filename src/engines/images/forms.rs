@@ -27,10 +27,10 @@ use crate::records;
 use crate::stores::CallContext;
 
 /// The name of the temporary folder in a draft for an archive's files or a download.
-const SCRATCH: &str = "scratch";
+const SCRATCH_FOLDER: &str = "scratch";
 const INIT: &str = "sbin/init";
 /// The files that list the images of an OCI layout, and those of `docker save`.
-const LAYOUT_LISTS: [&str; 2] = ["index.json", "manifest.json"];
+const IMAGE_INDEX_FILES: [&str; 2] = ["index.json", "manifest.json"];
 const BUFFER_BYTES: usize = 128 << 10;
 
 /// The kind of image that a folder holds, and the subfolder in which it lies.
@@ -50,7 +50,7 @@ struct ReportingFile<'a> {
 
 /// Makes the draft's root folder from the source. After an error the draft is unusable.
 pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -> Result<Launch, Problem> {
-    let scratch = draft.join(SCRATCH);
+    let scratch = draft.join(SCRATCH_FOLDER);
     let launch = match &source.place {
         Place::File(file) => unpack_archive(source, file, draft, context)?,
         Place::Folder(top, path) => {
@@ -89,7 +89,7 @@ pub(super) fn hash_folder(
         Form::Layout(inner) => {
             // Hashing the lists is enough, since they hold the digests of all other files.
             let lists =
-                LAYOUT_LISTS.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
+                IMAGE_INDEX_FILES.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
             lists.for_each(|list| folder::hash_state(&list, hasher));
             Ok(())
         }
@@ -102,7 +102,7 @@ fn unpack_archive(
     draft: &Path,
     context: &CallContext,
 ) -> Result<Launch, Problem> {
-    let scratch = draft.join(SCRATCH);
+    let scratch = draft.join(SCRATCH_FOLDER);
     let files = Root::create(&scratch)?;
     let mut room = Room::around(&files)?;
     let total_bytes = file.metadata().doing("examine the image")?.len();
@@ -182,7 +182,7 @@ fn recognise(top: &Path) -> Result<Form, Problem> {
         let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
         if has_init(&folder) {
             return Ok(Form::RootFileSystem(inner));
-        } else if LAYOUT_LISTS.into_iter().any(has) {
+        } else if IMAGE_INDEX_FILES.into_iter().any(has) {
             return Ok(Form::Layout(inner));
         } else if has("metadata.yaml") && is_folder(&folder.join(ROOTFS)) && has_init(&folder.join(ROOTFS)) {
             return Ok(Form::RootFileSystem(inner.join(ROOTFS)));

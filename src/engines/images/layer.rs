@@ -23,7 +23,7 @@ use crate::records;
 use crate::stores::CallContext;
 
 /// Maximum bytes of the paths and ACLs of one archive that stay in memory until its end.
-const MAX_REMEMBERED_BYTES: usize = 128 << 20;
+const MAX_BYTES_IN_MEMORY: usize = 128 << 20;
 /// The most components that a path in an image may have.
 pub(super) const MAX_DEPTH: usize = 128;
 /// A file is written in pieces of this size.
@@ -219,7 +219,7 @@ impl<'a> Unpacker<'a> {
     /// Counts memory that stays in use until the archive's end, and fails above the limit.
     fn remember(&mut self, bytes: usize) -> io::Result<()> {
         self.remembered_bytes += bytes + size_of::<(PathBuf, Acl)>();
-        if self.remembered_bytes > MAX_REMEMBERED_BYTES {
+        if self.remembered_bytes > MAX_BYTES_IN_MEMORY {
             return Err(bad_data("its archive has too many files"));
         }
         Ok(())

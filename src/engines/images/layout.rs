@@ -46,14 +46,14 @@ struct Layer {
 
 /// A reader that hashes the bytes as they are read. A separate check would miss a file that changes
 /// afterwards.
-struct Verifier<'a, R> {
+struct HashingReader<'a, R> {
     source: R,
     digest: &'a str,
     hash: Context,
 }
 
 /// A reader that calls `watch` with the length of each read. An error of `watch` cancels the read.
-struct Watched<F> {
+struct ProgressReader<F> {
     file: File,
     watch: F,
 }
@@ -81,7 +81,7 @@ impl Layout<'_> {
                 context.report(done, Some(total));
                 context.check()
             };
-            self.apply_layer(layer, Watched { file, watch }, root, &mut room)?;
+            self.apply_layer(layer, ProgressReader { file, watch }, root, &mut room)?;
         }
         image.launch(root)
     }
@@ -98,11 +98,11 @@ impl Layout<'_> {
             |archive: &mut dyn Read| Unpacker::run(archive, Role::Layer, root, room, context)?.finish(root);
         if layer.is_digest_of_archive {
             return with_decompressed(file, reader, context, |archive| {
-                let mut archive = Verifier::new(archive, &layer.digest)?;
+                let mut archive = HashingReader::new(archive, &layer.digest)?;
                 unpack(&mut archive).and_then(|()| archive.verify())
             });
         }
-        let mut blob = Verifier::new(file, &layer.digest)?;
+        let mut blob = HashingReader::new(file, &layer.digest)?;
         let unpacked = with_decompressed(&mut blob, reader, context, unpack);
         // A wrong digest is reported first, since it explains any error in unpacking.
         blob.verify().and(unpacked)
@@ -110,14 +110,14 @@ impl Layout<'_> {
 
     /// Reads a JSON file that must have this digest.
     fn read_verified<T: DeserializeOwned>(&self, path: &Path, digest: &str) -> Result<T, Problem> {
-        let mut blob = Verifier::new((self.open)(path)?, digest)?;
+        let mut blob = HashingReader::new((self.open)(path)?, digest)?;
         let bytes = read_document(&mut blob, digest)?;
         blob.verify()?;
         parse(&bytes, digest)
     }
 }
 
-impl<'a, R: Read> Verifier<'a, R> {
+impl<'a, R: Read> HashingReader<'a, R> {
     fn new(source: R, digest: &'a str) -> Result<Self, Problem> {
         let algorithm = if split_digest(digest)?.0 == "sha256" { &SHA256 } else { &SHA512 };
         Ok(Self { source, digest, hash: Context::new(algorithm) })
@@ -133,7 +133,7 @@ impl<'a, R: Read> Verifier<'a, R> {
     }
 }
 
-impl<R: Read> Read for Verifier<'_, R> {
+impl<R: Read> Read for HashingReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.source.read(buffer)?;
         self.hash.update(buffer.get(..length).unwrap_or_default());
@@ -141,7 +141,7 @@ impl<R: Read> Read for Verifier<'_, R> {
     }
 }
 
-impl<F: FnMut(u64) -> Result<(), Problem>> Read for Watched<F> {
+impl<F: FnMut(u64) -> Result<(), Problem>> Read for ProgressReader<F> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.file.read(buffer)?;
         (self.watch)(length as u64).map_err(io::Error::other)?;

@@ -16,7 +16,7 @@ use crate::stores::{SPARE_BYTES, is_on_btrfs};
 /// spare, to allow for metadata and for the writes between two measurements.
 pub(crate) const RESERVED_BYTES: u64 = 2 * SPARE_BYTES;
 /// The pool is measured again after this many bytes.
-const STEP_BYTES: u64 = 4 << 20;
+const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
 
 /// Counts the bytes that are written into a pool. A file system reports its free space only for
 /// data that has reached the disk, so a measurement alone would come too late.
@@ -42,7 +42,7 @@ impl Room {
         if self.written < self.next_measurement {
             return Ok(());
         }
-        self.next_measurement = self.written.saturating_add(STEP_BYTES);
+        self.next_measurement = self.written.saturating_add(BYTES_BETWEEN_MEASUREMENTS);
         let unsynced = self.written - self.written_at_last_sync;
         if free_bytes(&self.folder)? < unsynced.saturating_add(RESERVED_BYTES)
             && is_on_btrfs(&records::path_of(&self.folder))

@@ -86,7 +86,7 @@ impl RunningContainer {
     pub(crate) fn attach(self, invocation: &Invocation, streams: Streams<'_>) -> Result<Attached, Problem> {
         let log = File::from(memfd_create("attach", MemfdFlags::CLOEXEC).doing("make a log for LXC")?);
         let Self { container, .. } = self;
-        let mut command = clean_start();
+        let mut command = shell_without_inherited_state();
         command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.place.name);
         // `setsid` keeps the command away from any terminal that the service has.
         command.arg("setsid");
@@ -140,7 +140,7 @@ pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
 
 /// A shell that runs its further arguments with the usual umask in place of the service's 077, and
 /// without the descriptors that the service has inherited, which the guest would get otherwise.
-fn clean_start() -> Command {
+fn shell_without_inherited_state() -> Command {
     static INHERITED: LazyLock<Vec<u32>> = LazyLock::new(inherited_descriptors);
     let closings: String = INHERITED.iter().map(|number| format!(" {number}>&-")).collect();
     // `sh` starts faster, but cannot close a descriptor above 9.
@@ -168,12 +168,12 @@ fn path_for_child(path: &Path) -> String {
 
 impl Attached {
     /// A descriptor that becomes readable when `lxc-attach` has ended.
-    pub(crate) fn end_notice(&self) -> BorrowedFd<'_> {
+    pub(crate) fn exit_descriptor(&self) -> BorrowedFd<'_> {
         self.pidfd.as_fd()
     }
 
     /// A descriptor that becomes readable when the command has ended; `None` until it has started.
-    pub(crate) fn command_end_notice(&self) -> Option<OwnedFd> {
+    pub(crate) fn command_exit_descriptor(&self) -> Option<OwnedFd> {
         let children = Process::open(self.lxc_attach.id())?.children();
         let command = children.into_iter().find(|child| child.ids().len() > 1)?;
         pidfd_open(Pid::from_raw(command.id().try_into().ok()?)?, PidfdFlags::empty()).ok()

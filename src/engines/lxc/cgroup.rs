@@ -16,7 +16,7 @@ use crate::problem::{IoContext, failed};
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
 
 /// The longest time that a container stays frozen; a longer freeze would drop phone calls.
-const FREEZE_LIMIT: Duration = Duration::from_secs(10);
+const MAX_FREEZE_TIME: Duration = Duration::from_secs(10);
 /// The time over which the use of the processor is measured.
 const CPU_SAMPLE_TIME: Duration = Duration::from_millis(250);
 const TOP_PROCESSES: usize = 5;
@@ -96,13 +96,13 @@ impl<'a> Cgroups<'a> {
         thread::scope(|scope| {
             let is_asked = fs::write(&freezer.switch, freezer.frozen).is_ok();
             scope.spawn(move || {
-                let _done_or_late = is_done.recv_timeout(FREEZE_LIMIT);
+                let _done_or_late = is_done.recv_timeout(MAX_FREEZE_TIME);
                 // `wait` closes the shell's stdin first, which triggers the thaw.
                 let _thawed = thawer.wait();
             });
             let (file, proof) = &freezer.proof;
             let is_frozen = || fs::read_to_string(file).ok().is_none_or(|text| text.contains(proof));
-            if !(is_asked && wait_for(FREEZE_LIMIT, is_frozen)) {
+            if !(is_asked && wait_for(MAX_FREEZE_TIME, is_frozen)) {
                 tracing::warn!("could not freeze a container in 10 s; its snapshot is crash-consistent");
             }
             let result = work();

@@ -18,7 +18,7 @@ const PERL: &str = "/usr/bin/perl";
 const FOLDER: &str = "dev/.palisade";
 /// The prefixes of variables that would change how Perl starts. The Perl script sets them itself,
 /// just before it runs the first process.
-const LATE_VARIABLES: [&str; 4] = ["LD_", "PERL", "LANG", "LC_"];
+const PERL_VARIABLE_PREFIXES: [&str; 4] = ["LD_", "PERL", "LANG", "LC_"];
 
 /// How LXC is to start the first process.
 pub(super) struct FirstProcess {
@@ -56,7 +56,7 @@ impl FirstProcess {
 }
 
 fn arguments_with_perl(launch: &Launch) -> Vec<String> {
-    let is_late = |variable: &&String| LATE_VARIABLES.iter().any(|start| variable.starts_with(start));
+    let is_late = |variable: &&String| PERL_VARIABLE_PREFIXES.iter().any(|start| variable.starts_with(start));
     let late: Vec<String> = launch.environment.iter().filter(is_late).cloned().collect();
     // The variables that would affect Perl are emptied only for this start. They stay in LXC's
     // configuration, so that later commands in the container get them.

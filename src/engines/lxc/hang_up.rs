@@ -18,7 +18,7 @@ pub(super) const OWNER_VARIABLE: &str = "PALISADE_COMMAND_IN";
 /// The time between `SIGHUP` and `SIGKILL`.
 pub(crate) const HANG_UP_GRACE: Duration = Duration::from_secs(3);
 /// How long `SIGKILL` is repeated for processes that fork, or that wait for a busy disk.
-const KILL_TIME: Duration = Duration::from_secs(10);
+const KILL_RETRY_TIME: Duration = Duration::from_secs(10);
 /// The pause between two searches through all processes of the host.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -50,7 +50,7 @@ pub(super) fn end_command(place: &InstanceDir, lxc_attach: &Process, grace: Dura
         is_any_left = processes.signal(&[]);
     }
     lxc_attach.kill();
-    while processes.signal(&[Signal::KILL]) && start.elapsed() < grace + KILL_TIME {
+    while processes.signal(&[Signal::KILL]) && start.elapsed() < grace + KILL_RETRY_TIME {
         thread::sleep(SEARCH_INTERVAL);
     }
 }

@@ -18,7 +18,7 @@ const FALLBACK_SHELL: &str = "/bin/sh";
 /// Starts the shell `$0` as a login shell in the user's home folder.
 const LOGIN_SCRIPT: &str = r#"cd 2>/dev/null; exec "$0" -l"#;
 /// The programs that daemons' accounts have in place of a shell, and that refuse a login.
-const REFUSING_SHELLS: [&str; 2] = ["/nologin", "/false"];
+const NO_LOGIN_SHELLS: [&str; 2] = ["/nologin", "/false"];
 
 /// What `lxc-attach` is asked to run. LXC itself adds `PATH` and the variables of `launch.json`.
 pub(crate) struct Invocation {
@@ -47,7 +47,7 @@ impl Invocation {
     pub(crate) fn new(exec: &Exec, launch: &Launch, files: &GuestFiles) -> Result<Self, Problem> {
         check(exec)?;
         let account = Account::find(exec.user.as_deref().unwrap_or("0"), &files.read_text("/etc/passwd"))?;
-        let is_usable = !REFUSING_SHELLS.iter().any(|name| account.shell.ends_with(name));
+        let is_usable = !NO_LOGIN_SHELLS.iter().any(|name| account.shell.ends_with(name));
         let shell =
             if is_usable && files.is_program(&account.shell) { &account.shell } else { FALLBACK_SHELL };
         let of_account =

@@ -56,7 +56,7 @@ impl Container {
         let (init, wanted) = (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition));
         let note = |given: &LiveSettings, is_done| {
             let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
-            records::write_for_this_boot(&self.place.folder.join(FILE), &changed)
+            records::replace_without_sync(&self.place.folder.join(FILE), &changed)
         };
         let mut then = self.current_settings().unwrap_or_default();
         then.cards = self.replace_cards(&init, then.cards, definition)?;

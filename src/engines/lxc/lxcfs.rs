@@ -9,7 +9,7 @@ use std::{fs, thread};
 const FOLDER: &str = "/var/lib/lxcfs/proc";
 const FILES: [&str; 6] = ["cpuinfo", "loadavg", "meminfo", "stat", "swaps", "uptime"];
 /// How long lxcfs may take to answer before a container starts without it.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most threads that may wait for an lxcfs that hangs.
 const MAX_WAITING_THREADS: usize = 64;
 
@@ -34,5 +34,5 @@ fn is_answering() -> bool {
         WAITING.fetch_sub(1, Ordering::Relaxed);
         return false;
     }
-    answer.recv_timeout(ANSWER_LIMIT).unwrap_or(false)
+    answer.recv_timeout(ANSWER_TIMEOUT).unwrap_or(false)
 }

@@ -87,7 +87,7 @@ impl Nat {
             return Err(invalid(format!("a host has at most {MAX_NETWORKS} networks with NAT")));
         }
         if networks != before {
-            records::write_for_this_boot(&self.directory.join(RECORD_FILE), &networks)?;
+            records::replace_without_sync(&self.directory.join(RECORD_FILE), &networks)?;
         }
         if has_nat {
             return self.write_table(&networks, &mut applied);

@@ -19,7 +19,7 @@ pub(super) const INITRD: &str = "initrd";
 /// The size of the empty disk that is created for an image with only a kernel and an initrd.
 const EMPTY_DISK_BYTES: u64 = 8 << 30;
 /// Bytes between two reports of progress.
-const STEP_BYTES: u64 = 4 << 20;
+const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;
 const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
 /// The bit for an external data file in the `incompatible_features` of a qcow2 version 3 header.
 const EXTERNAL_DATA_FILE: u64 = 1 << 2;
@@ -95,7 +95,9 @@ pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result
     let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);
     while done < total {
         context.check()?;
-        match io::copy(&mut (&source).take(STEP_BYTES.min(total - done)), &mut target).doing(what)? {
+        match io::copy(&mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - done)), &mut target)
+            .doing(what)?
+        {
             0 => break,
             bytes => done += bytes,
         }

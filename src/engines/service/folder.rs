@@ -24,7 +24,7 @@ pub(crate) const CACHE: &str = "cache";
 /// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
 const SIGTERM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new service waits for the old one to end, which may be waiting for a busy disk.
-const TAKEOVER_LIMIT: Duration = Duration::from_secs(120);
+const OLD_SERVICE_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Creates the service's folder, and returns its canonical path. Fails if the host's user could
 /// replace the folder, since that user could then make root run any configuration.
@@ -72,7 +72,7 @@ pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(directory.join("service.lock")).doing("open the service's lock")?;
     let start = Instant::now();
-    let is_ours = wait_for(TAKEOVER_LIMIT, || {
+    let is_ours = wait_for(OLD_SERVICE_EXIT_TIMEOUT, || {
         // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
         // it.
         if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {

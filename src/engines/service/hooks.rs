@@ -20,7 +20,7 @@ use crate::stores::CallContext;
 const HOOK: &str = "/etc/palisade/snapshot-hook";
 /// The marker in a server's folder that exists from the start of the hook's `before` run to the end
 /// of its `after` run.
-const AFTER_IS_DUE: &str = "snapshot-hook-started";
+const HOOK_STARTED_MARKER: &str = "snapshot-hook-started";
 /// How long one run of a hook may take.
 const DEFAULT_LIMIT_SECONDS: u32 = 30;
 /// The file in the service's folder in which root can set another limit, as a number of seconds.
@@ -48,7 +48,8 @@ impl Service {
         take_snapshot: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let Some(container) = container_with_hook(place) else { return take_snapshot() };
-        fs::write(place.folder.join(AFTER_IS_DUE), "").doing("record the start of the snapshot hook")?;
+        fs::write(place.folder.join(HOOK_STARTED_MARKER), "")
+            .doing("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
         let before = self.run_hook(place, container, "before", context);
         let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
@@ -63,7 +64,8 @@ impl Service {
         }
         let run = |container| self.run_hook(place, container, "after", &CallContext::default());
         let result = container_with_hook(place).map(run).transpose();
-        records::remove(&place.folder.join(AFTER_IS_DUE)).doing("record the end of the snapshot hook")?;
+        records::remove(&place.folder.join(HOOK_STARTED_MARKER))
+            .doing("record the end of the snapshot hook")?;
         result.map(drop)
     }
 
@@ -86,7 +88,7 @@ impl Service {
         // An early return drops `hook`, which kills its processes.
         let mut is_open = true;
         loop {
-            let mut entries = vec![PollFd::from_borrowed_fd(hook.end_notice(), PollFlags::IN)];
+            let mut entries = vec![PollFd::from_borrowed_fd(hook.exit_descriptor(), PollFlags::IN)];
             entries.extend(is_open.then(|| PollFd::new(&output.pipe, PollFlags::IN)));
             let _ready_or_late = poll(&mut entries, Some(&CHECK_INTERVAL));
             let has_ended = entries.first().is_some_and(|entry| !entry.revents().is_empty());
@@ -114,7 +116,7 @@ impl Service {
 
 /// Whether the hook was started with `before`, and has not yet run with `after`.
 pub(super) fn is_hook_due(place: &InstanceDir) -> bool {
-    place.folder.join(AFTER_IS_DUE).exists()
+    place.folder.join(HOOK_STARTED_MARKER).exists()
 }
 
 fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {

@@ -19,7 +19,7 @@ use crate::problem::IoContext;
 use crate::stores::CallContext;
 
 /// The subfolder of the service's cache that has a folder of records for each pool.
-const RECORDS: &str = "unpacked";
+const RECORDS_FOLDER: &str = "unpacked";
 /// The most entries that a pool keeps.
 const MAX_ENTRIES: usize = 8;
 /// An entry that no new server has used for this long is evicted.
@@ -129,7 +129,7 @@ impl Service {
     }
 
     fn cache_records(&self, pool: &str) -> PathBuf {
-        self.places.directory.join(folder::CACHE).join(RECORDS).join(pool)
+        self.places.directory.join(folder::CACHE).join(RECORDS_FOLDER).join(pool)
     }
 }
 

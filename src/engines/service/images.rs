@@ -88,7 +88,9 @@ impl Service {
             images::check(source)?;
             if let Contents::Added(image) = source.contents {
                 let folder = store.draft_from_image(vps, image.snapshot(), context);
-                return folder.map(from_image).map_err(|problem| name_missing_image(problem, *image, pool));
+                return folder
+                    .map(from_image)
+                    .map_err(|problem| missing_image_problem(problem, *image, pool));
             }
             if let Some(base) = Base::of_volume(source, context)? {
                 return self.draft_from_cache(vps, pool, base, context).map(from_image);
@@ -129,7 +131,7 @@ impl Service {
     ) -> Result<SnapshotFolder, Problem> {
         self.container_store(pool)?;
         self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, image.snapshot(), context))
-            .map_err(|problem| name_missing_image(problem, image, pool))
+            .map_err(|problem| missing_image_problem(problem, image, pool))
     }
 
     fn container_store(&self, pool: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
@@ -150,7 +152,7 @@ fn has_image(store: &dyn VolumeStore, image: ImageId) -> Result<bool, Problem> {
 }
 
 /// Rewords a store's error about a missing recovery point so that it names the image.
-fn name_missing_image(problem: Problem, image: ImageId, pool: &str) -> Problem {
+fn missing_image_problem(problem: Problem, image: ImageId, pool: &str) -> Problem {
     if problem.code == ProblemCode::Missing {
         return missing(format!("the pool {} does not have the image {image}", quoted(pool)));
     }

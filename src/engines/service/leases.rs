@@ -91,7 +91,7 @@ impl Leases {
         let mut saved = held(&self.saved);
         let current = held(&self.current).clone();
         let ends = current.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
-        records::write_for_this_boot(
+        records::replace_without_sync(
             &self.directory.join(EXPIRY_TIMES_FILE),
             &ExpiryTimes { boot: self.boot.clone(), ends },
         )?;

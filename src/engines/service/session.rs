@@ -94,11 +94,11 @@ impl Session {
 
     /// Waits until the connection is cut, but no longer than `limit`. Returns whether it is cut.
     pub(crate) fn wait_for_cut(&self, limit: Duration) -> bool {
-        poll(&mut [self.cut_notice()], Timespec::try_from(limit).ok().as_ref()) == Ok(1)
+        poll(&mut [self.disconnect_poll_entry()], Timespec::try_from(limit).ok().as_ref()) == Ok(1)
     }
 
     /// An entry for `poll` that is ready once the connection is cut.
-    pub(crate) fn cut_notice(&self) -> PollFd<'_> {
+    pub(crate) fn disconnect_poll_entry(&self) -> PollFd<'_> {
         PollFd::new(&self.socket, PollFlags::HUP)
     }
 

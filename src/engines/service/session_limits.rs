@@ -11,11 +11,11 @@ use crate::problem::failed;
 use crate::records::held;
 
 /// The most sessions in one server.
-const MAX_IN_SERVER: usize = 16;
+const MAX_SESSIONS_PER_SERVER: usize = 16;
 /// The most sessions in all servers. Each needs up to eight of the service's 1,024 descriptors.
-const MAX_IN_ALL_SERVERS: usize = 64;
+const MAX_SESSIONS_IN_ALL_SERVERS: usize = 64;
 /// The most sessions for SIP reports. A host needs one.
-const MAX_SIP_REPORTS: usize = 4;
+const MAX_SIP_REPORT_SESSIONS: usize = 4;
 /// The most images that are sent or received at once.
 const MAX_IMAGE_COPIES: usize = 32;
 
@@ -39,11 +39,13 @@ pub(super) struct Slot<'a> {
 impl OpenSessions {
     pub(super) fn admit(&self, request: &SessionRequest) -> Result<Slot<'_>, Problem> {
         let (purpose, limit, what) = match request.vps() {
-            Some(vps) => {
-                (Purpose::Server(vps), MAX_IN_SERVER, "commands, shells, logs and copies in this server")
-            }
+            Some(vps) => (
+                Purpose::Server(vps),
+                MAX_SESSIONS_PER_SERVER,
+                "commands, shells, logs and copies in this server",
+            ),
             None if *request == SessionRequest::SipReports => {
-                (Purpose::SipReports, MAX_SIP_REPORTS, "readers of SIP reports")
+                (Purpose::SipReports, MAX_SIP_REPORT_SESSIONS, "readers of SIP reports")
             }
             None => (Purpose::ImageCopy, MAX_IMAGE_COPIES, "copies of images on this host"),
         };
@@ -54,9 +56,13 @@ impl OpenSessions {
             return Err(too_many(limit, what));
         }
         let in_servers = counts.iter().filter(|(purpose, _)| matches!(purpose, Purpose::Server(_)));
-        if request.vps().is_some() && in_servers.map(|(_, count)| count).sum::<usize>() >= MAX_IN_ALL_SERVERS
+        if request.vps().is_some()
+            && in_servers.map(|(_, count)| count).sum::<usize>() >= MAX_SESSIONS_IN_ALL_SERVERS
         {
-            return Err(too_many(MAX_IN_ALL_SERVERS, "commands, shells, logs and copies on this host"));
+            return Err(too_many(
+                MAX_SESSIONS_IN_ALL_SERVERS,
+                "commands, shells, logs and copies on this host",
+            ));
         }
         *counts.entry(purpose).or_default() += 1;
         Ok(Slot { sessions: self, purpose })
@@ -87,9 +93,9 @@ mod tests {
         let admit =
             |number| sessions.admit(&SessionRequest::Output { vps: VpsId::new([number; 16]), follows: true });
         let mut slots: Vec<_> = (0..100).filter_map(|_| admit(0).ok()).collect();
-        assert_eq!(slots.len(), MAX_IN_SERVER);
+        assert_eq!(slots.len(), MAX_SESSIONS_PER_SERVER);
         slots.extend((1..100).filter_map(|number| admit(number).ok()));
-        assert_eq!(slots.len(), MAX_IN_ALL_SERVERS);
+        assert_eq!(slots.len(), MAX_SESSIONS_IN_ALL_SERVERS);
         let reports = sessions.admit(&SessionRequest::SipReports);
         assert_eq!(sessions.sip_report_count(), 1);
         drop((slots, reports));

@@ -31,13 +31,13 @@ const BUDGET_BYTES: usize = 100 << 10;
 /// a second.
 const MIN_REPORT_COST: usize = 512;
 /// The bytes that a skipped datagram takes from the budget.
-const SKIPPED_COST: usize = 64;
+const SKIPPED_DATAGRAM_COST: usize = 64;
 /// The most reports that wait for the host. Further ones are dropped.
 const MAX_WAITING: usize = 1_024;
 /// The most bytes of a UDP datagram.
 const MAX_DATAGRAM: usize = 65_535;
 /// The HEP chunk that says "sent over UDP", and the offset at which Asterisk and Kamailio put it.
-const UDP_CHUNK: (usize, [u8; 7]) = (13, [0, 0, 0, 2, 0, 7, 17]);
+const HEP_UDP_CHUNK: (usize, [u8; 7]) = (13, [0, 0, 0, 2, 0, 7, 17]);
 
 /// Receives the reports of one run of a container.
 struct Listener {
@@ -136,11 +136,11 @@ impl Listener {
     /// Reads one datagram and charges it to the budget; `None`: there is nothing to relay.
     fn receive<'a>(&mut self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
         let length = self.open.socket.recv(buffer).unwrap_or(0);
-        let (offset, chunk) = UDP_CHUNK;
+        let (offset, chunk) = HEP_UDP_CHUNK;
         // The sensors see UDP on the wire. A flood over UDP must not use up the budget for TLS.
         let is_udp = |datagram: &[u8]| datagram.get(offset..).is_some_and(|rest| rest.starts_with(&chunk));
         let datagram = buffer.get(..length).filter(|datagram| !datagram.is_empty() && !is_udp(datagram));
-        let cost = datagram.map_or(SKIPPED_COST, |datagram| datagram.len().max(MIN_REPORT_COST));
+        let cost = datagram.map_or(SKIPPED_DATAGRAM_COST, |datagram| datagram.len().max(MIN_REPORT_COST));
         self.budget = self.budget.saturating_sub(cost);
         datagram
     }

@@ -18,7 +18,7 @@ use crate::stores::{CallContext, VolumeStore};
 
 /// The subfolder of the service's folder with one file `ID.json` for each temporary draft. The file
 /// holds the name of the draft's pool.
-const RECORDS: &str = "temporary-drafts";
+const RECORDS_FOLDER: &str = "temporary-drafts";
 
 /// A temporary copy of a snapshot. Dropping this value wipes the copy.
 pub(crate) struct SnapshotFolder {
@@ -50,7 +50,8 @@ impl Service {
         let store = self.pools.get(pool)?;
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
-        let (draft_id, folder) = (id.unwrap_or(VpsId::new(random)), self.places.directory.join(RECORDS));
+        let (draft_id, folder) =
+            (id.unwrap_or(VpsId::new(random)), self.places.directory.join(RECORDS_FOLDER));
         let record = folder.join(format!("{draft_id}.json"));
         fs::create_dir_all(&folder).doing("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;
@@ -62,7 +63,8 @@ impl Service {
 
     /// Wipes the temporary drafts that a killed service left. Call it before any request is served.
     pub(super) fn wipe_temporary_drafts(&self) {
-        for entry in fs::read_dir(self.places.directory.join(RECORDS)).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(self.places.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
+        {
             let record = entry.path();
             let draft_id =
                 entry.file_name().to_str().and_then(|name| VpsId::parse(name.strip_suffix(".json")?));

@@ -23,7 +23,7 @@ const TEST_BOOT_MARKER: &str = "trial";
 const MIN_TEST_BOOT_TIME: Duration = Duration::from_secs(1);
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// How many OPTIONS requests are sent to a running server, and the timeout of each.
-const LIVE_PROBES: (usize, Duration) = (4, Duration::from_millis(450));
+const SIP_PROBE_COUNT_AND_TIMEOUT: (usize, Duration) = (4, Duration::from_millis(450));
 /// A server that is expected to answer SIP is waited for in steps. One step is the engine's boot
 /// limit divided by this number.
 const STEPS_IN_BOOT_LIMIT: u32 = 2;
@@ -71,7 +71,7 @@ impl Service {
 
     /// Whether a running server answers SIP.
     pub(super) fn probe(&self, vps: VpsId, card: Option<&NicConfig>) -> bool {
-        let (place, (count, patience)) = (self.places.of(vps), LIVE_PROBES);
+        let (place, (count, patience)) = (self.places.of(vps), SIP_PROBE_COUNT_AND_TIMEOUT);
         let probe = guest(&place).filter(|_| !is_test_boot(&place)).and_then(|guest| guest.live_probe(card));
         let reply = probe.and_then(|probe| (0..count).find_map(|_| probe.ask(patience)));
         reply == Some(Reply::Answered)

@@ -16,7 +16,7 @@ use crate::process::{millis, wait_for};
 use crate::records::held;
 use crate::stores::{CallContext, VolumeSize};
 
-const DEADLINE: Duration = Duration::from_millis(1_500);
+const MEASUREMENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The most servers whose figures are kept. Beyond it, those not being measured are forgotten.
 const MAX_METERS: usize = 4_096;
 
@@ -62,7 +62,9 @@ impl Service {
         )?;
         self.measure(&meter, |meter| &meter.size, move |service| Some(service.size(vps)))?;
         let is_fresh = |measured: Option<Instant>| measured.is_some_and(|at| at >= start);
-        wait_for(DEADLINE, || is_fresh(held(&meter.load).measured) && is_fresh(held(&meter.size).measured));
+        wait_for(MEASUREMENT_TIMEOUT, || {
+            is_fresh(held(&meter.load).measured) && is_fresh(held(&meter.size).measured)
+        });
         let (load, size) = (held(&meter.load), held(&meter.size));
         let stale = [load.measured, size.measured].into_iter().filter(|measured| !is_fresh(*measured));
         let volume = match size.value.clone() {

@@ -16,11 +16,11 @@ use crate::records::held;
 
 /// How many dropped snapshots a pool remembers, in order to refuse a late transfer of one. That is
 /// ample, since a transfer is at most minutes late.
-const MAX_DROPPED: usize = 4_096;
+const MAX_DROPPED_SNAPSHOTS: usize = 4_096;
 /// How many snapshots a pool remembers whose incremental stream it has refused.
-const MAX_REFUSED: usize = 256;
+const MAX_REFUSED_SNAPSHOTS: usize = 256;
 /// How long the bytes of an interrupted transfer are kept for the next attempt.
-const SPOOL_LIFE: Duration = Duration::from_secs(7 * 86_400);
+const SPOOL_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
 
 /// Identifies a snapshot in a pool: its virtual server and its id.
 pub(super) type Key = (VpsId, PointId);
@@ -97,11 +97,11 @@ impl Inbox {
     pub(crate) fn record_refusal(&self, vps: VpsId, point: PointId) {
         let mut refused = held(&self.refused);
         refused.push_front((vps, point));
-        refused.truncate(MAX_REFUSED);
+        refused.truncate(MAX_REFUSED_SNAPSHOTS);
     }
 
     /// Whether an incremental stream of this snapshot was refused, so that a full one is needed.
-    pub(crate) fn wants_full(&self, vps: VpsId, point: PointId) -> bool {
+    pub(crate) fn needs_full_stream(&self, vps: VpsId, point: PointId) -> bool {
         held(&self.refused).contains(&(vps, point))
     }
 
@@ -121,13 +121,13 @@ impl Inbox {
         &self.locks
     }
 
-    /// Removes the spools that no attempt has touched for [`SPOOL_LIFE`].
+    /// Removes the spools that no attempt has touched for [`SPOOL_LIFETIME`].
     pub(super) fn sweep(&self) -> Result<(), Problem> {
         for name in files::names(&self.spools)? {
             let Some(_guard) = key_of(&name).and_then(|key| self.locks.try_acquire(key)) else { continue };
             let path = self.spools.join(name);
             let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
-            if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| SPOOL_LIFE < age) {
+            if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| SPOOL_LIFETIME < age) {
                 files::remove(&path)?;
             }
         }
@@ -141,7 +141,7 @@ impl Inbox {
             return Ok(());
         }
         marks.insert(0, mark);
-        marks.truncate(MAX_DROPPED);
+        marks.truncate(MAX_DROPPED_SNAPSHOTS);
         match files::replace(&path, marks.as_flattened()) {
             // A full disk must not prevent the drop, since dropping snapshots is what frees space.
             Err(problem) if problem.code == ProblemCode::NoSpace => Ok(()),

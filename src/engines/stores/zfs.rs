@@ -43,7 +43,7 @@ const MAX_CLEANUP_STEPS: usize = 1_000;
 const START_BYTES: u64 = 2 << 20;
 /// How often a receive or a mount is tried on a busy dataset, and the pause between two tries.
 const MAX_TRIES: usize = 150;
-const BUSY_PAUSE: Duration = Duration::from_millis(200);
+const BUSY_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// The errors with which ZFS refuses a stream whose target dataset has changed since the base.
 const TARGET_CHANGED_ERRORS: [&str; 2] = ["has been modified", "match incremental source"];
 /// The magic number that follows the type of a stream's first record.
@@ -170,7 +170,7 @@ impl Zfs {
 
     /// Turns the draft and the volume into datasets that only hold snapshots, and frees the data
     /// that is in no snapshot.
-    fn demote_writable_datasets(&self, vps: VpsId, family: &ServerDatasets) -> Result<(), Problem> {
+    fn retire_draft_and_volume(&self, vps: VpsId, family: &ServerDatasets) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             chores::unmount(&line.name, &self.folder(vps))?;
@@ -198,7 +198,7 @@ impl Zfs {
             if mount(&line.name, &self.folder(vps)).is_ok() {
                 return Ok(());
             }
-            std::thread::sleep(BUSY_PAUSE);
+            std::thread::sleep(BUSY_RETRY_DELAY);
         }
         mount(&line.name, &self.folder(vps))
     }
@@ -282,7 +282,7 @@ impl Zfs {
                 refused = offered;
             } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
                 // After a service was killed, ZFS stays busy with its stream for a moment.
-                std::thread::sleep(BUSY_PAUSE);
+                std::thread::sleep(BUSY_RETRY_DELAY);
                 context.check()?;
             } else {
                 return result;
@@ -336,7 +336,7 @@ impl Zfs {
     fn replace_draft(&self, vps: VpsId, origin: Origin, context: &CallContext) -> Result<PathBuf, Problem> {
         self.with_datasets(vps, |family| match family.dataset_with_role(Role::Volume) {
             Some(_) => Err(volume_exists_error(vps)),
-            None => self.demote_writable_datasets(vps, family),
+            None => self.retire_draft_and_volume(vps, family),
         })?;
         let result = self.create_draft_dataset(vps, origin, context);
         self.clean_up(vps);
@@ -427,7 +427,7 @@ impl VolumeStore for Zfs {
     }
 
     fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        self.with_datasets(vps, |family| self.demote_writable_datasets(vps, family))?;
+        self.with_datasets(vps, |family| self.retire_draft_and_volume(vps, family))?;
         self.clean_up(vps);
         Ok(())
     }

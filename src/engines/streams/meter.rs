@@ -59,7 +59,7 @@ impl Meter {
     }
 
     /// Awaits a future, and counts its time as this kind of wait.
-    pub(super) async fn time_wait<T>(&self, wait: Wait, future: impl Future<Output = T>) -> T {
+    pub(super) async fn measure_wait<T>(&self, wait: Wait, future: impl Future<Output = T>) -> T {
         self.lock().waiting = Some((wait, Instant::now()));
         let output = future.await;
         let mut state = self.lock();

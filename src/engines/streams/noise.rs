@@ -17,7 +17,7 @@ use super::{local, rate, timed_out};
 const TEST_DATA_BYTES: u64 = 16 << 20;
 const PIECE_BYTES: usize = 64 << 10;
 /// The longest time that a measurement runs; the rate is computed from what has arrived by then.
-const MEASURE_TIME: Duration = Duration::from_secs(5);
+const MAX_MEASURING_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for the target's first answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -37,12 +37,12 @@ pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Resu
     let measuring = async {
         tokio::try_join!(read_acks(&mut input, &meter, TEST_DATA_BYTES), send_test_data(&mut output))
     };
-    if let Ok(Err(error)) = timeout(MEASURE_TIME, measuring).await {
+    if let Ok(Err(error)) = timeout(MAX_MEASURING_TIME, measuring).await {
         return Err(connection_lost(error));
     }
     Some(rate::classify_link_test(meter.overall_rate()))
         .filter(|rate| 0 < rate.bytes)
-        .ok_or_else(|| timed_out(MEASURE_TIME))
+        .ok_or_else(|| timed_out(MAX_MEASURING_TIME))
 }
 
 async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -> io::Result<()> {

@@ -17,7 +17,7 @@ use crate::Client;
 
 /// How long the source has to read the last message and close. If the target closed first, a TCP
 /// reset could discard that message.
-const LINGER: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The size of the buffer in which received bytes are forwarded to the engine service.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -53,7 +53,7 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
         tokio::io::copy(&mut input, &mut tokio::io::sink()).await
     };
     // An error is ignored: a source that misses the last message repeats the transfer.
-    let _ = tokio::time::timeout(LINGER, farewell).await;
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, farewell).await;
     result
 }
 

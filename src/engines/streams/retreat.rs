@@ -5,7 +5,7 @@ use log_format::event::{Problem, ProblemCode};
 use crate::stores::{CANCELLED, REFUSED};
 
 /// The start of a target's error text when its transfer was cancelled.
-pub(super) const GIVEN_UP: &str = "the target gave the transfer up";
+pub(super) const CANCELLED_BY_TARGET: &str = "the target gave the transfer up";
 /// Maximum characters of a store's error in the reason for a full copy.
 const MAX_REASON: usize = 300;
 
@@ -16,7 +16,7 @@ const MAX_REASON: usize = 300;
 /// Hosts of earlier versions report some of these with the same code, so the text decides.
 pub(super) fn is_store_failure(problem: &Problem) -> bool {
     let begins = |words| problem.detail.starts_with(words);
-    (problem.code == ProblemCode::EngineFailed && !begins(GIVEN_UP) && !begins(CANCELLED))
+    (problem.code == ProblemCode::EngineFailed && !begins(CANCELLED_BY_TARGET) && !begins(CANCELLED))
         || (problem.code == ProblemCode::CorruptStream && begins(REFUSED))
         || problem.code == ProblemCode::Missing
 }

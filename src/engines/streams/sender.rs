@@ -175,7 +175,7 @@ impl Sender<'_> {
         let (mut bytes, mut due) = (Vec::new(), Instant::now());
         loop {
             let message =
-                match self.meter.time_wait(Wait::Starved, frame::read(&mut service, &mut bytes)).await {
+                match self.meter.measure_wait(Wait::Starved, frame::read(&mut service, &mut bytes)).await {
                     Ok(Some(Message::Failed(problem))) => return problem,
                     Ok(message) => message,
                     Err(error) => return local::unreachable(error),
@@ -218,7 +218,7 @@ impl Sender<'_> {
             let earliest = Instant::now().checked_sub(MAX_CATCH_UP_TIME).unwrap_or(*due);
             *due = earliest.max(*due) + Duration::from_micros(8 * burst.len() as u64) / mbps.max(1);
             if Instant::now() < *due {
-                self.meter.time_wait(Wait::Paced, tokio::time::sleep_until(*due)).await;
+                self.meter.measure_wait(Wait::Paced, tokio::time::sleep_until(*due)).await;
             }
             frame::write(target, burst).await?;
         }

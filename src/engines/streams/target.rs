@@ -10,13 +10,13 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode};
 
 use super::frame::{self, Message, Plan};
-use super::retreat::{self, GIVEN_UP};
+use super::retreat::{self, CANCELLED_BY_TARGET};
 use super::service::TransferContext;
 use crate::stores::{Incoming, Snapshot, StreamHeader, bad_stream, failed};
 
 /// The bytes, and the time, after which the next acknowledgement is sent.
 const ACK_BYTES: u64 = 1 << 20;
-const ACK_TIME: Duration = Duration::from_millis(100);
+const ACK_INTERVAL: Duration = Duration::from_millis(100);
 /// The size of the buffer for reading the spool, the file with the bytes of an earlier attempt.
 const PIECE_BYTES: usize = 256 << 10;
 /// After this many bytes, network buffers no longer hide the speed of the link.
@@ -33,7 +33,7 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         .admit(vps, point, part.request.is_return, part.context)
         .map_err(io::Error::other)?;
     let mut own = part.store.snapshots(vps).map_err(io::Error::other)?;
-    if part.store.inbox().wants_full(vps, point) {
+    if part.store.inbox().needs_full_stream(vps, point) {
         own.retain(|own| own.point == point);
     }
     part.line.send_message(&Message::Inventory(
@@ -54,7 +54,7 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     match result {
         // Only an interrupted transfer keeps its spool for the next attempt.
         Err(_) if part.context.check().is_err() => {
-            let detail = format!("{GIVEN_UP}: its recovery point was removed, or is sent again");
+            let detail = format!("{CANCELLED_BY_TARGET}: its recovery point was removed, or is sent again");
             Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
         }
         result => {
@@ -177,7 +177,7 @@ impl IncomingStream<'_> {
 
     fn fetch(&mut self) -> io::Result<()> {
         let offset = self.hasher.count();
-        if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_TIME <= at.elapsed()) {
+        if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_INTERVAL <= at.elapsed()) {
             self.ack()?;
         }
         let (asked, frame) = (Instant::now(), self.part.line.read(&mut self.piece)?);

@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::released::ConfirmedLeaseReleases;
-use super::sessions::SESSION_MARK;
+use super::sessions::SESSION_STREAM_BYTE;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
 
@@ -207,7 +207,7 @@ impl EngineHost {
     pub(crate) async fn serve_stream(self: Arc<Self>, from: HostId, request: StreamRequest) {
         let Ok(mut stream) = request.accept().await.map(BufReader::new) else { return };
         let Ok(Ok(start)) = timeout(FIRST_BYTE_TIMEOUT, stream.fill_buf()).await else { return };
-        if start.first() == Some(&SESSION_MARK) {
+        if start.first() == Some(&SESSION_STREAM_BYTE) {
             if let Err(error) = self.serve_session(from, stream).await {
                 tracing::debug!(%from, %error, "a session of another host was cut");
             }

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::host::EngineHost;
 
 /// A copy of an image fails when no data has moved for so long.
-const MAX_PAUSE: Duration = Duration::from_secs(300);
+const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl EngineHost {
     /// Tries each pool that holds the image, those of this host first, and those of silent hosts last.
@@ -67,7 +67,7 @@ impl EngineHost {
         let forwarding = async {
             let mut done_bytes = 0;
             loop {
-                let frame = match timeout(MAX_PAUSE, export.output.recv()).await {
+                let frame = match timeout(STALL_TIMEOUT, export.output.recv()).await {
                     Ok(Some(Frame::Data(bytes))) => {
                         done_bytes += bytes.len() as u64;
                         Frame::Data(bytes)

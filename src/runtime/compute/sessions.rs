@@ -4,7 +4,7 @@
 //! API ─ channels ─ this host ─────────────────────────────────── its engine service
 //!                      └─ raw stream ─ another host ─ unchanged ─ its engine service
 //! ```
-//! A raw stream begins with [`SESSION_MARK`] and a frame with the request. The other host answers
+//! A raw stream begins with [`SESSION_STREAM_BYTE`] and a frame with the request. The other host answers
 //! with `End` if its service has accepted the request, and otherwise with `Failed`.
 
 use std::future::pending;
@@ -28,13 +28,13 @@ use tokio::time::{sleep, timeout};
 use super::host::EngineHost;
 
 /// The first byte of a raw stream that carries a session. A transfer begins with another one.
-pub(super) const SESSION_MARK: u8 = b'S';
+pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
 /// The most frames that wait in each direction. A full queue makes their sender wait.
 const QUEUED_FRAMES: usize = 2;
 /// How long a service may take to accept a session. It may first have to mount a snapshot.
-const OPENING_TIME: Duration = Duration::from_secs(60);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the other host has to read the last frame and close the connection.
-const CLOSING_TIME: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The idle time before the first TCP keep-alive probe, and the interval between further ones.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a host checks whether the other one has reset the connection.
@@ -61,7 +61,7 @@ impl EngineHost {
                 Ok(_) | Err(_) => Err(interrupted),
             }
         };
-        timeout(OPENING_TIME, opening).await.unwrap_or_else(|_| Err(lost("does not answer in time")))
+        timeout(OPEN_TIMEOUT, opening).await.unwrap_or_else(|_| Err(lost("does not answer in time")))
     }
 
     /// Connects another host to this host's engine service, until one of them ends the session.
@@ -76,7 +76,7 @@ impl EngineHost {
             stream.read_u8().await?;
             read_frame(&mut stream).await
         };
-        let Frame::Data(json) = timeout(OPENING_TIME, reading).await?? else { return Ok(()) };
+        let Frame::Data(json) = timeout(OPEN_TIMEOUT, reading).await?? else { return Ok(()) };
         match self.open_for_peer(from, serde_json::from_slice(&json)?).await {
             Ok(service) => {
                 write_frame(&mut stream, Frame::End).await?;
@@ -105,7 +105,7 @@ async fn ask_for_session(stream: &mut RawStream, request: &SessionRequest) -> io
     // With no linger time, closing resets the connection, which the other host notices even while
     // it reads nothing.
     SockRef::from(&*stream).set_linger(Some(Duration::ZERO))?;
-    stream.write_u8(SESSION_MARK).await?;
+    stream.write_u8(SESSION_STREAM_BYTE).await?;
     write_frame(stream, Frame::Data(serde_json::to_vec(request)?)).await?;
     read_frame(stream).await
 }
@@ -169,7 +169,7 @@ async fn relay(peer: BufReader<RawStream>, mut service: UnixStream, socket: &Soc
     let output = async {
         drop(tokio::io::copy(&mut from_service, &mut to_peer).await);
         to_peer.shutdown().await?;
-        sleep(CLOSING_TIME).await;
+        sleep(CLOSE_TIMEOUT).await;
         Ok(())
     };
     let reset = async {

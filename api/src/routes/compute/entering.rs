@@ -23,11 +23,11 @@ use crate::write::IdempotentWrite;
 const RIGHTS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A host that has not heard from the leader for this long ends users' sessions, since it would not
 /// learn that a token was revoked.
-const MAX_STALENESS: Duration = Duration::from_secs(60);
+const MAX_TIME_WITHOUT_LEADER: Duration = Duration::from_secs(60);
 
 /// One access of a caller to a virtual server: a command, a copy, or reading its output. It counts
 /// towards the caller's limit of open streams.
-pub(super) struct Visit {
+pub(super) struct ServerAccess {
     pub(super) app: Arc<App>,
     vps: VpsId,
     /// The server's partition. The session ends if the caller loses access to it.
@@ -40,7 +40,7 @@ pub(super) struct Visit {
     _place: StreamPlace,
 }
 
-impl Visit {
+impl ServerAccess {
     /// An access to the running server or its volume, and not to a snapshot.
     pub(super) async fn of_server(call: &mut Call) -> Result<Self, ApiError> {
         let id = call.vps().await?;
@@ -102,7 +102,7 @@ impl Visit {
                     "your session or token has ended, or has lost the privilege vps.enter",
                 );
             };
-            if rights.user.is_some() && MAX_STALENESS <= self.app.ports.reads.cluster().staleness {
+            if rights.user.is_some() && MAX_TIME_WITHOUT_LEADER <= self.app.ports.reads.cluster().staleness {
                 return ApiError::new(
                     Code::NoLeader,
                     "this host reaches no leader, so it cannot check your rights",
@@ -121,7 +121,7 @@ impl Visit {
     }
 }
 
-impl Drop for Visit {
+impl Drop for ServerAccess {
     fn drop(&mut self) {
         self.stall_exemption.set(false);
     }

@@ -25,7 +25,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocketConfig};
 use warp::reply::Response;
 
-use super::entering::{Visit, api_error};
+use super::entering::{ServerAccess, api_error};
 use super::setup::check_variables;
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
@@ -36,20 +36,21 @@ pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call))).may(Privilege::VpsEnter)];
 
 /// The text that RFC 6455, section 4.2.2, appends to the client's key.
-const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+const WEBSOCKET_KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// The most bytes of the client's first message, which holds the command.
 const MAX_COMMAND_BYTES: usize = 128 << 10;
 /// How long a client has to take the last message and close the WebSocket.
-const CLOSING_TIME: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 async fn open_websocket(mut call: Call) -> Result<Response, ApiError> {
-    let visit = Visit::of_server(&mut call).await?;
+    let visit = ServerAccess::of_server(&mut call).await?;
     let request = &mut call.request;
     let is_websocket = request.header("upgrade").is_some_and(|name| name.eq_ignore_ascii_case("websocket"))
         && request.header("sec-websocket-version") == Some("13");
-    let accept = request.header("sec-websocket-key").filter(|_| is_websocket).and_then(accept_value);
+    let accept =
+        request.header("sec-websocket-key").filter(|_| is_websocket).and_then(websocket_accept_header);
     let (Some(accept), Some(upgrade)) = (accept, request.upgrade.take()) else {
         return Err(ApiError::invalid_parameter(
             "Upgrade",
@@ -74,11 +75,14 @@ async fn open_websocket(mut call: Call) -> Result<Response, ApiError> {
     Ok(response)
 }
 
-fn accept_value(key: &str) -> Option<HeaderValue> {
-    STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, [key, KEY_SUFFIX].concat().as_bytes())).parse().ok()
+fn websocket_accept_header(key: &str) -> Option<HeaderValue> {
+    STANDARD
+        .encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, [key, WEBSOCKET_KEY_SUFFIX].concat().as_bytes()))
+        .parse()
+        .ok()
 }
 
-async fn serve(visit: &Visit, socket: Socket) {
+async fn serve(visit: &ServerAccess, socket: Socket) {
     let (mut to_client, mut from_client) = socket.split();
     let session = async {
         let GuestSession { input, output } = start_command(visit, &mut from_client).await?;
@@ -104,11 +108,11 @@ async fn serve(visit: &Visit, socket: Socket) {
         while from_client.next().await.transpose()?.is_some() {}
         Ok::<_, tokio_tungstenite::tungstenite::Error>(())
     };
-    drop(timeout(CLOSING_TIME, closing).await);
+    drop(timeout(CLOSE_TIMEOUT, closing).await);
 }
 
 async fn start_command(
-    visit: &Visit,
+    visit: &ServerAccess,
     from_client: &mut SplitStream<Socket>,
 ) -> Result<GuestSession, ApiError> {
     let unreadable = |why: &str| {
@@ -174,6 +178,9 @@ async fn forward_output(
 mod tests {
     #[test]
     fn the_handshake_answers_the_example_of_its_standard() {
-        assert_eq!(super::accept_value("dGhlIHNhbXBsZSBub25jZQ==").unwrap(), "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
+        assert_eq!(
+            super::websocket_accept_header("dGhlIHNhbXBsZSBub25jZQ==").unwrap(),
+            "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
+        );
     }
 }

@@ -23,7 +23,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 use warp::reply::{Reply, Response};
 
-use super::entering::{Visit, api_error};
+use super::entering::{ServerAccess, api_error};
 use super::{find_point, find_point_of, find_vps};
 use crate::dto::compute::ComputeView;
 use crate::error::{ApiError, Code};
@@ -41,7 +41,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(120);
 /// How long the rest of a failed upload is read and discarded, so that the client gets the error
 /// before its connection is reset.
-const DISCARD_TIME: Duration = Duration::from_secs(5);
+const FAILED_UPLOAD_DRAIN_TIME: Duration = Duration::from_secs(5);
 
 type BodyParts = BoxStream<'static, Result<Bytes, warp::Error>>;
 
@@ -54,7 +54,7 @@ struct OutputQuery {
 
 async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let OutputQuery { follow } = call.query()?;
-    let visit = Visit::of_server(&mut call).await?;
+    let visit = ServerAccess::of_server(&mut call).await?;
     let request = SessionRequest::Output { vps: visit.vps(), follows: follow };
     let session = visit.enter(GuestAccess::Output, request).await?;
     Ok(stream_output(visit, session, Arc::clone(&call.request.connection.cut)))
@@ -76,7 +76,7 @@ fn required_path(path: Option<String>) -> Result<String, ApiError> {
 async fn download(mut call: Call) -> Result<Response, ApiError> {
     let FileQuery { path, from, archive } = call.query()?;
     let (visit, snapshot) = match from {
-        None => (Visit::of_server(&mut call).await?, None),
+        None => (ServerAccess::of_server(&mut call).await?, None),
         Some(typed) => {
             call.catch_up_with_log().await;
             let Point { vps, id, place, profile, .. } = readable_point(
@@ -85,7 +85,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
                 call.path_value("vps"),
                 &typed,
             )?;
-            (Visit::new(&mut call, vps, profile.partition, place.host)?, Some((place.pool, id)))
+            (ServerAccess::new(&mut call, vps, profile.partition, place.host)?, Some((place.pool, id)))
         }
     };
     let path = required_path(path)?;
@@ -129,7 +129,7 @@ fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str
 
 /// Streams a session's data as the response. If the session fails, the connection is closed before
 /// the body ends, so that the client notices the incomplete data.
-fn stream_output(visit: Visit, mut session: GuestSession, cut: Arc<Notify>) -> Response {
+fn stream_output(visit: ServerAccess, mut session: GuestSession, cut: Arc<Notify>) -> Response {
     let (body, mut parts) = mpsc::channel(1);
     tokio::spawn(async move {
         let forward = async {
@@ -168,7 +168,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     if from.is_some() {
         return Err(ApiError::invalid_parameter("from", "a snapshot cannot be changed; leave it out"));
     }
-    let (visit, path) = (Visit::of_server(&mut call).await?, required_path(path)?);
+    let (visit, path) = (ServerAccess::of_server(&mut call).await?, required_path(path)?);
     let file = GuestPath { vps: visit.vps(), path: path.clone(), is_archive: archive };
     let GuestSession { input, mut output } =
         visit.enter(GuestAccess::Upload { path }, SessionRequest::Upload(file)).await?;
@@ -184,7 +184,9 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
         error = forward_body(&mut parts, input) => Err(error),
     };
     if result.is_err() {
-        tokio::spawn(timeout(DISCARD_TIME, async move { while let Some(Ok(_)) = parts.next().await {} }));
+        tokio::spawn(timeout(FAILED_UPLOAD_DRAIN_TIME, async move {
+            while let Some(Ok(_)) = parts.next().await {}
+        }));
     }
     result.map(|()| StatusCode::NO_CONTENT.into_response()).map_err(ApiError::closing)
 }

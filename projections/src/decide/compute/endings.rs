@@ -15,7 +15,7 @@ use super::job::Job;
 use super::moves::vps_moved_event;
 use super::retention;
 use super::rules::{Decided, Rules};
-use super::snapshots::unkept_snapshots_of;
+use super::snapshots::temporary_snapshots_of;
 use super::state::Vps;
 use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
 
@@ -294,7 +294,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::Drill { .. } => {
             vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
-        JobKind::Snapshot { .. } | JobKind::Rollback { .. } => unkept_snapshots_of(job),
+        JobKind::Snapshot { .. } | JobKind::Rollback { .. } => temporary_snapshots_of(job),
         JobKind::MakePool { .. }
         | JobKind::AddImage { .. }
         | JobKind::Restart

@@ -21,7 +21,7 @@ use crate::decide::{Refused, SYSTEM};
 /// The most images of a cluster.
 const MAX_IMAGES: usize = 512;
 /// The most partitions that an image is offered to by name.
-const MAX_OFFERS: usize = 1_000;
+const MAX_PARTITIONS_PER_IMAGE: usize = 1_000;
 
 /// An image of the cluster, with the pools that hold it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,7 +114,7 @@ impl<'a> Rules<'a> {
         let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
             let for_containers =
                 known.survey.pools.iter().filter(|pool| pool.kind.engine() == EngineKind::Lxc);
-            for_containers.map(|pool| image_in(&PoolRef { host: *host, pool: pool.name.clone() }, id))
+            for_containers.map(|pool| image_leftover(&PoolRef { host: *host, pool: pool.name.clone() }, id))
         });
         let removed = ImageRemoved { name: name.to_owned() }.into();
         Ok([vec![removed], self.mark_for_removal(None, pools.collect())].concat())
@@ -127,8 +127,10 @@ impl<'a> Rules<'a> {
 
     fn checked_offer(&self, offer: ImageOffer) -> Result<ImageOffer, Refused> {
         let ImageOffer::Partitions(mut names) = offer else { return Ok(offer) };
-        if let Some(extra) = names.get(MAX_OFFERS) {
-            let advice = format!("is one too many; name up to {MAX_OFFERS} partitions, or offer it to all");
+        if let Some(extra) = names.get(MAX_PARTITIONS_PER_IMAGE) {
+            let advice = format!(
+                "is one too many; name up to {MAX_PARTITIONS_PER_IMAGE} partitions, or offer it to all"
+            );
             return Err(Refused::invalid("offered_to", extra, advice));
         }
         names.iter().try_for_each(|name| self.check_partition(name))?;
@@ -146,7 +148,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Refuses a new server whose added image is only on hosts that do not answer.
-    pub(super) fn need_image_in_reach(&self, source: &Source) -> Result<(), Refused> {
+    pub(super) fn need_image_on_active_host(&self, source: &Source) -> Result<(), Refused> {
         let Source::Added(id) = source else { return Ok(()) };
         let is_in_reach =
             |added: &&AddedImage| added.places.iter().any(|at| self.silent_since(at.host).is_none());
@@ -171,7 +173,7 @@ impl<'a> Rules<'a> {
         if let JobKind::AddImage { name, source, offer } = job.work.clone() {
             let id = job.added_image_id();
             let (true, Some(&Output::Unpacked(bytes))) = (is_done, job.output_of(Step::Unpack)) else {
-                return leftovers.push(image_in(&place, id));
+                return leftovers.push(image_leftover(&place, id));
             };
             events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
             events.push(ImageUnpacked { image: id, place }.into());
@@ -184,7 +186,7 @@ impl<'a> Rules<'a> {
     }
 }
 
-fn image_in(place: &PoolRef, image: ImageId) -> Leftover {
+fn image_leftover(place: &PoolRef, image: ImageId) -> Leftover {
     let (vps, point) = image.snapshot();
     leftover_in(place, vps, LeftoverKind::Snapshot(point))
 }

@@ -57,7 +57,7 @@ impl<'a> Rules<'a> {
             self.place_on(new.host.unwrap_or(self.command.origin.host), needs).or_else(|refused| {
                 may_move.then(|| self.place_anywhere(needs, |_| true)).flatten().ok_or(refused)
             })?;
-        self.need_image_in_reach(&new.source)?;
+        self.need_image_on_active_host(&new.source)?;
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
         events.extend(

@@ -22,7 +22,7 @@ use crate::decide::Refused;
 /// The most snapshots that a user can take of one server.
 const MAX_SNAPSHOTS: usize = 50;
 /// The most snapshots of one server, including those that rollbacks take of the replaced data.
-const MAX_WITH_ROLLBACKS: usize = 64;
+const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
 
 impl Compute {
     /// Finds a server's snapshot by its label.
@@ -86,7 +86,7 @@ impl Rules<'_> {
         let from = &self.compute.point(vps.id, id, &vps.place).unwrap_or(point).place;
         self.need_active_host(vps.place.host)?;
         self.need_active_host(from.host)?;
-        self.need_room_for_snapshot(vps, MAX_WITH_ROLLBACKS)?;
+        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
         let labels = self.compute.labels_of(vps.id);
         let number =
             labels.iter().filter_map(|label| label.strip_prefix("before-rollback-")?.parse::<u32>().ok());
@@ -151,7 +151,7 @@ pub(super) fn failed_rollback(job: &Job, recovery: Result<(), &Problem>) -> Opti
 
 /// The snapshots to remove from the server's pool when a snapshot job or a rollback ends: one that
 /// the log has not recorded, and a temporary copy of the point that was rolled back to.
-pub(super) fn unkept_snapshots_of(job: &Job) -> Vec<Leftover> {
+pub(super) fn temporary_snapshots_of(job: &Job) -> Vec<Leftover> {
     let is_kept = job.result_of(Step::Snapshot).or(job.result_of(Step::LastSnapshot)).is_some();
     let sent = job.source_point().filter(|_| job.steps().contains(&Step::Send));
     let points = (!is_kept).then(|| job.point()).into_iter().chain(sent);

@@ -24,11 +24,11 @@ const FAILED_KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 /// The most sent messages that are kept for display.
 const MAX_SENT: usize = 100;
 /// The retry delay after a first failure. It doubles with each further failure.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const FIRST_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The longest retry delay of a queue, so that a server that is back gets its messages soon.
-const LONGEST_PAUSE: Duration = Duration::from_secs(300);
+const MAX_QUEUE_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// The longest retry delay of a single message, such as one for a full mailbox.
-const LONGEST_DEFERRAL: Duration = Duration::from_secs(3_600);
+const MAX_MESSAGE_RETRY_DELAY: Duration = Duration::from_secs(3_600);
 /// How long a host's exclusive right to send a message lasts: longer than any attempt may take.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -176,7 +176,7 @@ impl Queue {
         match setback {
             FailureScope::Server => {
                 self.setbacks = self.setbacks.saturating_add(1);
-                self.paused_until = at.after(retry_delay(self.setbacks).min(LONGEST_PAUSE));
+                self.paused_until = at.after(retry_delay(self.setbacks).min(MAX_QUEUE_RETRY_DELAY));
                 self.error = Some(reason.clone());
                 // Defer this message so that another is tried next, in case this one causes the
                 // error.
@@ -185,7 +185,7 @@ impl Queue {
                 old.into_iter().for_each(|number| self.give_up(number, reason, at));
             }
             FailureScope::Message if !is_old(message) => {
-                message.due = at.after(retry_delay(message.attempts).min(LONGEST_DEFERRAL));
+                message.due = at.after(retry_delay(message.attempts).min(MAX_MESSAGE_RETRY_DELAY));
             }
             FailureScope::Message | FailureScope::Final => self.give_up(attempt.message, reason, at),
         }
@@ -342,5 +342,5 @@ fn push_bounded(latest: &mut VecDeque<Message>, message: Message, most: usize) {
 
 /// The pause after this many failures, before any upper limit is applied.
 fn retry_delay(setbacks: u32) -> Duration {
-    FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(setbacks.saturating_sub(1)))
+    FIRST_RETRY_DELAY.saturating_mul(2_u32.saturating_pow(setbacks.saturating_sub(1)))
 }

@@ -43,7 +43,7 @@ impl Staging {
                 entry.unpack_in(&self.folder)?;
             }
             if kind.is_dir() {
-                self.open_up(&entry.path()?)?;
+                self.make_writable(&entry.path()?)?;
             }
         }
         io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
@@ -51,7 +51,7 @@ impl Staging {
 
     /// Gives the caller all rights to a folder that was just unpacked, so that it can be filled, and
     /// removed after a failure.
-    fn open_up(&self, name: &Path) -> io::Result<()> {
+    fn make_writable(&self, name: &Path) -> io::Result<()> {
         let Ok(path) = fs::canonicalize(self.folder.join(name)) else { return Ok(()) };
         if !path.starts_with(fs::canonicalize(&self.folder)?) {
             return Ok(());

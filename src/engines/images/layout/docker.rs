@@ -17,7 +17,7 @@ pub(super) const MANIFEST: &str = "manifest.json";
 /// One image in [`MANIFEST`].
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Listed {
+struct ManifestEntry {
     /// The path of the configuration: `DIGITS.json`, `sha256:DIGITS` or `blobs/sha256/DIGITS`.
     config: String,
     repo_tags: Option<Vec<String>>,
@@ -26,7 +26,7 @@ struct Listed {
 
 impl Layout<'_> {
     pub(super) fn read_docker_image(&self, manifest: File) -> Result<(Image, Vec<Layer>), Problem> {
-        let listed: Vec<Listed> = parse(&read_document(manifest, MANIFEST)?, MANIFEST)?;
+        let listed: Vec<ManifestEntry> = parse(&read_document(manifest, MANIFEST)?, MANIFEST)?;
         let candidates: Vec<_> = listed
             .iter()
             .map(|one| (one.config.as_str(), one.repo_tags.iter().flatten().map(String::as_str).collect()))

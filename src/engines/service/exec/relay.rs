@@ -18,8 +18,8 @@ const PIECE_BYTES: usize = 64 << 10;
 const START_CHECK_INTERVAL: Duration = Duration::from_millis(4);
 /// After a command's end, its terminal is closed once the service has waited this long for output,
 /// or has relayed this many bytes. Only a daemon that keeps the terminal open reaches these limits.
-const LAST_OUTPUT_TIME: Duration = Duration::from_secs(1);
-const LAST_OUTPUT_BYTES: usize = 256 << 10;
+const OUTPUT_TIME_AFTER_EXIT: Duration = Duration::from_secs(1);
+const OUTPUT_BYTES_AFTER_EXIT: usize = 256 << 10;
 
 /// Relays the pipes of standard output and standard error.
 pub(super) fn from_pipes(
@@ -31,7 +31,7 @@ pub(super) fn from_pipes(
     ioctl_fionbio(output, true).and(ioctl_fionbio(errors, true))?;
     loop {
         let [output, errors] = pipes.map(|(pipe, _)| pipe.map(File::as_fd));
-        let [has_ended, ..] = wait(session, [Some(command.end_notice()), output, errors], None)?;
+        let [has_ended, ..] = wait(session, [Some(command.exit_descriptor()), output, errors], None)?;
         for (open, frame) in &mut pipes {
             let Some(pipe) = *open else { continue };
             if has_ended {
@@ -51,8 +51,8 @@ pub(super) fn from_pipes(
 /// Waits until `lxc-attach` has started the command, and returns a descriptor that is readable once
 /// the command has ended. `None`: `lxc-attach` has ended, or the connection is cut.
 pub(super) fn wait_for_start(command: &Attached, session: &Session) -> Option<OwnedFd> {
-    while let Ok([false]) = wait(session, [Some(command.end_notice())], Some(START_CHECK_INTERVAL)) {
-        if let Some(notice) = command.command_end_notice() {
+    while let Ok([false]) = wait(session, [Some(command.exit_descriptor())], Some(START_CHECK_INTERVAL)) {
+        if let Some(notice) = command.command_exit_descriptor() {
             return Some(notice);
         }
     }
@@ -72,7 +72,7 @@ pub(super) fn from_terminal(
     loop {
         let (start, watched) = (
             Instant::now(),
-            [Some(command.end_notice()), command_end.as_ref().map(AsFd::as_fd), open_master],
+            [Some(command.exit_descriptor()), command_end.as_ref().map(AsFd::as_fd), open_master],
         );
         let [has_ended, has_command_ended, _] = wait(session, watched, allowance.map(|(time, _)| time))?;
         let waited = start.elapsed();
@@ -84,7 +84,7 @@ pub(super) fn from_terminal(
         allowance = allowance
             .map(|(time, bytes)| (time.saturating_sub(waited), bytes.saturating_sub(count.unwrap_or(0))));
         if has_command_ended {
-            (command_end, allowance) = (None, Some((LAST_OUTPUT_TIME, LAST_OUTPUT_BYTES)));
+            (command_end, allowance) = (None, Some((OUTPUT_TIME_AFTER_EXIT, OUTPUT_BYTES_AFTER_EXIT)));
         }
         if allowance.take_if(|(time, bytes)| time.is_zero() || *bytes == 0).is_some() {
             command.close_terminal();
@@ -98,7 +98,7 @@ fn wait<const COUNT: usize>(
     watched: [Option<BorrowedFd<'_>>; COUNT],
     limit: Option<Duration>,
 ) -> io::Result<[bool; COUNT]> {
-    let mut entries = vec![session.cut_notice()];
+    let mut entries = vec![session.disconnect_poll_entry()];
     entries.extend(watched.iter().flatten().map(|descriptor| PollFd::new(descriptor, PollFlags::IN)));
     let limit = limit.and_then(|limit| Timespec::try_from(limit).ok());
     retry_on_intr(|| poll(&mut entries, limit.as_ref()))?;

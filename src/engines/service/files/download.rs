@@ -23,7 +23,7 @@ use crate::service::session::Session;
 /// The most memory for the paths of the folders that are found and not yet sent.
 const MAX_WAITING_BYTES: usize = 16 << 20;
 /// The name of an archive's top entry if the path has no last name, as `/` has none.
-const NAMELESS_TOP: &str = "root";
+const DEFAULT_TOP_NAME: &str = "root";
 
 /// Writes one archive. It has at most one folder open, however deep the tree is.
 struct Packer<'a, W: Write> {
@@ -55,7 +55,7 @@ pub(super) fn send(files: &GuestFiles, request: &GuestPath, session: &Session) -
     let (mut out, copy) =
         (BufWriter::with_capacity(MAX_BODY, session), format!("copy {}", quoted_path(path)));
     if request.is_archive {
-        let top_name = Path::new(path.file_name().unwrap_or(OsStr::new(NAMELESS_TOP)));
+        let top_name = Path::new(path.file_name().unwrap_or(OsStr::new(DEFAULT_TOP_NAME)));
         let archive = ManuallyDrop::new(Builder::new(&mut out));
         Packer { files, top_path: path, top_name, archive }.pack(&top)?;
     } else {

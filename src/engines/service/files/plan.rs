@@ -19,7 +19,7 @@ use crate::records;
 /// The most links that are followed at the end of a path, as in Linux.
 const MAX_LINKS: usize = 40;
 /// The most bytes of the paths of all steps. Links in the container can make these paths long.
-const MAX_PATH_BYTES_IN_ALL: usize = 16 << 20;
+const MAX_TOTAL_PATH_BYTES: usize = 16 << 20;
 
 pub(super) struct Plan<'a> {
     pub(super) spool: &'a Spool,
@@ -59,7 +59,7 @@ pub(super) fn check_target(files: &GuestFiles, request: &GuestPath) -> Result<()
         Ok(found) if found.metadata.is_dir() && !request.is_archive => Err(is_folder_problem(path)),
         Ok(_) => Ok(()),
         Err(error) if request.path.ends_with('/') && !request.is_archive => Err(lookup_problem(path, error)),
-        Err(_) => Target::after_links(files, path).map(drop),
+        Err(_) => Target::follow_links(files, path).map(drop),
     }
 }
 
@@ -86,7 +86,7 @@ impl<'a> Plan<'a> {
             }
             let step = Step::new(files, &path, source, entry)?;
             path_bytes += step.folder.as_os_str().len();
-            if path_bytes > MAX_PATH_BYTES_IN_ALL {
+            if path_bytes > MAX_TOTAL_PATH_BYTES {
                 return Err(invalid(
                     "the paths of the copy are longer than 16 MiB in all; copy the folder in parts",
                 ));
@@ -102,7 +102,7 @@ impl<'a> Step<'a> {
         // A link of the archive replaces a link in the container. A file is written through it.
         let target = match entry {
             Entry::Link { .. } => Target::at(files, path)?,
-            Entry::File { .. } | Entry::Folder { .. } => Target::after_links(files, path)?,
+            Entry::File { .. } | Entry::Folder { .. } => Target::follow_links(files, path)?,
         };
         let replaced = match (entry, &target.existing) {
             (_, None) => None,
@@ -134,7 +134,7 @@ impl<'a> Step<'a> {
 
 impl Target {
     /// Follows the links at the end of a path. The last link may lead to a missing file.
-    fn after_links(files: &GuestFiles, path: &Path) -> Result<Self, Problem> {
+    fn follow_links(files: &GuestFiles, path: &Path) -> Result<Self, Problem> {
         let mut target = Self::at(files, path)?;
         for _ in 0..MAX_LINKS {
             if !target.existing.as_ref().is_some_and(|found| found.metadata.is_symlink()) {

@@ -18,7 +18,7 @@ use crate::stores::program::{command, run};
 
 /// How long a call may take. It waits for a few commits of its zpool, each of which can take a
 /// minute on a saturated disk.
-const TIME_LIMIT: Duration = Duration::from_secs(600);
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 /// How soon a call notices that it was cancelled, or that its zpool was suspended.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -38,12 +38,12 @@ pub(in crate::stores) fn call(
     context: &CallContext,
 ) -> Result<String, Problem> {
     let zpool = zpool_of(arguments.last().unwrap_or(&""));
-    call_within(TIME_LIMIT, zpool, program, arguments, context)
+    call_within(CALL_TIMEOUT, zpool, program, arguments, context)
 }
 
 /// Runs any program that uses this dataset.
 pub(super) fn call_on(dataset: &str, program: &str, arguments: &[&str]) -> Result<String, Problem> {
-    call_within(TIME_LIMIT, zpool_of(dataset), program, arguments, &CallContext::default())
+    call_within(CALL_TIMEOUT, zpool_of(dataset), program, arguments, &CallContext::default())
 }
 
 pub(super) fn zpool_of(dataset: &str) -> &str {

@@ -187,8 +187,9 @@ impl ServerDatasets {
         let is_free = |mark: &&ZfsSnapshot| !mark.is_held && self.clones_of(mark).next().is_none();
         let waste = self.marks.iter().filter(|mark| mark.kind == Kind::Waste).filter(is_free);
         let idle = || self.lines.iter().filter(|line| !line.is_writable());
-        let bare = idle()
-            .filter(|line| self.last_snapshot_of(&line.name).is_none() && !self.has_foreign(&line.name));
+        let bare = idle().filter(|line| {
+            self.last_snapshot_of(&line.name).is_none() && !self.has_items_of_other_programs(&line.name)
+        });
         let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
         // A promoted clone takes over all snapshots of its origin dataset, which can then be
         // destroyed.
@@ -197,7 +198,9 @@ impl ServerDatasets {
             self.clones_of(self.last_snapshot_of(&line.name)?).find(is_needed)
         });
         let spent = idle().filter(|line| {
-            line.role == Role::Carrier && !self.has_points(line) && self.has_foreign(&line.name)
+            line.role == Role::Carrier
+                && !self.has_points(line)
+                && self.has_items_of_other_programs(&line.name)
         });
         let doomed = waste.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
         doomed
@@ -239,7 +242,7 @@ impl ServerDatasets {
 
     /// Whether a dataset has snapshots, bookmarks or children of other programs. ZFS would destroy
     /// the bookmarks with the dataset, without a warning.
-    fn has_foreign(&self, line: &str) -> bool {
+    fn has_items_of_other_programs(&self, line: &str) -> bool {
         self.foreign
             .iter()
             .any(|name| name.strip_prefix(line).is_some_and(|rest| rest.starts_with(['@', '#', '/'])))
