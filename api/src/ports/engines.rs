@@ -18,7 +18,8 @@ pub const GUEST_SETUP: &str = "set-up of a virtual server";
 pub struct GuestSession {
     /// Takes frames for the service.
     pub input: mpsc::Sender<Frame>,
-    /// Gives the service's frames. The last one is `Exit` or `Failed`, also if the connection is lost.
+    /// Gives the service's frames. The last one is `Exit` or `Failed`, also if the connection is
+    /// lost.
     pub output: mpsc::Receiver<Frame>,
 }
 
@@ -36,7 +37,8 @@ pub trait Engines: Send + Sync + 'static {
     /// Has a host write down what its service can do now, for example after an installation.
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;
 
-    /// Has a host write down which bridges it has now. It returns soon, also if that host is silent.
+    /// Has a host write down which bridges it has now. It returns soon, also if that host is
+    /// silent.
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()>;
 
     /// Measures the link from one host to another. Errors are for people.

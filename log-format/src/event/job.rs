@@ -100,7 +100,8 @@ pub enum JobKind {
         /// The label under which the snapshot is kept.
         label: String,
     },
-    /// Put the data of a snapshot, a recovery point or a backup in place of a server's present data.
+    /// Put the data of a snapshot, a recovery point or a backup in place of a server's present
+    /// data.
     Rollback {
         /// The snapshot, recovery point or backup.
         point: PointId,
@@ -231,7 +232,8 @@ named! {
         Unpack = "unpack",
         /// Replace the volume of the stopped server by a copy of the chosen point.
         ReplaceVolume = "replace_volume",
-        /// After a failed replacement, make the volume again from the snapshot of the stopped server.
+        /// After a failed replacement, make the volume again from the snapshot of the stopped
+        /// server.
         RecoverVolume = "recover_volume",
     }
 }

@@ -29,8 +29,8 @@ impl Writer<'_> {
         mail.link("Open the console", self.url("/replication"))
     }
 
-    /// The mail about a slow network link, a test boot, a lost snapshot or a failed rollback; `None`
-    /// for other events.
+    /// The mail about a slow network link, a test boot, a lost snapshot or a failed rollback;
+    /// `None` for other events.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"

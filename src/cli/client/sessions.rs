@@ -53,8 +53,9 @@ impl Client {
         Ok(Ok(Socket::from_raw_socket(upgraded, Role::Client, None).await))
     }
 
-    /// Uploads the parts that a channel gives. An error among them cuts the upload, so that the host
-    /// keeps nothing. No part is sent before the host has agreed, so its refusal is never lost.
+    /// Uploads the parts that a channel gives. An error among them cuts the upload, so that the
+    /// host keeps nothing. No part is sent before the host has agreed, so its refusal is never
+    /// lost.
     pub(in crate::cli) async fn upload(
         &self,
         path: &str,

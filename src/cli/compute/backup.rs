@@ -57,7 +57,8 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         list: List,
     },
-    /// Make a new virtual server from a backup, on the host of its dataset; or replace a server's data
+    /// Make a new virtual server from a backup, on the host of its dataset; or replace a server's
+    /// data
     Restore {
         #[command(flatten)]
         backup: Backup,

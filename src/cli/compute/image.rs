@@ -115,7 +115,8 @@ fn full_source(typed: &str) -> Result<String, Failure> {
     Ok(std::path::absolute(typed).map_err(anyhow::Error::from)?.to_string_lossy().into_owned())
 }
 
-/// The `--image` of a new server. A bare word names an added image, unless a file here has that name.
+/// The `--image` of a new server. A bare word names an added image, unless a file here has that
+/// name.
 pub(super) fn name_or_source(typed: &str) -> Result<String, Failure> {
     let is_name = !typed.contains(['/', '.', ':']) && !Path::new(typed).exists();
     if is_name { Ok(typed.to_owned()) } else { full_source(typed) }

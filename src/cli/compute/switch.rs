@@ -13,7 +13,8 @@ use crate::cli::{Failure, Format, Host, ask};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
-    /// List the snapshots, recovery points and backups of a virtual server: their age and where they are
+    /// List the snapshots, recovery points and backups of a virtual server: their age and where
+    /// they are
     Points {
         /// The name of the virtual server
         #[arg(value_parser = named)]

@@ -12,8 +12,8 @@ use crate::service::folder;
 use crate::stores::CallContext;
 use crate::user::User;
 
-/// Builds a template's archive in `cache`, unless a fresh one is there, and copies it to the service
-/// that is to run in `directory`.
+/// Builds a template's archive in `cache`, unless a fresh one is there, and copies it to the
+/// service that is to run in `directory`.
 pub fn fetch_template(
     name: &str,
     cache: &Path,

@@ -15,7 +15,8 @@ use crate::engine::InstanceDir;
 use crate::problem::IoContext;
 use crate::process::Process;
 
-/// The size of the socket's buffer, which holds about a thousand reports. The kernel may allow less.
+/// The size of the socket's buffer, which holds about a thousand reports. The kernel may allow
+/// less.
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// An open socket keeps the container's network namespace alive, so drop it when `init` has ended.

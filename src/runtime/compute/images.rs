@@ -16,7 +16,8 @@ use super::host::EngineHost;
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl EngineHost {
-    /// Tries each pool that holds the image, those of this host first, and those of silent hosts last.
+    /// Tries each pool that holds the image, those of this host first, and those of silent hosts
+    /// last.
     pub(super) async fn fetch_image(
         &self,
         id: ImageId,

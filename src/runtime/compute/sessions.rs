@@ -4,8 +4,8 @@
 //! API ─ channels ─ this host ─────────────────────────────────── its engine service
 //!                      └─ raw stream ─ another host ─ unchanged ─ its engine service
 //! ```
-//! A raw stream begins with [`SESSION_STREAM_BYTE`] and a frame with the request. The other host answers
-//! with `End` if its service has accepted the request, and otherwise with `Failed`.
+//! A raw stream begins with [`SESSION_STREAM_BYTE`] and a frame with the request. The other host
+//! answers with `End` if its service has accepted the request, and otherwise with `Failed`.
 
 use std::future::pending;
 use std::io;

@@ -1,4 +1,5 @@
-//! Receives the SIP messages that this host's virtual servers report, and gives them to the sensors.
+//! Receives the SIP messages that this host's virtual servers report, and gives them to the
+//! sensors.
 
 use std::net::IpAddr;
 use std::sync::Arc;

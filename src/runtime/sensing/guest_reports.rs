@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::runtime::locks::lock;
 
-/// The most reports that wait for one sensor, in the host and again in the sensor's process. Further
-/// ones are dropped.
+/// The most reports that wait for one sensor, in the host and again in the sensor's process.
+/// Further ones are dropped.
 const MAX_WAITING: usize = 512;
 /// The longest time that a report waits for a capture that never becomes empty. The capture's
 /// buffer holds far less work than that.

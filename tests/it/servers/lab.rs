@@ -81,7 +81,8 @@ impl Lab {
         }
     }
 
-    /// Stops a host's servers, as its machine does before it goes down; returns whether that worked.
+    /// Stops a host's servers, as its machine does before it goes down; returns whether that
+    /// worked.
     pub(super) fn shut_down(&self, place: Place) -> bool {
         let mut stop = self.cluster.network.run_in(place, binary());
         stop.args(["engines", "--stop-servers", "--directory"]).arg(self.directory(place));

@@ -44,7 +44,8 @@ pub(super) struct PostNetwork {
     partition: Option<String>,
     #[serde(default)]
     decoys: bool,
-    /// Up to three name servers for the network's guests. Without any, guests get those of their host.
+    /// Up to three name servers for the network's guests. Without any, guests get those of their
+    /// host.
     #[serde(default)]
     dns: Vec<String>,
     /// Whether guests reach other networks under their host's address. Only for a network whose
@@ -88,7 +89,8 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
 #[serde(deny_unknown_fields)]
 pub(super) struct PatchNetwork {
     decoys: Option<bool>,
-    /// Up to three name servers for the network's guests. Without any, guests get those of their host.
+    /// Up to three name servers for the network's guests. Without any, guests get those of their
+    /// host.
     dns: Option<Vec<String>>,
     /// Whether guests reach other networks under their host's address. Only for a network whose
     /// bridge the hosts create.

@@ -71,7 +71,8 @@ impl Compute {
         }
     }
 
-    /// Withdraws the offers to a removed partition, so that a new one of that name does not get them.
+    /// Withdraws the offers to a removed partition, so that a new one of that name does not get
+    /// them.
     pub(super) fn withdraw_offers(&mut self, partition: &str) {
         for added in self.images.values_mut() {
             if let ImageOffer::Partitions(names) = &mut added.image.offer {

@@ -151,8 +151,8 @@ impl Compute {
         )
     }
 
-    /// Whether a restored server can serve the phones of the one that it was made from. One that was
-    /// restored without its network is only for looking at the data.
+    /// Whether a restored server can serve the phones of the one that it was made from. One that
+    /// was restored without its network is only for looking at the data.
     fn can_replace(&self, restored: &Vps, of: VpsId) -> bool {
         !restored.profile.nics.is_empty()
             || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())

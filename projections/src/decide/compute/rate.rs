@@ -5,8 +5,8 @@ use log_format::event::{Limiter, Rate};
 
 /// A transfer below this rate, in Mbit/s, gets a warning.
 pub const SLOW_LINK_MBPS: f64 = 25.0;
-/// Above this rate a slow link counts as recovered. The gap to [`SLOW_LINK_MBPS`] prevents a mail at
-/// every small change.
+/// Above this rate a slow link counts as recovered. The gap to [`SLOW_LINK_MBPS`] prevents a mail
+/// at every small change.
 pub(super) const RECOVERED_LINK_MBPS: f64 = 27.5;
 
 /// The rate, in Mbit/s, of `bytes` sent in `millis` milliseconds.

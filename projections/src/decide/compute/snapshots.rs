@@ -1,7 +1,8 @@
 //! The rules for snapshots that users take, and for rolling a server back in place.
 //!
 //! ```text
-//! (send the point to the server's pool) ─ stop ─ snapshot ─ replace the volume ─ the host starts it
+//! (send the point to the server's pool) ─ stop ─ snapshot ─ replace the volume ─ the host starts
+//! it
 //!                                                   │              │ fails
 //!                      kept as before-rollback-… ───┴──────────────┴─> make the volume from that
 //! ```
@@ -123,7 +124,8 @@ impl Rules<'_> {
         let done = job.done.iter().map(|done| done.step);
         let step = job.step().filter(|_| matches!(job.work, JobKind::Rollback { .. }))?;
         let (last, cause) = match (step, problem.code) {
-            // The server has no volume, for example after a failed rollback, so nothing is replaced.
+            // The server has no volume, for example after a failed rollback, so nothing is
+            // replaced.
             (Step::LastSnapshot, ProblemCode::Missing) => (Step::ReplaceVolume, None),
             (Step::ReplaceVolume, _) if job.result_of(Step::LastSnapshot).is_some() => {
                 (Step::RecoverVolume, Some(problem.clone()))

@@ -49,8 +49,8 @@ impl Staging {
         io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
     }
 
-    /// Gives the caller all rights to a folder that was just unpacked, so that it can be filled, and
-    /// removed after a failure.
+    /// Gives the caller all rights to a folder that was just unpacked, so that it can be filled,
+    /// and removed after a failure.
     fn make_writable(&self, name: &Path) -> io::Result<()> {
         let Ok(path) = fs::canonicalize(self.folder.join(name)) else { return Ok(()) };
         if !path.starts_with(fs::canonicalize(&self.folder)?) {

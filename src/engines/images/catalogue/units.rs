@@ -10,7 +10,8 @@ use crate::problem::IoContext;
 /// The folder in which an administrator's units override those of packages.
 pub(super) const UNIT_FOLDER: &str = "etc/systemd/system";
 /// These units mount file systems, load modules, read the audit log or offer a login on a console.
-/// They fail in a container, at least with some versions of systemd, which then calls itself degraded.
+/// They fail in a container, at least with some versions of systemd, which then calls itself
+/// degraded.
 pub(super) const MASKED_UNITS: [&str; 8] = [
     "sys-kernel-config.mount",
     "sys-kernel-debug.mount",
