@@ -63,8 +63,11 @@ impl ProvisionalBlocks {
     }
 
     fn block_address(&mut self, address: IpAddr, block: Provisional, now: Timestamp) -> bool {
-        self.addresses.retain(|_, held| now < held.until);
-        let is_known = self.addresses.get(&address).is_some_and(|held| block.sanction <= held.sanction)
+        if MAX_BLOCKS <= self.addresses.len() {
+            self.addresses.retain(|_, held| now < held.until);
+        }
+        let held = self.addresses.get(&address).filter(|held| now < held.until);
+        let is_known = held.is_some_and(|held| block.sanction <= held.sanction)
             || self.is_decided(address, block.sanction, now);
         let is_new = !is_known && self.addresses.len() < MAX_BLOCKS;
         if is_new {
@@ -74,9 +77,11 @@ impl ProvisionalBlocks {
     }
 
     fn block_port(&mut self, address: IpAddr, port: u16, until: Timestamp, now: Timestamp) -> bool {
-        self.ports.retain(|_, until| now < *until);
-        let is_known =
-            self.ports.contains_key(&(address, port)) || self.is_decided(address, Sanction::SoftBlock, now);
+        if MAX_BLOCKS <= self.ports.len() {
+            self.ports.retain(|_, until| now < *until);
+        }
+        let is_known = self.ports.get(&(address, port)).is_some_and(|until| now < *until)
+            || self.is_decided(address, Sanction::SoftBlock, now);
         let is_new = !is_known && self.ports.len() < MAX_BLOCKS;
         if is_new {
             self.ports.insert((address, port), until);
