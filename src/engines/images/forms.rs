@@ -77,7 +77,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
     Ok(launch)
 }
 
-/// Hashes the size and change time of the files that define the image in a folder.
+/// Hashes the identity and change time of the files that define the image in a folder.
 pub(super) fn hash_folder(
     top: &OwnedFd,
     hasher: &mut blake3::Hasher,

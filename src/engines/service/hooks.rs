@@ -125,8 +125,8 @@ fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
 }
 
 impl HookOutput {
-    /// Returns the container with its hook, and the hook's streams: an empty input, and one pipe
-    /// for both outputs.
+    /// Makes the pipe, and also returns the hook's streams: an empty input, and that pipe for both
+    /// outputs.
     fn new(invocation: &Invocation) -> std::io::Result<(Self, Streams<'static>)> {
         let ((empty_input, _), (reader, writer)) = (attach::pipe(invocation)?, attach::pipe(invocation)?);
         rustix::io::ioctl_fionbio(&reader, true)?;
