@@ -41,7 +41,7 @@ test('the file has exactly the attacks that the filters find', EXTRA, async ({ w
   expect(new Set(attacks.map(({ type }) => type))).toEqual(new Set(['REGISTER']));
 });
 
-test('the most attacked system is two clicks away from its attacks and their file', async ({ watch }) => {
+test('the most attacked system is two clicks away from its attacks and their file', EXTRA, async ({ watch }) => {
   const page = await watch.open('/attacks?range=7d');
   await loaded(page);
   await page.getByRole('link', { name: 'By attacked system' }).click();

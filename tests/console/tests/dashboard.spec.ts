@@ -27,7 +27,7 @@ test('an attacked endpoint leads to its attacks in the chosen range', EXTRA, asy
   await expect(page).toHaveURL(/\/attacks\?q=to%3A[^&]+&range=7d$/);
 });
 
-test('the map and the list of countries lead to the same blocked addresses', async ({ watch }) => {
+test('the map and the list of countries lead to the same blocked addresses', EXTRA, async ({ watch }) => {
   const page = await watch.open(EMPTY);
   await answer(page, '/blocks/countries', [{ country: 'PL', addresses: 12 }, { country: 'SG', addresses: 3 }, { country: 'AA', addresses: 2 }]);
   await page.goto('/');
@@ -48,7 +48,7 @@ test('the map and the list of countries lead to the same blocked addresses', asy
   await expect(page.getByRole('heading', { name: 'Attacks per country' })).toBeVisible();
 });
 
-test('what needs attention is listed with the page that mends it', async ({ watch }) => {
+test('what needs attention is listed with the page that mends it', EXTRA, async ({ watch }) => {
   const page = await watch.open(EMPTY);
   const task = { name: 'webhook', runs_on: 'leader', activity: 'waiting', runs: 1, last_run: null, problem: 'HTTP 500' };
   await answer(page, '/tasks', [task]);

@@ -3,7 +3,7 @@ import { HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, loaded, picture, test } from '../support/test.ts';
 
-test('health begins with one sentence, and shows every member', async ({ watch }) => {
+test('health begins with one sentence, and shows every member', EXTRA, async ({ watch }) => {
   const page = await watch.open('/cluster');
   if (HOSTS === 3) await expect(page.getByText('Three hosts, all in step. The cluster survives the loss of one more.')).toBeVisible();
   await expect(page.getByRole('table', { name: 'Members' }).getByRole('row')).toHaveCount(HOSTS + 1);

@@ -2,7 +2,7 @@ import { ENFORCING, HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, loaded, picture, test, watchFor } from '../support/test.ts';
 
-test('each host shows what its firewall does, and opens in place for the rest', async ({ watch }) => {
+test('each host shows what its firewall does, and opens in place for the rest', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
   const details = page.getByRole('button', { name: /^Details of/ });
   await expect(details).toHaveCount(HOSTS);

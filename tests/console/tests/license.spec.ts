@@ -9,7 +9,7 @@ test('the hosts say that a cluster needs no licence', EXTRA, async ({ watch }) =
   await expect(page.getByRole('region', { name: 'Licence' })).toContainText('No licence: the cluster needs none');
 });
 
-test('a licence that ends soon needs attention, and the hosts show its date and limit', async ({ watch }) => {
+test('a licence that ends soon needs attention, and the hosts show its date and limit', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
   await page.route('**/api/v1/license*', (route) => route.fulfill({ json: { license, hosts: 3 } }));
   await page.goto('/');

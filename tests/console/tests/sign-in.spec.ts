@@ -1,4 +1,5 @@
 import { oneTimePassword } from '../support/environment.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, picture, test, watchFor } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
@@ -24,7 +25,7 @@ test('the requested page opens after signing in', async ({ watch }) => {
   await expect(page.getByLabel('One-time password')).toBeVisible();
 });
 
-test('wrong passwords are refused and slowed down, and a correct one still works', async ({ watch }) => {
+test('wrong passwords are refused and slowed down, and a correct one still works', EXTRA, async ({ watch }) => {
   watch.expectError(REFUSED);
   const page = await watch.open('/', SIGNED_OUT);
   const password = page.getByLabel('One-time password');
