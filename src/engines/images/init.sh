@@ -7,6 +7,10 @@ stop() {
     : >/dev/stopping
     kill -TERM -1 2>/dev/null
     [ -z "$!" ] || kill -KILL $! 2>/dev/null
+    # An interactive shell ignores SIGTERM. One that a user has opened has its parent on the host.
+    for process in /proc/[0-9]*; do
+        [ "$process" = /proc/1 ] || ! grep -qs '^PPid:.0$' "$process/status" || kill -HUP "${process#/proc/}"
+    done
     while kill -0 -1 2>/dev/null; do sleep 0.05; done
     exit 0
 }

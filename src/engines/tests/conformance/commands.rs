@@ -196,6 +196,19 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
 }
 
 #[test]
+fn an_open_shell_does_not_keep_a_server_from_stopping() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    host.start(1);
+    let terminal = Some(TerminalSize { columns: 80, rows: 24 });
+    let shell = host.open(exec(Exec { terminal, ..Exec::default() })).unwrap();
+    shell.send_data(b"echo $((6*7))\n");
+    shell.read_until("42\r\n");
+    assert!(host.stop(1, 120).unwrap().is_graceful);
+}
+
+#[test]
 fn a_snapshot_hook_runs_after_every_before() {
     need_root!();
     let mut host = Host::new(StoreKind::Btrfs);
