@@ -37,8 +37,7 @@ def pack(layout, folder, mib):
     for layer in manifest["layers"]:
         run("tar", "--numeric-owner", "-xf", blob(layer), "-C", root)
     with open(root / "filler", "wb") as filler:
-        for _ in range(mib - int(run("du", "-sm", root).split()[0])):
-            filler.write(os.urandom(1 << 20))
+        filler.writelines(os.urandom(1 << 20) for _ in range(mib - int(run("du", "-sm", root).split()[0])))
     (root.parent / "metadata.yaml").write_text(f"architecture: {os.uname().machine}\ncreation_date: 1\n")
     run("tar", "--numeric-owner", "-cf", folder / "image.tar", "-C", root.parent, "metadata.yaml", "rootfs")
     return folder / "image.tar"
