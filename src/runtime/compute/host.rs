@@ -24,12 +24,13 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::released::ConfirmedLeaseReleases;
-use super::sessions::SESSION_STREAM_BYTE;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
 
 /// The prefix that marks another host's request on the bulk connection as one for this module.
 const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
+/// The first byte of a raw stream that carries a session. A transfer begins with another one.
+pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
 /// How long an API request waits for live data from a host, such as progress or disk usage.
 const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout for a quick request to the engine service, such as a query or a lease renewal.

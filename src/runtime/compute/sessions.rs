@@ -25,10 +25,8 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use super::host::EngineHost;
+use super::host::{EngineHost, SESSION_STREAM_BYTE};
 
-/// The first byte of a raw stream that carries a session. A transfer begins with another one.
-pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
 /// The most frames that wait in each direction. A full queue makes their sender wait.
 const QUEUED_FRAMES: usize = 2;
 /// How long a service may take to accept a session. It may first have to mount a snapshot.
