@@ -54,7 +54,7 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     let Some(lab) = Lab::start(test) else { return };
     let scratch = Scratch::new("inside");
     let (archive, here) = (pack_image(scratch.path()), scratch.path().display().to_string());
-    lab.refused(&format!("image add pbx {here}/cut.tar.gz"), 2, "cut.tar.gz");
+    lab.refused(&format!("image add pbx {here}/cut.tar.gz"), 2, "cut short");
     lab.run(&format!("image add pbx {archive}"));
     lab.refused("vps create pbx1 --image pbx", 2, "--ssh-key");
     fs::write(scratch.path().join("key"), format!("\u{feff}{KEY}\r\n")).unwrap();

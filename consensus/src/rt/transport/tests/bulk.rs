@@ -151,7 +151,7 @@ async fn streams_are_limited_and_leave_room_for_catching_up() {
     let authority = Authority::new();
     let two = serving(&authority);
     let mut streams = Vec::new();
-    for _ in 0..MAX_SERVED {
+    for _ in 0..MAX_STREAMS {
         streams.push(client(&authority, 1, &two).await.unwrap().into_stream().await.unwrap());
     }
     let refused = client(&authority, 1, &two).await.unwrap().into_stream().await.err().unwrap();
