@@ -332,14 +332,19 @@ impl Compute {
         self.leftovers.iter().map(|(leftover, job)| (leftover, *job))
     }
 
-    /// The host that has to remove an old volume of a job's server before the job can go on.
+    /// The host that has to remove an old volume of a job's server before the job can go on. The
+    /// job's transfer would show that host a later epoch, after which it refuses the removal.
     pub fn host_with_blocking_leftover(&self, job: &Job) -> Option<HostId> {
-        let (vps, to) = (job.vps()?, job.work.target()?.host);
+        let other = match (&job.work, job.step()) {
+            (JobKind::Rollback { from, .. }, Some(Step::Send)) => from,
+            _ => job.work.target()?,
+        };
+        let (vps, host) = (job.vps()?, other.host);
         let is_in_the_way = |leftover: &Leftover| {
-            (leftover.vps, leftover.place.host) == (vps, to)
+            (leftover.vps, leftover.place.host) == (vps, host)
                 && !matches!(leftover.remains, LeftoverKind::Snapshot(_))
         };
-        self.leftovers.keys().any(is_in_the_way).then_some(to)
+        self.leftovers.keys().any(is_in_the_way).then_some(host)
     }
 
     /// The snapshots of a virtual server in all pools, the oldest first.

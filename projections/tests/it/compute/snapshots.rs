@@ -151,3 +151,24 @@ fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
     cluster.grant(ComputeCommand::Restart(cluster.pbx));
     assert!(cluster.vps("pbx").is_on && cluster.state().open_jobs().next().is_none());
 }
+
+#[test]
+fn a_former_host_sends_a_snapshot_back_only_after_it_has_removed_its_old_volume() {
+    let mut cluster = Cluster::new();
+    let monday = cluster.snapshot("monday");
+    cluster.replicate();
+    cluster.complete(cluster.takeover(false));
+    cluster.grant(ComputeCommand::Rollback(monday));
+    cluster.work_until(Some(Step::Send));
+    let is_waiting =
+        |cluster: &Cluster| cluster.state().host_with_blocking_leftover(&cluster.job()).is_some();
+    // The old volume is first saved as a snapshot, and then removed.
+    for _ in 0..2 {
+        assert!(is_waiting(&cluster));
+        let leftovers: Vec<_> = cluster.state().leftovers().map(|(leftover, _)| leftover.clone()).collect();
+        for leftover in leftovers {
+            cluster.report(leftover.place.host, Report::Cleared { leftover, is_kept: true });
+        }
+    }
+    assert!(!is_waiting(&cluster));
+}
