@@ -146,9 +146,12 @@ enum Command {
     /// Create, run, clone and move virtual servers
     #[command(subcommand)]
     Vps(compute::vps::Command),
-    /// Prepare a host for virtual servers, and list the pools
+    /// Prepare a host for virtual servers, and list, grow and remove pools
     #[command(subcommand)]
     Storage(compute::storage::Command),
+    /// Show the hosts' memory for virtual servers, and set how far it may be overbooked
+    #[command(subcommand)]
+    Capacity(compute::quotas::Capacity),
     /// Manage the networks of virtual servers
     #[command(subcommand)]
     Network(compute::network::Command),
@@ -359,6 +362,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Vps(command) => compute::vps::run(&command),
         Command::Storage(command) => compute::storage::run(&command),
+        Command::Capacity(command) => compute::quotas::capacity(&command),
         Command::Network(command) => compute::network::run(&command),
         Command::Image(command) => compute::image::run(&command),
         Command::Template(command) => compute::storage::templates(&command),

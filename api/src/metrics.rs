@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use http::header::{CONTENT_TYPE, HeaderValue};
+use log_format::event::{Capacity, PoolRef, PoolRoom};
 use log_format::time::Timestamp;
 use projections::host_status::{FirewallMode, HostStatus, Presence};
 use warp::reply::Response;
@@ -22,7 +23,9 @@ const TEXT_FORMAT: HeaderValue = HeaderValue::from_static("text/plain; version=0
 /// Answers a caller who may read metrics.
 pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
-    let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now())) + &access(app);
+    let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now()))
+        + &access(app)
+        + &capacity(app);
     let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, TEXT_FORMAT);
     response
@@ -40,6 +43,28 @@ fn access(app: &App) -> String {
         "Connections closed because too many were open.",
     )
     .value(app.refused_connections.load(Ordering::Relaxed));
+    to.text
+}
+
+/// What this host has last reported of its memory and its pools; nothing without virtual servers.
+fn capacity(app: &App) -> String {
+    let host = app.ports.reads.cluster().this;
+    let (mut to, views) = (Exposition::default(), app.ports.reads.views());
+    let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else { return to.text };
+    let is_nearly_full =
+        |room: &PoolRoom| views.compute.is_nearly_full(&PoolRef { host, pool: room.pool.clone() });
+    to.family(Kind::Gauge, "palisade_pool_size_bytes", "The size of a pool of this host.")
+        .each("pool", pools.iter().map(|room| (room.pool.as_str(), room.total_bytes)));
+    to.family(
+        Kind::Gauge,
+        "palisade_pool_free_bytes",
+        "The free space of a pool, to within 5 % of its size.",
+    )
+    .each("pool", pools.iter().map(|room| (room.pool.as_str(), room.free_bytes)));
+    to.family(Kind::Gauge, "palisade_pool_nearly_full", "Whether a pool of this host is nearly full.")
+        .each("pool", pools.iter().map(|room| (room.pool.as_str(), u8::from(is_nearly_full(room)))));
+    to.family(Kind::Gauge, "palisade_memory_booked_bytes", "The memory of this host's virtual servers.")
+        .value(views.compute.booked_memory(host));
     to.text
 }
 

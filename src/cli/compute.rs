@@ -10,8 +10,10 @@ pub(super) mod backup;
 mod copy;
 mod exec;
 pub(super) mod image;
+mod limits;
 mod logs;
 pub(super) mod network;
+pub(super) mod quotas;
 pub(super) mod replication;
 mod rows;
 mod schedule;
@@ -21,6 +23,8 @@ pub(super) mod storage;
 mod switch;
 pub(super) mod tasks;
 pub(super) mod vps;
+
+use std::str::FromStr;
 
 use anyhow::Context;
 use api::compute::{Lack, Time, VpsProblem};
@@ -74,10 +78,36 @@ fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
 
 /// Sends a JSON body to the API, leaving out the fields that are null.
 fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value, Failure> {
+    remove_nulls(&mut body);
+    ask(host, method, path, Some(&body))
+}
+
+fn remove_nulls(body: &mut Value) {
     if let Some(members) = body.as_object_mut() {
         members.retain(|_, value| !value.is_null());
     }
-    ask(host, method, path, Some(&body))
+}
+
+/// The value of an option that also takes the word `default`, which is `None`.
+#[derive(Clone, Copy, PartialEq)]
+struct Amount<T>(Option<T>);
+
+impl Amount<u64> {
+    fn size(typed: &str) -> Result<Self, String> {
+        (typed != "default").then(|| parse_size_or_zero(typed)).transpose().map(Self)
+    }
+}
+
+impl<T: FromStr> Amount<T> {
+    fn number(typed: &str) -> Result<Self, &'static str> {
+        let number = (typed != "default").then(|| typed.trim().parse()).transpose();
+        number.map(Self).map_err(|_| "not a number, such as 10, or the word default")
+    }
+}
+
+/// Reads a size, or a 0 without a unit.
+fn parse_size_or_zero(typed: &str) -> Result<u64, String> {
+    if typed.trim() == "0" { Ok(0) } else { parse_size(typed) }
 }
 
 /// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.

@@ -9,9 +9,10 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::client::{escaped, named};
+use super::compute::quotas::{self, Quotas};
 use super::print::{number, text};
 use super::table::{Table, items};
-use super::{Failure, Format, Host, ask};
+use super::{DocumentFormat, Failure, Format, Host, ask};
 
 const TABLE: Table<2> = Table {
     headings: ["PARTITION", "USERS"],
@@ -30,6 +31,21 @@ pub(super) enum Command {
         format: Format,
         #[command(flatten)]
         host: Host,
+    },
+    /// Show the quotas of a partition, and what it uses
+    Show {
+        #[command(flatten)]
+        partition: Named,
+        /// Output format
+        #[arg(long, value_enum, default_value = "text")]
+        format: DocumentFormat,
+    },
+    /// Set quotas of a partition. The value `default` takes one back
+    Set {
+        #[command(flatten)]
+        partition: Named,
+        #[command(flatten)]
+        quotas: Quotas,
     },
     /// Remove a partition that no user, role or token names
     Remove(Named),
@@ -53,6 +69,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::List { format, host } => {
             TABLE.print(items(&ask(host, "GET", "/partitions", None)?), *format)
         }
+        Command::Show { partition: Named { name, host }, format } => quotas::show(host, name, *format)?,
+        Command::Set { partition: Named { name, host }, quotas } => quotas::set(host, name, quotas)?,
         Command::Remove(Named { name, host }) => {
             let answer = ask(host, "DELETE", &format!("/partitions/{}", escaped(name)), None)?;
             println!("removed partition {name} (log index {})", answer["log_index"]);

@@ -39,6 +39,7 @@ struct Facts {
     outbox: Value,
     servers: Value,
     schedules: Value,
+    storage: Value,
 }
 
 const HOSTS: Table<5> =
@@ -73,6 +74,7 @@ impl Facts {
             outbox: if_allowed("/outbox?per=1")?,
             servers: pages(|page| if_allowed(&format!("/vps?{page}")))?.into(),
             schedules: if_allowed("/schedules")?,
+            storage: if_allowed("/storage")?,
         })
     }
 

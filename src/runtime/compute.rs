@@ -4,6 +4,7 @@
 pub(crate) mod bridges;
 pub(crate) mod host;
 mod images;
+pub(crate) mod isolation;
 pub(crate) mod points;
 pub(crate) mod reconciler;
 mod released;

@@ -26,6 +26,7 @@ use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
 use super::compute::bridges::BridgeTask;
 use super::compute::host::EngineHost;
+use super::compute::isolation::IsolationTask;
 use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::Reconciler;
 use super::compute::sip_reports::SipReportTask;
@@ -341,6 +342,7 @@ impl Startup<'_> {
         self.start_task(LeaseTask(engines()));
         self.start_task(Reconciler::new(engines()));
         self.start_task(BridgeTask(engines()));
+        self.start_task(IsolationTask::new(engines()));
         self.start_task(LostSnapshotCheckTask(engines()));
         self.start_task(SnapshotSizeTask::new(engines()));
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });

@@ -6,17 +6,21 @@
 
 #![expect(missing_docs, reason = "a member whose name says all has no description")]
 
+mod filter;
 mod image;
 mod network;
 mod point;
+mod quota;
 mod schedule;
 mod storage;
 mod task;
 mod vps;
 
+pub use self::filter::FilteredPackets;
 pub use self::image::{Image, ImagePlace};
 pub use self::network::{MissingBridge, VpsNetwork};
 pub use self::point::{Point, PointCheck, VpsExposure};
+pub use self::quota::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas};
 pub use self::schedule::{Dataset, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
 pub use self::task::{NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::Object;
 use crate::dto::compute::{
-    Dataset, HostStorage, Image, LinkMeasured, Point, Run, RunStarted, RunWithTasks, Schedule, TemplateList,
-    Vps, VpsCreated, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
+    ClusterCapacity, Dataset, HostStorage, Image, LinkMeasured, PartitionQuotas, Point, Run, RunStarted,
+    RunWithTasks, Schedule, TemplateList, Vps, VpsCreated, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
 };
 use crate::dto::page::List;
 use crate::routes::COMPUTE_BODIES;
@@ -34,6 +34,8 @@ const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<RunStarted>,
     SchemaGenerator::subschema_for::<LinkMeasured>,
     SchemaGenerator::subschema_for::<List<Dataset>>,
+    SchemaGenerator::subschema_for::<PartitionQuotas>,
+    SchemaGenerator::subschema_for::<ClusterCapacity>,
 ];
 
 /// An answer has all its members, also those that are null. A request may leave members out.

@@ -8,6 +8,8 @@ pub(super) mod exec;
 pub(super) mod files;
 pub(super) mod images;
 pub(super) mod networks;
+mod options;
+pub(super) mod quotas;
 pub(super) mod schedules;
 mod setup;
 pub(super) mod snapshots;
@@ -27,7 +29,7 @@ use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, 
 use projections::read::{Page, ReadModels};
 #[cfg(test)]
 use schemars::SchemaGenerator;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -54,6 +56,9 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<switch::PostTarget>,
     SchemaGenerator::subschema_for::<switch::PostTakeover>,
     SchemaGenerator::subschema_for::<storage::PostPool>,
+    SchemaGenerator::subschema_for::<storage::PatchPool>,
+    SchemaGenerator::subschema_for::<quotas::PatchPartition>,
+    SchemaGenerator::subschema_for::<quotas::PutCapacity>,
     SchemaGenerator::subschema_for::<networks::PostNetwork>,
     SchemaGenerator::subschema_for::<networks::PatchNetwork>,
     SchemaGenerator::subschema_for::<schedules::PostMeasure>,
@@ -128,6 +133,13 @@ fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
 /// Finds the named host, or returns the host that handles the request if no name is given.
 fn named_or_local_host(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
     typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
+}
+
+/// Reads a member for which null has a meaning: `Some(None)`, while a missing one is `None`.
+fn given_or_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<Option<Option<T>>, D::Error> {
+    Option::deserialize(from).map(Some)
 }
 
 /// Parses a request field such as an IP address. `form` describes a valid value in the error.

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 48] = [
+const RESOURCES: [&[Route]; 49] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -104,6 +104,7 @@ const RESOURCES: [&[Route]; 48] = [
     compute::switch::ROUTES,
     compute::tasks::ROUTES,
     compute::storage::ROUTES,
+    compute::quotas::ROUTES,
     compute::networks::ROUTES,
     compute::schedules::ROUTES,
     compute::backups::ROUTES,

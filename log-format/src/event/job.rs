@@ -112,6 +112,17 @@ pub enum JobKind {
     },
     /// Stop a virtual server, so that its host starts it again.
     Restart,
+    /// Grow or remove the job's pool.
+    ChangePool(PoolChange),
+}
+
+/// What happens to a pool that exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PoolChange {
+    /// The pool's loop file grows to this size, in bytes.
+    Grow(u64),
+    /// The pool, which holds nothing, is removed.
+    Remove,
 }
 
 impl JobKind {
@@ -132,6 +143,8 @@ impl JobKind {
             Self::Snapshot { .. } => "snapshot",
             Self::Rollback { .. } => "rollback",
             Self::Restart => "restart",
+            Self::ChangePool(PoolChange::Grow(_)) => "grow_pool",
+            Self::ChangePool(PoolChange::Remove) => "remove_pool",
         }
     }
 
@@ -151,7 +164,7 @@ impl JobKind {
 pub struct JobStarted {
     /// The job.
     pub job: JobId,
-    /// The virtual server that the job works on; `None` if the job creates a pool.
+    /// The virtual server that the job works on; `None` if it works on a pool or an image.
     pub subject: Option<Subject>,
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
@@ -186,6 +199,9 @@ impl JobStarted {
         if let JobKind::Rollback { point, from, .. } = work {
             out.word("point", point);
             out.word("from", from.host);
+        }
+        if let JobKind::ChangePool(PoolChange::Grow(bytes)) = work {
+            out.word("bytes", bytes);
         }
         if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = work {
             out.string("label", label);
@@ -235,6 +251,8 @@ named! {
         /// After a failed replacement, make the volume again from the snapshot of the stopped
         /// server.
         RecoverVolume = "recover_volume",
+        /// Grow or remove the pool.
+        ChangePool = "change_pool",
     }
 }
 

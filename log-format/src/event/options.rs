@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::VpsSpec;
+use super::{AddressFilter, AllowedAddresses, Swap, VpsSpec};
 use crate::ids::Level;
 
 macro_rules! vps_options {
@@ -60,6 +60,20 @@ vps_options! {
     Cpus(Cpus) = cpus, level 7;
     /// The guest's time zone, such as `Europe/Berlin`.
     TimeZone(String) = time_zone, level 8;
+    /// The most bytes that a container's files may take; 0: as many as its pool can spare.
+    Disk(u64) = disk_bytes, level 9;
+    /// The most processes and threads of a container; 0: the default.
+    Processes(u32) = processes, level 9;
+    /// The swap that the server may use.
+    Swap(Swap) = swap_bytes, level 9;
+    /// The most megabytes a second that the server reads, and that it writes; 0: no limit.
+    Io(u32) = io_mbps, level 9;
+    /// The most megabits a second that each card sends, and that it receives; 0: no limit.
+    Bandwidth(u32) = bandwidth_mbps, level 9;
+    /// What happens to packets that the server sends with a foreign address.
+    AddressFilter(AddressFilter) = address_filter, level 9;
+    /// The further addresses with which the server may send.
+    AllowedAddresses(AllowedAddresses) = allowed_addresses, level 9;
 }
 
 impl VpsSpec {

@@ -75,3 +75,22 @@ impl PointChecked {
         problem.iter().for_each(|problem| problem.list_fields(out));
     }
 }
+
+/// A user removed a labelled snapshot of a virtual server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnapshotRemoved {
+    /// The virtual server.
+    pub subject: Subject,
+    /// The snapshot.
+    pub point: PointId,
+    /// The snapshot's label.
+    pub label: String,
+}
+
+impl SnapshotRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("point", self.point);
+        out.string("label", &self.label);
+    }
+}

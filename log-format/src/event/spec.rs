@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{EngineKind, Fields, Mac, Rule, RuleMode, VpsOption};
+use super::{AddressFilter, AllowedAddress, EngineKind, Fields, Mac, Rule, RuleMode, VpsOption};
 
 /// An address of a virtual server, which no other server has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +108,16 @@ impl VpsSpec {
     /// Whether one of the server's cards has this address.
     pub fn has_address(&self, address: IpAddr) -> bool {
         self.addresses().any(|own| own.address == address)
+    }
+
+    /// What happens to packets that the server sends with a foreign address.
+    pub fn address_filter(&self) -> AddressFilter {
+        VpsOption::address_filter(&self.options).copied().unwrap_or_default()
+    }
+
+    /// The further addresses with which the server may send.
+    pub fn allowed_addresses(&self) -> &[AllowedAddress] {
+        VpsOption::allowed_addresses(&self.options).map_or(&[], |allowed| &allowed.0)
     }
 
     /// The addresses that are in `self` but not in `other`.

@@ -413,5 +413,19 @@ events! {
         0x0c23 ImageUnpacked(ImageUnpacked), schema 1, Control, level 8;
         /// An image was removed.
         0x0c24 ImageRemoved(ImageRemoved), schema 1, Audit, level 8;
+        /// Quotas of a partition changed.
+        0x0c25 QuotasSet(QuotasSet), schema 1, Audit, level 9;
+        /// A host reports its memory and the room in its pools.
+        0x0c26 CapacityMeasured(CapacityMeasured), schema 1, Control, level 9;
+        /// A pool has become nearly full, or has room again.
+        0x0c27 PoolJudged(PoolJudged), schema 1, Control, level 9;
+        /// The servers of a host may have another share of its memory.
+        0x0c28 OverbookingSet(OverbookingSet), schema 1, Audit, level 9;
+        /// A network got a VLAN, a range for new addresses, or other neighbours.
+        0x0c29 NetworkPolicySet(NetworkPolicySet), schema 1, Audit, level 9;
+        /// A server's filter has met other kinds of packets than before.
+        0x0c2a PacketsFiltered(PacketsFiltered), schema 1, Control, level 9;
+        /// A user removed a labelled snapshot.
+        0x0c2b SnapshotRemoved(SnapshotRemoved), schema 1, Audit, level 9;
     }
 }

@@ -9,7 +9,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. A release with a new kind, schema or
 /// variant has the next level.
-pub const LEVEL: Level = Level::new(8);
+pub const LEVEL: Level = Level::new(9);
 
 /// The lowest level of a host with which this version shares a cluster.
 pub const OLDEST_LEVEL: Level = Level::new(2);
@@ -99,6 +99,7 @@ impl Step {
             | Self::Start
             | Self::StopAtTarget => 5,
             Self::Unpack | Self::ReplaceVolume | Self::RecoverVolume => 8,
+            Self::ChangePool => 9,
         })
     }
 }
@@ -131,6 +132,7 @@ impl JobKind {
             | Self::Snapshot { .. }
             | Self::Rollback { .. }
             | Self::Restart => Some(Level::new(8)),
+            Self::ChangePool(_) => Some(Level::new(9)),
         }
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         wide_specs(),
         later_steps(),
         guests(),
+        neighbours(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -313,4 +314,57 @@ fn guests() -> Vec<Event> {
         ImageRemoved { name }.into(),
     ];
     started.into_iter().chain(entered).chain(others).collect()
+}
+
+/// The kinds and variants of level 9.
+fn neighbours() -> Vec<Event> {
+    let (text, floating) = (str::to_owned, std::net::IpAddr::from([10, 1, 0, 50]));
+    let started = [PoolChange::Grow(16 << 30), PoolChange::Remove].map(|change| {
+        let work = JobKind::ChangePool(change);
+        JobStarted { job: JOB, subject: None, at: place(1), work, by: Actor::System }.into()
+    });
+    let plain = profile(BackupExclusion::Never);
+    let changed = AddressFilter::ALL.map(|filter| {
+        let allowed = vec![AllowedAddress::Range(floating.into()), AllowedAddress::Mac(MAC)];
+        let options = vec![
+            VpsOption::Disk(10 << 30),
+            VpsOption::Processes(2_048),
+            VpsOption::Swap(Swap(Some(0))),
+            VpsOption::Io(50),
+            VpsOption::Bandwidth(100),
+            VpsOption::AddressFilter(filter),
+            VpsOption::AllowedAddresses(AllowedAddresses(allowed)),
+        ];
+        let after = VpsSpec { options, ..plain.clone() };
+        VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into()
+    });
+    let quotas =
+        Resource::ALL.map(|resource| (resource, (resource != Resource::Roles).then_some(8))).to_vec();
+    let (total_bytes, free_bytes) = (8 << 30, 1 << 30);
+    let pools = vec![PoolRoom { pool: text("main"), total_bytes, free_bytes }];
+    let capacity = Capacity { memory_bytes: 64 << 30, processors: 16, pools, taken_macs: vec![MAC] };
+    let give = Some(AddressSpan { first: [10, 1, 0, 20].into(), last: [10, 1, 0, 99].into() });
+    let policy =
+        NetworkPolicy { vlan: Some(20), give, open_to: vec![text("city-bank")], reaches_console: true };
+    let packets = vec![
+        Filtered::Mac(MAC),
+        Filtered::Address(floating),
+        Filtered::DhcpAnswer,
+        Filtered::RouterAdvertisement,
+        Filtered::OtherProtocol,
+        Filtered::PeerPort(7_100),
+        Filtered::ConsolePort(8_443),
+        Filtered::ClosedNetwork([10, 2, 0, 2].into()),
+    ];
+    let others = [
+        JobStepDone { job: JOB, step: Step::ChangePool, output: Output::Done }.into(),
+        QuotasSet { partition: text("city-bank"), quotas }.into(),
+        CapacityMeasured { host: HostId::new(1), capacity }.into(),
+        PoolJudged { place: place(1), is_nearly_full: true, total_bytes, free_bytes }.into(),
+        OverbookingSet { memory_percent: 150 }.into(),
+        NetworkPolicySet { name: text("LAN"), policy }.into(),
+        PacketsFiltered { subject: subject(), packets }.into(),
+        SnapshotRemoved { subject: subject(), point: POINT, label: text("monday") }.into(),
+    ];
+    started.into_iter().chain(changed).chain(others).collect()
 }

@@ -4,7 +4,7 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, JobKind, Kind, MailEvent,
-    SessionEnd, UserStatus, Value,
+    PoolChange, SessionEnd, UserStatus, Value,
 };
 
 use crate::address::shown;
@@ -100,6 +100,10 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::NetworkDefined => ("network.define", &[("name", "network")]),
         Kind::NetworkRemoved => ("network.remove", &[("name", "network")]),
         Kind::NetworkServicesSet => ("network.set-services", &[("name", "network")]),
+        Kind::NetworkPolicySet => ("network.set-policy", &[("name", "network")]),
+        Kind::QuotasSet => ("partition.set-quotas", &[("partition", "partition")]),
+        Kind::OverbookingSet => ("capacity.set-overbooking", &[]),
+        Kind::CapacityMeasured | Kind::PoolJudged | Kind::PacketsFiltered => return None,
         Kind::ImageDefined => ("image.define", IMAGE),
         Kind::ImageRemoved => ("image.remove", IMAGE),
         Kind::VpsEntered => ("vps.enter", VPS),
@@ -111,6 +115,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::JobStarted => ("task.start", TASK),
         Kind::JobEnded => ("task.end", TASK),
         Kind::LeftoversNoted => ("point.remove", &[("point", "point")]),
+        Kind::SnapshotRemoved => ("point.remove", &[("vps", "vps"), ("point", "point")]),
         Kind::PointLost => ("point.lose", &[("vps", "vps"), ("point", "point")]),
         Kind::DatasetDefined => ("dataset.add", &[("name", "dataset")]),
         Kind::DatasetRemoved => ("dataset.remove", &[("name", "dataset")]),
@@ -175,7 +180,7 @@ pub(super) fn mail(event: &Event) -> Option<&MailEvent> {
     if let Event::Mail(event) = event { Some(event) } else { None }
 }
 
-/// The partition of the virtual server that an event is about.
+/// The partition of the virtual server or the quota that an event is about.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
 pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
     let Event::Compute(event) = event else { return None };
@@ -186,6 +191,9 @@ pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
         ComputeEvent::VpsMoved(moved) => Some(&moved.subject.partition),
         ComputeEvent::VpsRemoved(removed) => Some(&removed.subject.partition),
         ComputeEvent::VpsEntered(entered) => Some(&entered.subject.partition),
+        ComputeEvent::PacketsFiltered(filtered) => Some(&filtered.subject.partition),
+        ComputeEvent::SnapshotRemoved(removed) => Some(&removed.subject.partition),
+        ComputeEvent::QuotasSet(set) => Some(&set.partition),
         ComputeEvent::PointLost(lost) => Some(&lost.subject.partition),
         ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
         ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
@@ -197,6 +205,8 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
     if let ComputeEvent::JobStarted(started) = event {
         return Some(match started.work {
             JobKind::MakePool { .. } => "pool.add",
+            JobKind::ChangePool(PoolChange::Grow(_)) => "pool.grow",
+            JobKind::ChangePool(PoolChange::Remove) => "pool.remove",
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => "vps.add",
             JobKind::Delete => "vps.delete",
             JobKind::Copy { .. } => "vps.copy",

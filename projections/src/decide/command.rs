@@ -559,6 +559,7 @@ impl Command {
                 {
                     return Err(Refused::InUse(partition, what).into());
                 }
+                super::compute::check_account_quotas(model, &events)?;
                 Ok(events)
             }
             CommandBody::Mail(wanted) => super::mail::decide(model, self, *wanted, now),

@@ -3,8 +3,8 @@
 use engine_protocol::bytes_in_words;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, PointChecked, PointLost, SnapshotPurpose,
-    Text,
+    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, PointChecked, PointLost, PoolJudged,
+    SnapshotPurpose, Text,
 };
 use log_format::time::Timestamp;
 
@@ -44,6 +44,7 @@ impl Writer<'_> {
         let Event::Compute(event) = event else { return None };
         match &**event {
             ComputeEvent::LinkJudged(judged) => Some(self.link_speed_mail(judged, at)),
+            ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
             ComputeEvent::PointChecked(checked) => Some(self.check_result_mail(checked, at)),
             ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
             ComputeEvent::JobEnded(JobEnded {
@@ -60,6 +61,18 @@ impl Writer<'_> {
             }
             _ => None,
         }
+    }
+
+    fn full_pool_mail(&self, judged: &PoolJudged, at: Timestamp) -> RenderedMail {
+        let (pool, host) = (visible(&judged.place.pool), self.host_name(judged.place.host));
+        let lead = format!(
+            "The pool {pool} on {host} is nearly full, so its servers may soon be unable to write. \
+             Grow the pool, or move a server to another host."
+        );
+        self.new_mail("Pool Nearly Full", at, lead)
+            .fact("Free", bytes_in_words(judged.free_bytes))
+            .fact("Size", bytes_in_words(judged.total_bytes))
+            .link("Open the console", self.url("/storage"))
     }
 
     fn check_result_mail(

@@ -1,4 +1,5 @@
 //! Plans: the wanted state of systems outside, for actuators to converge with.
 
 pub mod firewall;
+pub mod isolation;
 pub mod servers;

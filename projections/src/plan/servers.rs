@@ -259,6 +259,9 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::MakePool, JobKind::MakePool { kind, site }) => {
             EngineRequest::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
         }
+        (Step::ChangePool, JobKind::ChangePool(change)) => {
+            EngineRequest::ChangePool(job.at.pool.clone(), *change)
+        }
         (Step::Snapshot, JobKind::Copy { .. }) => {
             let probe =
                 EngineRequest::Probe(job.vps()?, run_config(compute, &vps()?.profile, &job.at.pool).card);
@@ -304,7 +307,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             let point = if step == Step::ReplaceVolume { job.source_point()? } else { job.point() };
             EngineRequest::ReplaceVolume { fence: own()?, pool: job.at.pool.clone(), point }
         }
-        (Step::MakePool | Step::Unpack, _) => return None,
+        (Step::MakePool | Step::ChangePool | Step::Unpack, _) => return None,
     };
     Some(Action::Request(order, None))
 }
@@ -352,6 +355,7 @@ fn make_volume(job: &Job) -> Option<Action> {
         JobKind::Restore { point, .. } | JobKind::Takeover { point, .. } => (fence, from(*point), None),
         JobKind::Drill { point } => (drill_copy_fence(job), from(*point), None),
         JobKind::MakePool { .. }
+        | JobKind::ChangePool(_)
         | JobKind::Delete
         | JobKind::Copy { .. }
         | JobKind::AddImage { .. }
@@ -377,6 +381,7 @@ fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
             mac: card.mac,
             number: card.number,
             has_nat: compute.services_of(network).has_nat,
+            vlan: compute.policy_of(network).vlan,
         })
     };
     let mut addresses =

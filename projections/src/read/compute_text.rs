@@ -3,13 +3,13 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     BridgeState, ComputeEvent, Condition, GuestAccess, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted,
-    RunClaimed, Stop, Subject, VpsChanged, VpsEntered,
+    PoolChange, Resource, RunClaimed, Stop, Subject, VpsChanged, VpsEntered,
 };
 use log_format::ids::{HostId, JobId};
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::link_mbps;
+use crate::decide::{amount_in_words, link_mbps};
 
 /// Describes the event in one sentence. `host` returns the display name of a host.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
@@ -35,6 +35,46 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let servers = counted(set.services.name_servers.len() as u64, "name server");
             let nat = if set.services.has_nat { "NAT" } else { "no NAT" };
             format!("The network {} has {servers} of its own, and {nat}.", named(&set.name))
+        }
+        ComputeEvent::NetworkPolicySet(set) => {
+            let others = counted(set.policy.open_to.len() as u64, "other partition");
+            let vlan = set.policy.vlan.map(|vlan| format!(" in VLAN {vlan}")).unwrap_or_default();
+            let gives = set.policy.give.map_or("any address".to_owned(), |give| give.to_string());
+            format!("The network {}{vlan} gives {gives}, and is open to {others}.", named(&set.name))
+        }
+        ComputeEvent::QuotasSet(set) => {
+            let words = |(resource, amount): &(Resource, Option<u64>)| {
+                let amount =
+                    amount.map_or("the default".to_owned(), |amount| amount_in_words(*resource, amount));
+                format!("{} {amount}", resource.name())
+            };
+            let quotas = Vec::from_iter(set.quotas.iter().map(words)).join(", ");
+            format!("The partition {} has new quotas: {quotas}.", named(&set.partition))
+        }
+        ComputeEvent::CapacityMeasured(measured) => {
+            let free =
+                measured.capacity.pools.iter().map(|room| room.free_bytes).fold(0, u64::saturating_add);
+            let [memory, free] = [measured.capacity.memory_bytes, free].map(bytes_in_words);
+            format!("{} has {memory} of memory, and {free} free in its pools.", host(measured.host))
+        }
+        ComputeEvent::PoolJudged(judged) => {
+            let state = if judged.is_nearly_full { "is nearly full" } else { "has room again" };
+            let [free, total] = [judged.free_bytes, judged.total_bytes].map(bytes_in_words);
+            let (pool, host) = (named(&judged.place.pool), host(judged.place.host));
+            format!("The pool {pool} of {host} {state}: {free} of {total} are free.")
+        }
+        ComputeEvent::SnapshotRemoved(removed) => {
+            format!("The snapshot {} of {} was removed.", named(&removed.label), named(&removed.subject.name))
+        }
+        ComputeEvent::OverbookingSet(set) => {
+            format!("The servers of a host may have {} % of its memory.", set.memory_percent)
+        }
+        ComputeEvent::PacketsFiltered(filtered) => {
+            let kinds = counted(filtered.packets.len() as u64, "kind");
+            format!(
+                "The filter of {} has met {kinds} of packets that are not allowed.",
+                named(&filtered.subject.name)
+            )
         }
         ComputeEvent::ImageDefined(defined) => {
             let offered = match &defined.image.offer {
@@ -247,6 +287,10 @@ fn describe_job_start(
     let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
         JobKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
+        JobKind::ChangePool(PoolChange::Grow(bytes)) => {
+            format!("grow the pool {name} on {} to {}", host(at.host), bytes_in_words(*bytes))
+        }
+        JobKind::ChangePool(PoolChange::Remove) => format!("remove the pool {name} on {}", host(at.host)),
         JobKind::Create { .. } => format!("create {name}"),
         JobKind::Clone { .. } => format!("make the clone {name}"),
         JobKind::Restore { .. } => format!("restore {name}"),

@@ -2,12 +2,15 @@
 
 mod addresses;
 mod bridges;
+mod capacity;
 mod commands;
 mod copies;
 mod images;
 mod jobs;
 mod moves;
+mod neighbours;
 mod points;
+mod quotas;
 mod servers;
 mod snapshots;
 
@@ -214,6 +217,18 @@ fn network(name: &str, range: &str, partition: &str) -> VpsNetwork {
 
 fn new(name: &str) -> NewVps {
     NewVps::named(name, Source::Template("busybox".to_owned()))
+}
+
+fn new_in(partition: &str, name: &str) -> NewVps {
+    NewVps { partition: Some(partition.to_owned()), ..new(name) }
+}
+
+fn set_option(vps: VpsId, option: VpsOption) -> ComputeCommand {
+    ComputeCommand::change(vps, VpsChange::default(), vec![option])
+}
+
+fn set_memory(vps: VpsId, bytes: u64) -> ComputeCommand {
+    ComputeCommand::Change(vps, VpsChange { memory_bytes: Some(bytes), ..VpsChange::default() })
 }
 
 fn clone_of(original: VpsId, name: &str) -> ComputeCommand {

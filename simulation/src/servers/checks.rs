@@ -106,7 +106,11 @@ impl Checks {
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
         let vps = job.vps().and_then(|id| state.vps(id));
         let has_effect = match &job.work {
-            Kind::MakePool { .. } | Kind::Drill { .. } | Kind::AddImage { .. } | Kind::Restart => is_done,
+            Kind::MakePool { .. }
+            | Kind::ChangePool(_)
+            | Kind::Drill { .. }
+            | Kind::AddImage { .. }
+            | Kind::Restart => is_done,
             Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
             Kind::Rollback { .. } if is_interrupted(job) => is_done,
             Kind::Rollback { .. } => {

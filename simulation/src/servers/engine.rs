@@ -153,6 +153,9 @@ impl Engine {
             | EngineRequest::Check(_)
             | EngineRequest::Probe(..)
             | EngineRequest::MakePool { .. }
+            | EngineRequest::ChangePool(..)
+            | EngineRequest::Capacity(_)
+            | EngineRequest::Isolate(_)
             | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
             | EngineRequest::Lease { .. } => Ok(()),
@@ -174,6 +177,9 @@ impl Engine {
             | EngineRequest::Inspect(_)
             | EngineRequest::Points { .. }
             | EngineRequest::AddImage { .. }
+            | EngineRequest::ChangePool(..)
+            | EngineRequest::Capacity(_)
+            | EngineRequest::Isolate(_)
             | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Check(needs) => {
                 let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));

@@ -1,8 +1,8 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
 use api::compute::VpsNetwork;
-use clap::Subcommand;
-use serde_json::json;
+use clap::{ArgGroup, Args, Subcommand};
+use serde_json::{Value, json};
 
 use super::rows::TableLayout;
 use super::{List, NameArguments, parse_items, resource_path, send, text_or_empty};
@@ -10,7 +10,7 @@ use crate::cli::print::plain;
 use crate::cli::table::all_pages;
 use crate::cli::{Failure, Format, ask};
 
-const TABLE: TableLayout<VpsNetwork, 10> = TableLayout {
+const TABLE: TableLayout<VpsNetwork, 13> = TableLayout {
     headings: [
         "NAME",
         "RANGE",
@@ -22,6 +22,9 @@ const TABLE: TableLayout<VpsNetwork, 10> = TableLayout {
         "DECOYS",
         "NAT",
         "DNS",
+        "VLAN",
+        "GIVES",
+        "OPEN TO",
     ],
     row: |network| {
         [
@@ -35,6 +38,9 @@ const TABLE: TableLayout<VpsNetwork, 10> = TableLayout {
             if network.decoys { "on" } else { "off" }.to_owned(),
             if network.nat { "on" } else { "off" }.to_owned(),
             plain(&network.dns.join(",")),
+            network.vlan.map(|vlan| vlan.to_string()).unwrap_or_default(),
+            text_or_empty(network.give.as_ref()),
+            plain(&network.open_to.join(",")),
         ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
@@ -43,35 +49,9 @@ const TABLE: TableLayout<VpsNetwork, 10> = TableLayout {
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
     /// Add a network for virtual servers
-    Add {
-        #[command(flatten)]
-        network: NameArguments,
-        /// The network's IP range, such as 10.1.0.0/24
-        range: String,
-        /// The network's bridge on every host. If no host has this bridge or a route to the range,
-        /// each host creates the bridge and becomes the gateway [default: pal-NAME]
-        #[arg(long, value_name = "DEVICE")]
-        bridge: Option<String>,
-        /// The default gateway of the network's servers [default: the first address of the range]
-        #[arg(long, value_name = "ADDRESS")]
-        gateway: Option<String>,
-        /// The partition that owns the network [default: system]
-        #[arg(long, value_name = "NAME")]
-        partition: Option<String>,
-        /// Use the unused addresses as decoys: a source that calls one counts as a scanner. Only
-        /// for a range that contains no other machines
-        #[arg(long)]
-        decoys: bool,
-        /// Up to three name servers for the network's guests [default: those of their host]
-        #[arg(long, value_name = "A,B", value_delimiter = ',')]
-        dns: Option<Vec<String>>,
-        /// Let guests reach other networks under their host's address. Only for a network whose
-        /// bridge the hosts create
-        #[arg(long)]
-        nat: bool,
-    },
-    /// Change the name servers or the NAT of a network. Running containers get them at once
-    #[command(group = clap::ArgGroup::new("changes").required(true).multiple(true))]
+    Add(Box<Add>),
+    /// Change a network's name servers, NAT, given addresses or neighbours. It applies at once
+    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "reach_console"]))]
     Set {
         #[command(flatten)]
         network: NameArguments,
@@ -81,6 +61,8 @@ pub(in crate::cli) enum Command {
         /// Whether guests reach other networks under their host's address
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         nat: Option<String>,
+        #[command(flatten)]
+        policy: Policy,
     },
     /// List the networks
     List(List),
@@ -96,44 +78,73 @@ pub(in crate::cli) enum Command {
     Remove(NameArguments),
 }
 
+#[derive(Args)]
+pub(in crate::cli) struct Add {
+    #[command(flatten)]
+    network: NameArguments,
+    /// The network's IP range, such as 10.1.0.0/24
+    range: String,
+    /// The network's bridge on every host. If no host has this bridge or a route to the range,
+    /// each host creates the bridge and becomes the gateway [default: pal-NAME]
+    #[arg(long, value_name = "DEVICE")]
+    bridge: Option<String>,
+    /// The default gateway of the network's servers [default: the first address of the range]
+    #[arg(long, value_name = "ADDRESS")]
+    gateway: Option<String>,
+    /// The partition that owns the network [default: system]
+    #[arg(long, value_name = "NAME")]
+    partition: Option<String>,
+    /// Use the unused addresses as decoys: a source that calls one counts as a scanner. Only
+    /// for a range that contains no other machines
+    #[arg(long)]
+    decoys: bool,
+    /// Up to three name servers for the network's guests [default: those of their host]
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    dns: Option<Vec<String>>,
+    /// Let guests reach other networks under their host's address. Only for a network whose
+    /// bridge the hosts create
+    #[arg(long)]
+    nat: bool,
+    /// Put the servers' ports into this VLAN of --bridge, which must filter by VLAN
+    #[arg(long, value_name = "N")]
+    vlan: Option<u16>,
+    #[command(flatten)]
+    policy: Policy,
+}
+
+/// The options that `network add` and `network set` share.
+#[derive(Args)]
+#[group(skip)]
+pub(in crate::cli) struct Policy {
+    /// Give servers only these addresses, such as 192.0.2.20-192.0.2.99; '' for all of the range
+    #[arg(long, value_name = "FIRST-LAST")]
+    give: Option<String>,
+    /// Let the servers of these other partitions reach the network; '' for none. All may reach a
+    /// network of system
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    open_to: Option<Vec<String>>,
+    /// Whether the network's servers may reach the hosts' console and API. At first they may not
+    #[arg(long, value_parser = ["on", "off"])]
+    reach_console: Option<String>,
+}
+
+impl Policy {
+    fn added_to(&self, mut form: Value) -> Value {
+        form["give"] = json!(self.give);
+        form["open_to"] = json!(without_empty(self.open_to.as_ref()));
+        form["reaches_console"] = json!(self.reach_console.as_ref().map(|state| state == "on"));
+        form
+    }
+}
+
+/// A list option without its empty entries, so that '' is an empty list.
+fn without_empty(typed: Option<&Vec<String>>) -> Option<Vec<&String>> {
+    typed.map(|typed| typed.iter().filter(|entry| !entry.is_empty()).collect())
+}
+
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add {
-            network: NameArguments { name, host },
-            range,
-            bridge,
-            gateway,
-            partition,
-            decoys,
-            dns,
-            nat,
-        } => {
-            let form = json!({
-                "name": name, "range": range, "bridge": bridge, "gateway": gateway, "partition": partition, "decoys": decoys,
-                "dns": dns, "nat": nat.then_some(true),
-            });
-            send(host, "POST", "/networks", form)?;
-            println!("added the network {name}, {range}");
-            // A role may add networks without being allowed to list them.
-            let networks: Vec<VpsNetwork> =
-                parse_items(&all_pages(host, "/networks", "").unwrap_or_default())?;
-            for added in networks.iter().filter(|network| network.name == *name) {
-                if added.own == Some(true) {
-                    println!(
-                        "each host makes the bridge {} and is the gateway {}",
-                        plain(&added.bridge),
-                        plain(&added.gateway)
-                    );
-                }
-                if *nat && !added.nat {
-                    println!(
-                        "it gets no NAT: the bridge {} is yours, so that is the work of its router",
-                        plain(&added.bridge)
-                    );
-                }
-                print_missing_bridges(added);
-            }
-        }
+        Command::Add(arguments) => add(arguments)?,
         Command::List(List { format, host }) => {
             let networks = all_pages(host, "/networks", "")?;
             TABLE.print(&networks, *format)?;
@@ -141,11 +152,10 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
                 parse_items(&networks)?.iter().for_each(print_missing_bridges);
             }
         }
-        Command::Set { network: NameArguments { name, host }, dns, nat } => {
-            let dns =
-                dns.as_ref().map(|typed| Vec::from_iter(typed.iter().filter(|address| !address.is_empty())));
-            let form = json!({ "dns": dns, "nat": nat.as_ref().map(|state| state == "on") });
-            send(host, "PATCH", &resource_path("networks", name), form)?;
+        Command::Set { network: NameArguments { name, host }, dns, nat, policy } => {
+            let form =
+                json!({ "dns": without_empty(dns.as_ref()), "nat": nat.as_ref().map(|state| state == "on") });
+            send(host, "PATCH", &resource_path("networks", name), policy.added_to(form))?;
             println!("changed the network {name}");
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
@@ -156,6 +166,40 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             ask(host, "DELETE", &resource_path("networks", name), None)?;
             println!("removed the network {name}");
         }
+    }
+    Ok(())
+}
+
+fn add(arguments: &Add) -> Result<(), Failure> {
+    let Add {
+        network: NameArguments { name, host },
+        range,
+        bridge,
+        gateway,
+        partition,
+        decoys,
+        dns,
+        nat,
+        vlan,
+        policy,
+    } = arguments;
+    let form = json!({
+        "name": name, "range": range, "bridge": bridge, "gateway": gateway, "partition": partition, "decoys": decoys,
+        "dns": dns, "nat": nat.then_some(true), "vlan": vlan,
+    });
+    send(host, "POST", "/networks", policy.added_to(form))?;
+    println!("added the network {name}, {range}");
+    // A role may add networks without being allowed to list them.
+    let networks: Vec<VpsNetwork> = parse_items(&all_pages(host, "/networks", "").unwrap_or_default())?;
+    for added in networks.iter().filter(|network| network.name == *name) {
+        let bridge = plain(&added.bridge);
+        if added.own == Some(true) {
+            println!("each host makes the bridge {bridge} and is the gateway {}", plain(&added.gateway));
+        }
+        if *nat && !added.nat {
+            println!("it gets no NAT: the bridge {bridge} is yours, so that is the work of its router");
+        }
+        print_missing_bridges(added);
     }
     Ok(())
 }

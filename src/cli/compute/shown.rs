@@ -169,7 +169,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ("backup", vps.backup_jobs.join(",")),
         ("left out of backups", text_or_empty(excluded)),
     ];
-    print_name_value_rows(&[first, network_rows(vps), last].concat());
+    print_name_value_rows(&[first, network_rows(vps), super::limits::rows(vps), last].concat());
     if let Some(load) = load.as_ref().filter(|load| !load.processes.is_empty()) {
         println!("");
         load.stale_since.iter().for_each(|since| println!("stale since {}:", format_time(since)));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use api::compute::{HostName, HostStorage, Pool, Template, TemplateList};
 use clap::{Args, Subcommand};
-use engine_protocol::{EngineRequest, EngineResponse};
+use engine_protocol::{EngineRequest, EngineResponse, bytes_in_words};
 use engines::Client;
 use log_format::event::HostCapabilities;
 use serde::Deserialize;
@@ -17,7 +17,11 @@ use serde_json::{Value, json};
 
 use super::rows::TableLayout;
 use super::tasks::Wait;
-use super::{List, format_bytes, format_missing_prerequisite, parse_items, parse_response, parse_size, send};
+use super::{
+    List, format_bytes, format_missing_prerequisite, parse_items, parse_response, parse_size, resource_path,
+    send,
+};
+use crate::cli::client::{escaped, named};
 use crate::cli::print::plain;
 use crate::cli::table::items;
 use crate::cli::{Failure, Format, Host, ask, block_on};
@@ -41,7 +45,9 @@ const POOL_TABLE: TableLayout<PoolOfHost, 7> = TableLayout {
     row: |PoolOfHost { host, pool }| {
         let [host, name, kind, location] =
             [&host.name, &pool.name, &pool.kind, &pool.location].map(|text| plain(text));
-        let problem = pool.missing.as_ref().map(format_missing_prerequisite).unwrap_or_default();
+        let nearly_full = pool.nearly_full.then(|| "nearly full".to_owned());
+        let problem =
+            pool.missing.as_ref().map(format_missing_prerequisite).or(nearly_full).unwrap_or_default();
         [host, name, kind, format_bytes(pool.total_bytes), format_bytes(pool.free_bytes), location, problem]
     },
     empty: "no pools",
@@ -65,6 +71,28 @@ pub(in crate::cli) enum Command {
     Init(Init),
     /// List the pools of all hosts, and what each host lacks to run virtual servers
     List(List),
+    /// Make a pool in a loop file larger, while its servers run
+    Grow {
+        #[command(flatten)]
+        pool: PoolArguments,
+        /// The pool's new size, such as 16G
+        #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+        to: u64,
+    },
+    /// Remove a pool that holds no server, snapshot, backup or image
+    Remove(PoolArguments),
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct PoolArguments {
+    /// The name of the pool
+    #[arg(value_parser = named)]
+    pool: String,
+    /// The pool's host [default: the host that receives this command]
+    #[arg(long = "host", value_name = "HOST")]
+    on: Option<String>,
+    #[command(flatten)]
+    host: Host,
 }
 
 #[derive(Subcommand)]
@@ -97,6 +125,16 @@ pub(in crate::cli) struct Init {
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
+        Command::Grow { pool: PoolArguments { pool, on, host }, to } => {
+            let form = json!({ "host": on, "loop_bytes": to });
+            let started = send(host, "PATCH", &resource_path("storage/pools", pool), form)?;
+            wait_and_print(host, &started, &format!("grew the pool {pool} to {}", bytes_in_words(*to)))
+        }
+        Command::Remove(PoolArguments { pool, on, host }) => {
+            let query = on.as_ref().map(|name| format!("?host={}", escaped(name))).unwrap_or_default();
+            let started = ask(host, "DELETE", &(resource_path("storage/pools", pool) + &query), None)?;
+            wait_and_print(host, &started, &format!("removed the pool {pool}"))
+        }
         Command::List(List { format, host }) => {
             let hosts = ask(host, "GET", "/storage", None)?;
             let pools = items(&hosts)
@@ -119,6 +157,13 @@ pub(in crate::cli) fn templates(Templates::List(List { format, host }): &Templat
     {
         println!("this host is not ready: {}", format_missing_prerequisite(&lack));
     }
+    Ok(())
+}
+
+/// Waits for a task on a pool, and prints what it has `done` on which host.
+fn wait_and_print(host: &Host, started: &Value, done: &str) -> Result<(), Failure> {
+    let task = Wait { no_wait: false }.wait_for_task(host, started)?;
+    task.iter().for_each(|task| println!("{done} on {}", plain(&task.host.name)));
     Ok(())
 }
 

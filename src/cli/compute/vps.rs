@@ -4,10 +4,11 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use api::compute::{TemplateList, Vps, VpsCreated, VpsTask};
-use clap::{Args, Subcommand};
-use log_format::event::Cpus;
+use clap::{ArgGroup, Args, Subcommand};
+use log_format::event::{AllowedAddress, Cpus};
 use serde_json::{Value, json};
 
+use super::limits::{self, Limits};
 use super::tasks::Wait;
 use super::{
     List, NameArguments, addresses, copy, exec, get, image, logs, parse_response, parse_size, resource_path,
@@ -24,7 +25,7 @@ const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
     /// Make a virtual server and start it
-    Create(Create),
+    Create(Box<Create>),
     /// List the virtual servers
     List(List),
     /// Show a virtual server with its storage and its busiest processes
@@ -77,8 +78,8 @@ pub(in crate::cli) enum Command {
         /// The new name
         new: String,
     },
-    /// Change a virtual server's memory, processors, time zone, grace period, backups or protection
-    Set(Set),
+    /// Change a virtual server's limits, address filter, time zone, backups or protection
+    Set(Box<Set>),
     /// Add, change or remove an address of a virtual server
     #[command(subcommand)]
     Address(addresses::Command),
@@ -160,11 +161,13 @@ pub(in crate::cli) struct Create {
     /// The CPU limit in processors, such as 2 or 1.5 [default: no limit; for qemu 1]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     cpus: Option<Cpus>,
+    #[command(flatten)]
+    limits: Limits,
     /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
-    /// The host that runs the server [default: the host that receives this command, or else another
-    /// that is able to]
+    /// The host that runs the server [default: the host that receives this command while it has
+    /// memory and room to spare, and else the host with the most]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
     /// The storage pool for the server's volume [default: the host's first]
@@ -205,17 +208,32 @@ pub(in crate::cli) struct CloneVps {
 }
 
 #[derive(Args)]
+#[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS))]
 pub(in crate::cli) struct Set {
     #[command(flatten)]
     vps: NameArguments,
     #[command(flatten)]
     changes: Changes,
+    #[command(flatten)]
+    limits: Limits,
 }
 
+/// The ids of the options in [`Changes`].
+const CHANGES: [&str; 8] = [
+    "memory",
+    "cpus",
+    "grace",
+    "time_zone",
+    "exclude_from_backup",
+    "rule",
+    "bad_registrations_per_minute",
+    "disallow_address",
+];
+
 #[derive(Args)]
-#[group(required = true, multiple = true)]
+#[group(skip)]
 struct Changes {
-    /// The server's memory from its next start, such as 2G
+    /// The server's memory, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
     /// The CPU limit in processors, such as 2 or 1.5; 0 means no limit
@@ -238,6 +256,9 @@ struct Changes {
     /// cluster's setting
     #[arg(long, value_name = "N")]
     bad_registrations_per_minute: Option<u32>,
+    /// Take back an address of --allow-address. It can be repeated
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    disallow_address: Vec<AllowedAddress>,
 }
 
 fn parse_grace_seconds(typed: &str) -> Result<u64, String> {
@@ -321,7 +342,7 @@ impl VpsWaitArguments {
 fn create(arguments: &Create) -> Result<(), Failure> {
     let Create { target: VpsWaitArguments { vps: NameArguments { name, host }, wait }, card, .. } = arguments;
     let keys: Vec<_> = arguments.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
-    let form = json!({
+    let mut form = json!({
         "name": name,
         "template": arguments.template,
         "image": arguments.image.as_deref().map(image::name_or_source).transpose()?,
@@ -342,7 +363,8 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "allow_emulation": arguments.allow_emulation,
         "start": !arguments.no_start,
     });
-    let answer = send(host, "POST", "/vps", form)?;
+    arguments.limits.add_to(&mut form, arguments.limits.allowed_after(|| Ok(Vec::new()), &[])?);
+    let answer = ask(host, "POST", "/vps", Some(&form))?;
     let task = wait.wait_for_task(host, &answer)?;
     let started = task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task));
     // The server exists even if it does not start, and its passwords are never shown again.
@@ -408,7 +430,7 @@ fn start_or_stop(
     Ok(())
 }
 
-fn change_settings(Set { vps: NameArguments { name, host }, changes }: &Set) -> Result<(), Failure> {
+fn change_settings(Set { vps: NameArguments { name, host }, changes, limits }: &Set) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let mut form = json!({
         "memory_bytes": changes.memory,
@@ -425,16 +447,25 @@ fn change_settings(Set { vps: NameArguments { name, host }, changes }: &Set) -> 
         form["protection"] =
             json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
     }
-    send(host, "PATCH", &path, form)?;
-    let memory = if changes.memory.is_some() { "; the memory applies at its next start" } else { "" };
-    let is_limit_later = changes.cpus.is_some() && !shown::wait_until_changes_applied(host, name)?.1;
-    if changes.time_zone.is_some() {
-        shown::wait_until_changes_applied(host, name)?;
+    let had = || Ok(get::<Vps>(host, &format!("{path}?usage=false"))?.allowed_addresses);
+    limits.add_to(&mut form, limits.allowed_after(had, &changes.disallow_address)?);
+    ask(host, "PATCH", &path, Some(&form))?;
+    let is_for_engine =
+        [changes.memory.is_some(), changes.cpus.is_some(), changes.time_zone.is_some()].contains(&true);
+    let mut later = String::new();
+    if is_for_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
+        let (vps, is_applied) = shown::wait_until_changes_applied(host, name)?;
+        if !is_applied && !vps.settled {
+            shown::wait_until_settled(host, name)?;
+        }
+        let parts = [
+            (changes.memory.is_some(), "the memory applies"),
+            (changes.cpus.is_some(), "the processors apply"),
+        ];
+        let parts = parts.into_iter().filter(|(is_changed, _)| *is_changed && !is_applied);
+        later.extend(parts.map(|(_, what)| format!("; {what} at its next start")));
     }
-    println!(
-        "changed {name}{memory}{}",
-        if is_limit_later { "; the processors apply at its next start" } else { "" }
-    );
+    println!("changed {name}{later}");
     Ok(())
 }
 

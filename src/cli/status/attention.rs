@@ -33,6 +33,9 @@ pub(super) fn needs(facts: &Facts) -> Vec<String> {
         needs.push("a change of countries is on trial (`palisade settings confirm` keeps it)".to_owned());
     }
     needs.extend(items(&facts.servers).iter().filter_map(server));
+    needs.extend(items(&facts.storage).iter().flat_map(full_pools));
+    needs.extend(items(&facts.servers).iter().filter_map(filtered_packets));
+    needs.extend(unfiltered_servers(items(&facts.servers)));
     needs.extend(items(&facts.schedules).iter().filter_map(schedule));
     needs.extend(items(&facts.feeds).iter().filter_map(feed));
     needs.extend(items(&facts.tasks).iter().filter_map(|each| task(each, facts.hosts().len())));
@@ -111,6 +114,31 @@ fn server(vps: &Value) -> Option<String> {
         _ => return None,
     };
     Some(format!("{name}: {trouble} (`palisade vps show {name}`)", name = text(&vps["name"])))
+}
+
+fn full_pools(row: &Value) -> impl Iterator<Item = String> {
+    items(&row["pools"]).iter().filter(|pool| pool["nearly_full"] == true).map(|pool| {
+        let (host, pool) = (text(&row["host"]["name"]), text(&pool["name"]));
+        format!("{host}: the pool {pool} is nearly full (`palisade storage list`)")
+    })
+}
+
+fn filtered_packets(vps: &Value) -> Option<String> {
+    let (first, more) = items(&vps["filtered"]).split_first()?;
+    let (name, what) = (text(&vps["name"]), text(&first["what"]));
+    let verb = if first["dropped"] == true { "drops" } else { "would drop" };
+    let more = if more.is_empty() { "" } else { ", and others" };
+    Some(format!("{name}: its filter {verb} {what}{more} (`palisade vps show {name}`)"))
+}
+
+fn unfiltered_servers(servers: &[Value]) -> Option<String> {
+    let observed =
+        servers.iter().filter(|vps| vps["address_filter"] == "observe" && !items(&vps["nics"]).is_empty());
+    let names = Vec::from_iter(observed.map(|vps| text(&vps["name"])));
+    (!names.is_empty()).then(|| {
+        let names = names.join(", ");
+        format!("{names}: forged addresses are only observed (`palisade vps set NAME --address-filter on`)")
+    })
 }
 
 fn schedule(job: &Value) -> Option<String> {

@@ -4,16 +4,20 @@
 //! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
 //! omitted while it has its default value, so that an older service keeps working.
 
+mod isolation;
 pub mod session;
 mod setup;
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{EngineKind, HostCapabilities, Mac, Nic, PoolSite, Rate, Stop, StoreKind, VpsOption};
+use log_format::event::{
+    Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, Stop, StoreKind, VpsOption,
+};
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
+pub use self::isolation::{FilterReport, Isolation, Reach};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
@@ -86,6 +90,9 @@ pub struct NicConfig {
     /// (NAT).
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_nat: bool,
+    /// The VLAN of the card's port on its bridge. The guest sends and receives without a tag.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vlan: Option<u16>,
 }
 
 impl NicConfig {
@@ -157,7 +164,7 @@ impl RunConfig {
         !self.options.is_empty()
             || !self.more_addresses.is_empty()
             || !self.name_servers.is_empty()
-            || self.cards().any(|card| card.number != 0 || card.has_nat)
+            || self.cards().any(|card| card.number != 0 || card.has_nat || card.vlan.is_some())
     }
 }
 
@@ -221,6 +228,14 @@ pub enum EngineRequest {
         /// Where the pool keeps its data: the default folder, a loop file, or an existing place.
         site: PoolSite,
     },
+    /// Grows or removes the pool with this name, and answers with the new
+    /// [`EngineResponse::Survey`]. A pool that holds a volume or a snapshot is not removed.
+    ChangePool(String, PoolChange),
+    /// Asks for the host's memory, pools and MAC addresses, with those of these gateways. Answered
+    /// by [`EngineResponse::Capacity`].
+    Capacity(Vec<IpAddr>),
+    /// Sets what guests must not reach. Answered by [`EngineResponse::Filtered`].
+    Isolate(Isolation),
     /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
     MakeVolume {
         /// The virtual server and its epoch.
@@ -260,8 +275,8 @@ pub enum EngineRequest {
     /// bridge and resumed if necessary. Then its addresses are announced on the network. Answered
     /// by [`EngineResponse::Started`].
     Start(Fence, RunConfig),
-    /// Gives a running container its changed addresses and options, and announces it. Answered by
-    /// [`EngineResponse::Started`].
+    /// Gives a running container its changed addresses and options, and announces it. A running
+    /// machine gets its changed filter and rate limits. Answered by [`EngineResponse::Started`].
     Reconfigure(Fence, RunConfig),
     /// Starts a virtual server without a network, and checks whether it stays up and answers SIP.
     /// Then kills it. Answered by [`EngineResponse::Tried`].
@@ -396,6 +411,10 @@ pub enum EngineResponse {
     Space(Vec<Space>),
     /// The disk space, memory and CPU that a virtual server uses.
     Usage(Usage),
+    /// What the host can give to virtual servers.
+    Capacity(Capacity),
+    /// The running servers whose filters have met something in the last hour.
+    Filtered(Vec<FilterReport>),
     /// The finished snapshots.
     Points(Vec<PointId>),
     /// The size of a snapshot, in bytes.

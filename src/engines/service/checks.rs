@@ -47,6 +47,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version
+        | EngineRequest::Isolate(_)
         | EngineRequest::Survey
         | EngineRequest::Observe
         | EngineRequest::Space
@@ -54,6 +55,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Points { .. }
         | EngineRequest::Measure { .. }
         | EngineRequest::MakePool { .. }
+        | EngineRequest::ChangePool(..)
+        | EngineRequest::Capacity(_)
         | EngineRequest::ReplaceVolume { .. }
         | EngineRequest::Wipe(_)
         | EngineRequest::Snapshot(..)

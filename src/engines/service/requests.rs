@@ -31,6 +31,9 @@ impl Service {
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
+            EngineRequest::Capacity(_) | EngineRequest::ChangePool(..) => {
+                Err(invalid("this engine service cannot measure or change its pools"))
+            }
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
             EngineRequest::Measure { vps, pool, point } => {
@@ -71,6 +74,7 @@ impl Service {
             EngineRequest::SetMac(fence, mac) => {
                 self.set_mac(fence, mac, context).map(EngineResponse::Started)
             }
+            EngineRequest::Isolate(_) => Err(invalid("this engine service cannot isolate guests")),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::DropSnapshot { vps, pool, point } => {

@@ -57,6 +57,8 @@ pub(crate) struct EngineHost {
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
     lease_seconds: u32,
+    /// The ports on which this host listens for its peers, and for console and API.
+    pub(super) own_ports: (u16, u16),
     incoming_transfers: Semaphore,
     /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<JobId, Progress>>,
@@ -73,6 +75,7 @@ impl EngineHost {
             client: Client::at(config.engines.clone()),
             secrets,
             lease_seconds: config.lease_seconds,
+            own_ports: (config.cluster.listen.port(), config.console.listen.port()),
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             progress: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
@@ -119,7 +122,23 @@ impl EngineHost {
         let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
             return Ok(false);
         };
-        self.report_capabilities(Some(survey)).await.map(|()| true)
+        self.report_capabilities(Some(survey)).await?;
+        self.refresh_capacity().await.map(|()| true)
+    }
+
+    /// Reports the host's memory and the room in its pools, if they differ markedly from the log's.
+    /// An older engine service does not know them, and its host then takes every server.
+    async fn refresh_capacity(&self) -> Result<(), String> {
+        let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
+        let Ok(EngineResponse::Capacity(capacity)) = self.query(EngineRequest::Capacity(gateways)).await
+        else {
+            return Ok(());
+        };
+        let is_news = {
+            let compute = &self.host.views().compute;
+            compute.has_level_9() && compute.is_capacity_news(self.local_host_id(), &capacity)
+        };
+        if is_news { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
     }
 
     pub(super) async fn report_capabilities(&self, survey: Option<HostCapabilities>) -> Result<(), String> {

@@ -25,6 +25,14 @@ pub struct VpsNetwork {
     pub dns: Vec<String>,
     /// Whether guests reach other networks under their host's address.
     pub nat: bool,
+    /// The VLAN of the network's ports on their bridge.
+    pub vlan: Option<u16>,
+    /// The addresses that the cluster gives to servers, as FIRST-LAST. Null: all of the range.
+    pub give: Option<String>,
+    /// The other partitions whose servers may reach the network. All may reach one of system.
+    pub open_to: Vec<String>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    pub reaches_console: bool,
     pub servers: usize,
     pub next_free_address: Option<String>,
 }
@@ -46,7 +54,8 @@ impl ComputeView<'_> {
             Some(MissingBridge { host: self.host(host), detail })
         });
         let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
-        let services = self.compute.services_of(network);
+        let (services, policy) = (self.compute.services_of(network), self.compute.policy_of(network));
+        let next_free = self.compute.free_address(network, hosts, &self.views.endpoints);
         VpsNetwork {
             name: network.name.clone(),
             partition: network.partition.clone(),
@@ -58,8 +67,12 @@ impl ComputeView<'_> {
             decoys: network.has_decoys,
             dns: services.name_servers.iter().map(ToString::to_string).collect(),
             nat: services.has_nat,
+            vlan: policy.vlan,
+            give: policy.give.map(|give| give.to_string()),
+            open_to: policy.open_to,
+            reaches_console: policy.reaches_console,
             servers: self.compute.addresses().filter(|address| network.range.contains(address)).count(),
-            next_free_address: self.compute.free_address(network, hosts).map(|address| address.to_string()),
+            next_free_address: next_free.map(|address| address.to_string()),
         }
     }
 }

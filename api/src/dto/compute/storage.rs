@@ -1,7 +1,7 @@
 //! API responses about each host's capabilities, its storage pools, and the server templates.
 
 use engine_protocol::Space;
-use log_format::event::{self, HostCapabilities, MissingPrerequisite, Virtualization};
+use log_format::event::{self, HostCapabilities, MissingPrerequisite, PoolRef, Virtualization};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,8 @@ pub struct Pool {
     pub location: String,
     pub total_bytes: Option<u64>,
     pub free_bytes: Option<u64>,
+    /// Whether less than 15 % of the pool are free. That ends once 20 % are.
+    pub nearly_full: bool,
     pub missing: Option<Lack>,
 }
 
@@ -100,6 +102,7 @@ impl ComputeView<'_> {
                 location: escape_for_display(&pool.location),
                 total_bytes: space.map(|space| space.total_bytes),
                 free_bytes: space.map(|space| space.free_bytes),
+                nearly_full: self.compute.is_nearly_full(&PoolRef { host, pool: pool.name.clone() }),
                 missing: pool.lack.as_ref().map(Lack::from),
             }
         });

@@ -249,7 +249,10 @@ fn can_cancel(job: &Job) -> bool {
     job.end.is_none()
         && !job.has_switched()
         && !job.is_replacing_volume()
-        && !matches!(job.work, JobKind::Delete | JobKind::MakePool { .. } | JobKind::Restart)
+        && !matches!(
+            job.work,
+            JobKind::Delete | JobKind::MakePool { .. } | JobKind::ChangePool(_) | JobKind::Restart
+        )
 }
 
 fn stop_result(output: &Output) -> Option<VpsStop> {

@@ -8,7 +8,7 @@ use projections::decide::{self, VpsState};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{ComputeView, HostName, Time, VpsExposure, VpsProblem, escape_for_display};
+use super::{ComputeView, FilteredPackets, HostName, Time, VpsExposure, VpsProblem, escape_for_display};
 
 /// A virtual server (a container or a virtual machine), with its settings and its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -42,6 +42,22 @@ pub struct Vps {
     pub memory_bytes: u64,
     /// The server's CPU limit, as a number of processors. Null means no limit.
     pub cpus: Option<f64>,
+    /// The most that a container's files may take. Null: as much as its pool can spare.
+    pub disk_bytes: Option<u64>,
+    /// The most processes and threads of a container. Null for a virtual machine.
+    pub processes: Option<u32>,
+    /// The swap that a container may use. Null for a virtual machine.
+    pub swap_bytes: Option<u64>,
+    /// The most megabytes a second that the server reads, and that it writes. Null: no limit.
+    pub io_mbps: Option<u32>,
+    /// The most megabits a second that each card sends, and that it receives. Null: no limit.
+    pub bandwidth_mbps: Option<u32>,
+    /// What happens to packets that the server sends with an address that is not its own.
+    #[cfg_attr(test, schemars(extend("enum" = event::AddressFilter::ALL.map(event::AddressFilter::name))))]
+    pub address_filter: String,
+    /// The further IP addresses, ranges and MAC addresses with which the server may send.
+    pub allowed_addresses: Vec<String>,
+    pub filtered: Vec<FilteredPackets>,
     /// The time zone that a container gets at each start. Null: the guest has its own.
     pub time_zone: Option<String>,
     pub allow_emulation: bool,
@@ -188,6 +204,7 @@ impl ComputeView<'_> {
             Condition::Stopped(_) => (None, None),
             Condition::Failed(problem) => (None, Some(problem)),
         };
+        let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
         let modes = profile.rules.modes.iter();
         let task = self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id));
         Vps {
@@ -206,8 +223,16 @@ impl ComputeView<'_> {
             engine: profile.engine.name().to_owned(),
             template: escape_for_display(&profile.origin),
             memory_bytes: profile.memory_bytes,
-            cpus: VpsOption::cpus(&profile.options).map(|cpus| cpus.number()),
-            time_zone: VpsOption::time_zone(&profile.options).cloned(),
+            cpus: VpsOption::cpus(options).map(|cpus| cpus.number()),
+            disk_bytes: VpsOption::disk_bytes(options).copied(),
+            processes: is_container.then(|| VpsOption::process_limit(options)),
+            swap_bytes: is_container.then(|| VpsOption::swap_limit(options, profile.memory_bytes)),
+            io_mbps: VpsOption::io_mbps(options).copied(),
+            bandwidth_mbps: VpsOption::bandwidth_mbps(options).copied(),
+            address_filter: profile.address_filter().name().to_owned(),
+            allowed_addresses: profile.allowed_addresses().iter().map(ToString::to_string).collect(),
+            filtered: self.filtered_packets(vps),
+            time_zone: VpsOption::time_zone(options).cloned(),
             allow_emulation: profile.may_emulate,
             grace_seconds: profile.grace_seconds,
             network: primary.map(|own| own.network.clone()),

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{NetworkServices, Privilege, VpsNetwork};
-use projections::decide::{ComputeCommand, NetworkChange, SYSTEM};
+use log_format::event::{AddressSpan, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
+use projections::decide::{ComputeCommand, NetworkChange, PolicyChange, SYSTEM, plain_name, quoted};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -52,6 +52,32 @@ pub(super) struct PostNetwork {
     /// bridge the hosts create.
     #[serde(default)]
     nat: bool,
+    /// The VLAN of the network's ports, from 1 to 4094. The bridge must filter by VLAN.
+    vlan: Option<u16>,
+    /// The addresses that the cluster gives to servers, such as 192.0.2.20-192.0.2.99.
+    give: Option<String>,
+    /// The other partitions whose servers may reach the network.
+    #[serde(default)]
+    open_to: Vec<String>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    #[serde(default)]
+    reaches_console: bool,
+}
+
+/// Reads the addresses that a network gives; an empty text means all.
+fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
+    if typed.trim().is_empty() {
+        return Ok(None);
+    }
+    let span = typed.split_once(['-', '–']).and_then(|(first, last)| {
+        Some(AddressSpan { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? })
+    });
+    let advice = || format!("{} is not a range such as 192.0.2.20-192.0.2.99", quoted(typed));
+    span.map(Some).ok_or_else(|| ApiError::invalid_field("give", advice()))
+}
+
+fn partition_names(typed: Vec<String>) -> Vec<String> {
+    typed.iter().map(|name| plain_name(name)).collect()
 }
 
 fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
@@ -59,7 +85,22 @@ fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
 }
 
 async fn add_network(mut call: Call) -> Result<Response, ApiError> {
-    let PostNetwork { name, range, bridge, gateway, partition, decoys, dns, nat } = call.json().await?;
+    let PostNetwork {
+        name,
+        range,
+        bridge,
+        gateway,
+        partition,
+        decoys,
+        dns,
+        nat,
+        vlan,
+        give,
+        open_to,
+        reaches_console,
+    } = call.json().await?;
+    let give = parse_given_addresses(give.as_deref().unwrap_or_default())?;
+    let policy = NetworkPolicy { vlan, give, open_to: partition_names(open_to), reaches_console };
     let services = NetworkServices { name_servers: parse_name_servers(dns)?, has_nat: nat };
     let range: IpNet = parse_field("range", &range, "a range such as 10.1.0.0/24")?;
     let gateway =
@@ -68,14 +109,15 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let network = VpsNetwork {
         bridge: bridge.unwrap_or_else(|| VpsNetwork::default_bridge(&name)),
         gateway: gateway.or(first).unwrap_or(range.addr()),
-        partition: partition.unwrap_or_else(|| SYSTEM.to_owned()),
+        partition: plain_name(partition.as_deref().unwrap_or(SYSTEM)),
         name,
         range,
         has_decoys: decoys,
     };
     let app = call.app.clone();
-    let added =
-        call.submit_compute(StatusCode::CREATED, ComputeCommand::add_network(network, services)).await?;
+    let added = call
+        .submit_compute(StatusCode::CREATED, ComputeCommand::add_network(network, services, policy))
+        .await?;
     // Have the hosts report now: their existing bridges and routes decide whether they create the
     // network's bridge themselves.
     let hosts = Vec::from_iter(hosts_for_servers(&app.ports.reads.views()));
@@ -95,17 +137,25 @@ pub(super) struct PatchNetwork {
     /// Whether guests reach other networks under their host's address. Only for a network whose
     /// bridge the hosts create.
     nat: Option<bool>,
+    /// The addresses that the cluster gives to servers. An empty text means all of the range.
+    give: Option<String>,
+    /// All other partitions whose servers may reach the network.
+    open_to: Option<Vec<String>>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    reaches_console: Option<bool>,
 }
 
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchNetwork { decoys, dns, nat } = call.json().await?;
+    let PatchNetwork { decoys, dns, nat, give, open_to, reaches_console } = call.json().await?;
+    let give = give.as_deref().map(parse_given_addresses).transpose()?;
+    let policy = PolicyChange { give, open_to: open_to.map(partition_names), reaches_console };
     let change = NetworkChange {
         has_decoys: decoys,
         name_servers: dns.map(parse_name_servers).transpose()?,
         has_nat: nat,
     };
     let name = call.path_value("name").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::change_network(name, change)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::change_network(name, change, policy)).await
 }
 
 async fn remove_network(call: Call) -> Result<Response, ApiError> {

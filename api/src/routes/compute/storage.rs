@@ -1,7 +1,8 @@
-//! Routes that list the hosts' capabilities, pools and server templates, and create a pool.
+//! Routes that list the hosts' capabilities, pools and server templates, and make, grow and
+//! remove a pool.
 
 use futures_util::future::join_all;
-use log_format::event::{PoolSite, Privilege, StoreKind};
+use log_format::event::{PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
 use log_format::ids::HostId;
 use projections::decide::ComputeCommand;
 use serde::Deserialize;
@@ -18,6 +19,8 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/storage", |call| Box::pin(list_storage(call))).may(Privilege::HostRead),
     Route::post("/storage/pools", |call| Box::pin(make_pool(call))).may(Privilege::StorageEdit),
+    Route::patch("/storage/pools/{name}", |call| Box::pin(grow_pool(call))).may(Privilege::StorageEdit),
+    Route::delete("/storage/pools/{name}", |call| Box::pin(remove_pool(call))).may(Privilege::StorageEdit),
     Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::VpsRead),
 ];
 
@@ -78,6 +81,38 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
         site,
     })
     .await
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PatchPool {
+    /// The pool's host, by name or id. Defaults to the host that handles the request.
+    host: Option<String>,
+    /// The new size of the pool's loop file, in bytes.
+    loop_bytes: u64,
+}
+
+async fn grow_pool(mut call: Call) -> Result<Response, ApiError> {
+    let PatchPool { host, loop_bytes } = call.json().await?;
+    change_pool(call, host, PoolChange::Grow(loop_bytes)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PoolQuery {
+    host: Option<String>,
+}
+
+async fn remove_pool(call: Call) -> Result<Response, ApiError> {
+    let PoolQuery { host } = call.query()?;
+    change_pool(call, host, PoolChange::Remove).await
+}
+
+async fn change_pool(call: Call, host: Option<String>, change: PoolChange) -> Result<Response, ApiError> {
+    let host = named_or_local_host(&call.app, host.as_deref())?;
+    let place = PoolRef { host, pool: call.path_value("name").to_owned() };
+    call.submit_task(ComputeCommand::ChangePool(place, change)).await
 }
 
 async fn list_templates(mut call: Call) -> Result<Response, ApiError> {

@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 
 use engine_protocol::GuestSetup;
 use http::StatusCode;
-use log_format::event::{
-    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
-};
-use projections::decide::{ComputeCommand, NewClone, NewVps, NicRequest, Refused, VpsChange};
+use log_format::event::{BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source};
+use projections::decide::{ComputeCommand, NewClone, NewVps, NicRequest, Refused, VpsChange, plain_name};
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::images::find_source;
+use super::options::TypedOptions;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{find_host, find_vps, named_or_local_host, paginate, parse_choice, parse_field, requested_page};
+use super::{
+    find_host, find_vps, given_or_null, named_or_local_host, paginate, parse_choice, parse_field,
+    requested_page,
+};
 use crate::dto::compute::{ComputeView, VpsCreated};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -97,8 +99,8 @@ pub(super) struct PostVps {
     /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
     time_zone: Option<String>,
     partition: Option<String>,
-    /// The host that runs the server, by name or id. Defaults to the host that handles the request,
-    /// or else another host that is able to.
+    /// The host that runs the server, by name or id. Defaults to the host that handles the request
+    /// while that has memory and room to spare, and else to the host with the most.
     host: Option<String>,
     pool: Option<String>,
     #[cfg_attr(test, schemars(extend("enum" = EngineKind::ALL.map(EngineKind::name))))]
@@ -107,6 +109,23 @@ pub(super) struct PostVps {
     /// The CPU limit as a number of processors, from 0.01; a whole number for qemu. 0 means no
     /// limit.
     cpus: Option<f64>,
+    /// The most that a container's files may take. 0 means as much as its pool can spare.
+    disk_bytes: Option<u64>,
+    /// The most processes and threads of a container. 0 means the default, 4096.
+    processes: Option<u32>,
+    /// The swap that a container may use. Null means the default, half of its memory.
+    #[serde(default, deserialize_with = "given_or_null")]
+    swap_bytes: Option<Option<u64>>,
+    /// The most megabytes a second that the server reads, and that it writes. 0 means no limit.
+    io_mbps: Option<u32>,
+    /// The most megabits a second that each card sends, and that it receives. 0 means no limit.
+    bandwidth_mbps: Option<u32>,
+    /// What happens to packets that the server sends with an address that is not its own.
+    /// Defaults to on.
+    #[cfg_attr(test, schemars(extend("enum" = ["observe", "on", "off"])))]
+    address_filter: Option<String>,
+    /// All further IP addresses, ranges and MAC addresses with which the server may send.
+    allowed_addresses: Option<Vec<String>>,
     grace_seconds: Option<u32>,
     #[serde(default)]
     allow_emulation: bool,
@@ -133,23 +152,10 @@ fn parse_mac(typed: &str) -> Result<Mac, ApiError> {
     parse_field("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
 }
 
-fn parse_cpu_limit(number: Option<f64>) -> Result<Option<VpsOption>, ApiError> {
-    let read = |typed: String| {
-        typed
-            .parse()
-            .map_err(|advice| ApiError::invalid_field("cpus", format!("{typed:.20} is no limit; {advice}")))
-    };
-    number.map(|number| read(number.to_string()).map(VpsOption::Cpus)).transpose()
-}
-
 fn parse_backup_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>, ApiError> {
     typed
         .map(|typed| parse_choice("exclude_from_backup", typed, &BackupExclusion::ALL, BackupExclusion::name))
         .transpose()
-}
-
-fn parse_options(cpus: Option<f64>, time_zone: Option<String>) -> Result<Vec<VpsOption>, ApiError> {
-    Ok(parse_cpu_limit(cpus)?.into_iter().chain(time_zone.map(VpsOption::TimeZone)).collect())
 }
 
 async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
@@ -164,11 +170,22 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
             return Err(ApiError::invalid_field("image", "give a template or an image, not both"));
         }
     };
-    let options = parse_options(form.cpus, form.time_zone)?;
+    let options = TypedOptions {
+        cpus: form.cpus,
+        time_zone: form.time_zone,
+        disk_bytes: form.disk_bytes,
+        processes: form.processes,
+        swap_bytes: form.swap_bytes,
+        io_mbps: form.io_mbps,
+        bandwidth_mbps: form.bandwidth_mbps,
+        address_filter: form.address_filter,
+        allowed_addresses: form.allowed_addresses,
+    }
+    .parse()?;
     let accounts = new_accounts(&call, &source)?;
     let setup = GuestSetup { ssh_keys: form.ssh_keys, environment: form.env, accounts, is_clone: false };
     let new = NewVps {
-        partition: form.partition,
+        partition: form.partition.as_deref().map(plain_name),
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
         engine: form
@@ -203,6 +220,22 @@ pub(super) struct PatchVps {
     /// The CPU limit as a number of processors; 0 means no limit. It applies to a container at
     /// once, and to a virtual machine at its next start.
     cpus: Option<f64>,
+    /// The most that a container's files may take. 0 means as much as its pool can spare.
+    disk_bytes: Option<u64>,
+    /// The most processes and threads of a container. 0 means the default, 4096.
+    processes: Option<u32>,
+    /// The swap that a container may use. Null means the default, half of its memory.
+    #[serde(default, deserialize_with = "given_or_null")]
+    swap_bytes: Option<Option<u64>>,
+    /// The most megabytes a second that the server reads, and that it writes. 0 means no limit.
+    io_mbps: Option<u32>,
+    /// The most megabits a second that each card sends, and that it receives. 0 means no limit.
+    bandwidth_mbps: Option<u32>,
+    /// What happens to packets that the server sends with an address that is not its own.
+    #[cfg_attr(test, schemars(extend("enum" = ["observe", "on", "off"])))]
+    address_filter: Option<String>,
+    /// All further IP addresses, ranges and MAC addresses with which the server may send.
+    allowed_addresses: Option<Vec<String>>,
     grace_seconds: Option<u32>,
     #[cfg_attr(test, schemars(extend(
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
@@ -240,14 +273,27 @@ impl Protection {
 
 async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PatchVps { name, memory_bytes, cpus, grace_seconds, exclude_from_backup, time_zone, protection } =
-        call.json().await?;
-    let (exclusion, rules) = (
-        parse_backup_exclusion(exclude_from_backup.as_deref())?,
-        protection.map(Protection::read).transpose()?,
-    );
-    let change = VpsChange { name, memory_bytes, grace_seconds, exclusion, rules, ..VpsChange::default() };
-    let options = parse_options(cpus, time_zone)?;
+    let form: PatchVps = call.json().await?;
+    let change = VpsChange {
+        name: form.name,
+        memory_bytes: form.memory_bytes,
+        grace_seconds: form.grace_seconds,
+        exclusion: parse_backup_exclusion(form.exclude_from_backup.as_deref())?,
+        rules: form.protection.map(Protection::read).transpose()?,
+        ..VpsChange::default()
+    };
+    let options = TypedOptions {
+        cpus: form.cpus,
+        time_zone: form.time_zone,
+        disk_bytes: form.disk_bytes,
+        processes: form.processes,
+        swap_bytes: form.swap_bytes,
+        io_mbps: form.io_mbps,
+        bandwidth_mbps: form.bandwidth_mbps,
+        address_filter: form.address_filter,
+        allowed_addresses: form.allowed_addresses,
+    }
+    .parse()?;
     call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await
 }
 

@@ -17,6 +17,7 @@ impl<'a> Rules<'a> {
         let vps = self.vps_free_for_address_change(id)?;
         let primary = vps.profile.addresses().next().map(|own| own.network.as_str());
         let network = self.usable_network(vps, &request, primary)?;
+        self.check_choice(network, &request)?;
         let mut after = vps.profile.clone();
         self.give_address(&mut after, network, &request, 0)?;
         Ok(self.address_change_events(vps, after))
@@ -36,11 +37,15 @@ impl<'a> Rules<'a> {
         if request.address == Some(old) && network.range.contains(&old) {
             return Ok(Vec::new());
         }
+        self.check_choice(network, &request)?;
         let mut after = vps.profile.clone();
+        // A customer may have chosen the card's MAC address, and must not bring it to a shared link.
+        let may_bring_card = self.owns_link(network);
         let on_bridge =
             after.nics.iter().find(|card| self.is_on_bridge(card, network)).map(|card| card.number);
         let stays = after.nics.iter_mut().find_map(|card| {
-            let may_stay = on_bridge.map_or(card.addresses.len() == 1, |number| number == card.number);
+            let may_stay =
+                on_bridge.map_or(may_bring_card && card.addresses.len() == 1, |number| number == card.number);
             card.addresses.iter_mut().find(|own| own.address == old && may_stay)
         });
         if let Some(own) = stays {

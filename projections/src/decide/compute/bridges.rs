@@ -109,7 +109,8 @@ impl Rules<'_> {
     /// reported yet.
     fn classify(&self, network: &VpsNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
         let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
-        if any(BridgeState::Other) || any(BridgeState::NotABridge) {
+        let has_vlan = self.compute.policy_of(network).vlan.is_some();
+        if has_vlan || any(BridgeState::Other) || any(BridgeState::NotABridge) {
             return Some(false);
         }
         // An inactive host may have a bridge that the administrator named, but hardly one with the

@@ -5,9 +5,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    BackupExclusion, BridgeState, Condition, Dataset, EngineKind, GuestAccess, HostCapabilities, ImageOffer,
-    Leftover, Mac, NetworkServices, Output, OwnRules, PoolSite, Problem, Schedule, Sealed, Source, Step,
-    StoreKind, VpsNetwork, VpsOption,
+    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, Filtered,
+    GuestAccess, HostCapabilities, ImageOffer, Leftover, Mac, NetworkPolicy, NetworkServices, Output,
+    OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind,
+    VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -143,6 +144,17 @@ pub struct NetworkChange {
     pub has_nat: Option<bool>,
 }
 
+/// New parts of a network's policy. Those that are `None` stay as they are.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct PolicyChange {
+    /// The addresses that the cluster gives to servers; `Some(None)`: all of the network.
+    pub give: Option<Option<AddressSpan>>,
+    /// The other partitions whose servers may reach the network.
+    pub open_to: Option<Vec<String>>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    pub reaches_console: Option<bool>,
+}
+
 /// A host's report about its own work. A late or duplicate report changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
@@ -191,6 +203,10 @@ pub enum Report {
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
     Measured(VpsId, PointId, u64),
+    /// The memory of the reporting host, and the room in its pools.
+    Capacity(Capacity),
+    /// The kinds of packets that the filters of the reporting host's servers have met.
+    Filtered(Vec<(VpsId, Vec<Filtered>)>),
 }
 
 /// A command about virtual servers.
@@ -323,13 +339,24 @@ pub enum ComputeCommand {
     AddNetworkWith(VpsNetwork, NetworkServices),
     /// Change the network with this name.
     ChangeNetwork(String, NetworkChange),
+    /// Add a network with a VLAN, a range for new addresses, or further neighbours.
+    AddNetworkWithPolicy(VpsNetwork, NetworkServices, NetworkPolicy),
+    /// Change the network with this name, and its policy.
+    ChangeNetworkWithPolicy(String, NetworkChange, PolicyChange),
+    /// Set quotas of the partition with this name; `None`: the default.
+    SetQuotas(String, Vec<(Resource, Option<u64>)>),
+    /// Set the memory that a host's servers may have together, in percent of the host's own.
+    SetOverbooking(u32),
+    /// Grow or remove a pool.
+    ChangePool(PoolRef, PoolChange),
 }
 
 impl ComputeCommand {
     /// Builds `Create`, or `CreateWith` only if options are set, so that a leader of an older
     /// version can handle the plain case.
     pub fn create(new: NewVps, mut options: Vec<VpsOption>, setup: Option<SealedSetup>) -> Self {
-        options.retain(|option| !option.is_default());
+        // A new server's filter is on unless it is named, even with the value of older servers.
+        options.retain(|option| !option.is_default() || matches!(option, VpsOption::AddressFilter(_)));
         match setup {
             Some(setup) => Self::CreateWithSetup(new, options, setup),
             None if options.is_empty() => Self::Create(new),
@@ -350,8 +377,9 @@ impl ComputeCommand {
 
     /// Builds the oldest form of the command that can express this network, so that a leader of an
     /// older version can handle the plain case.
-    pub fn add_network(network: VpsNetwork, services: NetworkServices) -> Self {
+    pub fn add_network(network: VpsNetwork, services: NetworkServices, policy: NetworkPolicy) -> Self {
         match services == NetworkServices::default() {
+            _ if policy != NetworkPolicy::default() => Self::AddNetworkWithPolicy(network, services, policy),
             true => Self::AddNetwork(network),
             false => Self::AddNetworkWith(network, services),
         }
@@ -359,8 +387,11 @@ impl ComputeCommand {
 
     /// Builds the oldest form of the command that can express this change, so that a leader of an
     /// older version can handle the plain case.
-    pub fn change_network(name: String, change: NetworkChange) -> Self {
+    pub fn change_network(name: String, change: NetworkChange, policy: PolicyChange) -> Self {
         match change {
+            change if policy != PolicyChange::default() => {
+                Self::ChangeNetworkWithPolicy(name, change, policy)
+            }
             NetworkChange { has_decoys: Some(has_decoys), name_servers: None, has_nat: None } => {
                 Self::SetDecoys(name, has_decoys)
             }
@@ -390,6 +421,12 @@ impl ComputeCommand {
     /// The log format level that all hosts need before this command is accepted.
     pub fn level(&self) -> Level {
         match self {
+            Self::Report(Report::Capacity(_) | Report::Filtered(_))
+            | Self::AddNetworkWithPolicy(..)
+            | Self::ChangeNetworkWithPolicy(..)
+            | Self::SetQuotas(..)
+            | Self::SetOverbooking(_)
+            | Self::ChangePool(..) => Level::new(9),
             Self::CreateWithSetup(_, options, _)
             | Self::CreateWith(NewVps { source: Source::Added(_), .. }, options) => {
                 options.iter().map(VpsOption::level).fold(Level::new(8), Level::max)

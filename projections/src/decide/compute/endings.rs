@@ -49,7 +49,7 @@ impl Rules<'_> {
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. } => Privilege::VpsEdit,
             JobKind::AddImage { .. } => Privilege::StorageEdit,
-            JobKind::MakePool { .. } | JobKind::Delete | JobKind::Restart => {
+            JobKind::MakePool { .. } | JobKind::ChangePool(_) | JobKind::Delete | JobKind::Restart => {
                 return refuse("cannot be undone; wait for its end");
             }
         })?;
@@ -96,6 +96,7 @@ impl Rules<'_> {
         let points = self.compute.points_of(vps.id).iter();
         match &job.work {
             JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
             | JobKind::Drill { .. }
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
@@ -177,6 +178,7 @@ impl Rules<'_> {
     fn add_undo_events(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
         match &job.work {
             JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
             | JobKind::Drill { .. }
             | JobKind::Delete
             | JobKind::AddImage { .. }
@@ -296,6 +298,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         }
         JobKind::Snapshot { .. } | JobKind::Rollback { .. } => temporary_snapshots_of(job),
         JobKind::MakePool { .. }
+        | JobKind::ChangePool(_)
         | JobKind::AddImage { .. }
         | JobKind::Restart
         | JobKind::Create { .. }

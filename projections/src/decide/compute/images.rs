@@ -171,11 +171,15 @@ impl<'a> Rules<'a> {
         leftovers: &mut Vec<Leftover>,
     ) {
         let (place, is_done) = (job.at.clone(), *ending == JobOutcome::Completed);
-        if let JobKind::AddImage { name, source, offer } = job.work.clone() {
+        if let JobKind::AddImage { name, source, mut offer } = job.work.clone() {
             let id = job.added_image_id();
             let (true, Some(&Output::Unpacked(bytes))) = (is_done, job.output_of(Step::Unpack)) else {
                 return leftovers.push(image_leftover(&place, id));
             };
+            // A partition may have been removed meanwhile, and a later one may get its name.
+            if let ImageOffer::Partitions(names) = &mut offer {
+                names.retain(|partition| self.model.accounts.has_partition(partition));
+            }
             events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
             events.push(ImageUnpacked { image: id, place }.into());
         } else if let Some(added) = job.source_image().and_then(|id| self.compute.image(id))

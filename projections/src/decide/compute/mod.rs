@@ -3,18 +3,23 @@
 
 mod addresses;
 mod bridges;
+mod capacity;
 mod checks;
 mod command;
 mod endings;
 mod guests;
 mod images;
+mod isolation;
 mod job;
 mod moves;
 mod networks;
 mod nics;
+mod options;
 mod placement;
 mod points;
+mod pools;
 mod protection;
+mod quotas;
 mod rate;
 mod reports;
 mod retention;
@@ -30,12 +35,15 @@ mod switch;
 mod values;
 
 pub use command::{
-    ComputeCommand, NetworkChange, NewClone, NewImage, NewVps, NicRequest, Report, SealedSetup, VpsChange,
+    ComputeCommand, NetworkChange, NewClone, NewImage, NewVps, NicRequest, PolicyChange, Report, SealedSetup,
+    VpsChange,
 };
 pub use images::AddedImage;
 pub use job::{Job, Run, RunState, StepResult, Tally};
 pub use points::{Check, PointFacts};
 pub use protection::ProtectionGap;
+pub(in crate::decide) use quotas::check_account_quotas;
+pub use quotas::{amount_in_words, default_quota};
 pub use rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub(in crate::decide) use rules::decide;
 pub use slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};

@@ -5,10 +5,11 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    NetworkDefined, NetworkRemoved, NetworkServices, NetworkServicesSet, Privilege, VpsNetwork, VpsSpec,
+    NetworkDefined, NetworkPolicy, NetworkRemoved, NetworkServices, NetworkServicesSet, Privilege,
+    VpsNetwork, VpsSpec,
 };
 
-use super::command::NetworkChange;
+use super::command::{NetworkChange, PolicyChange};
 use super::rules::{Decided, Rules};
 use super::state::Compute;
 use super::values::check_name;
@@ -77,7 +78,12 @@ pub(super) fn is_assignable_address(range: IpNet, address: IpAddr) -> bool {
 }
 
 impl<'a> Rules<'a> {
-    pub(super) fn add_network(&self, network: VpsNetwork, services: NetworkServices) -> Decided {
+    pub(super) fn add_network(
+        &self,
+        network: VpsNetwork,
+        services: NetworkServices,
+        policy: NetworkPolicy,
+    ) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
         let VpsNetwork { name, partition, range, bridge, gateway, has_decoys: _ } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
@@ -130,10 +136,11 @@ impl<'a> Rules<'a> {
             return Err(Refused::Full("networks", MAX_NETWORKS));
         }
         let services_set = self.set_services(&network, services)?;
-        Ok([vec![NetworkDefined { network }.into()], services_set].concat())
+        let policy_set = self.set_policy(&network, policy)?;
+        Ok([vec![NetworkDefined { network }.into()], services_set, policy_set].concat())
     }
 
-    pub(super) fn change_network(&self, name: &str, change: NetworkChange) -> Decided {
+    pub(super) fn change_network(&self, name: &str, change: NetworkChange, policy: PolicyChange) -> Decided {
         let before = self.network(name)?;
         self.rights.need(Privilege::StorageEdit)?;
         let network =
@@ -144,7 +151,15 @@ impl<'a> Rules<'a> {
             has_nat: change.has_nat.unwrap_or(present.has_nat),
         };
         let defined = (network != *before).then(|| NetworkDefined { network }.into());
-        Ok(defined.into_iter().chain(self.set_services(before, services)?).collect())
+        let present = self.compute.policy_of(before);
+        let policy = NetworkPolicy {
+            vlan: present.vlan,
+            give: policy.give.unwrap_or(present.give),
+            open_to: policy.open_to.unwrap_or(present.open_to),
+            reaches_console: policy.reaches_console.unwrap_or(present.reaches_console),
+        };
+        let changes = [self.set_services(before, services)?, self.set_policy(before, policy)?].concat();
+        Ok(defined.into_iter().chain(changes).collect())
     }
 
     /// The event that sets a network's name servers and NAT; `None` if nothing would change.

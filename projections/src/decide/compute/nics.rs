@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use ipnet::{IpNet, Ipv4AddrRange, Ipv6AddrRange};
 use log_format::event::{Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
 use log_format::ids::VpsId;
 
@@ -10,20 +11,36 @@ use super::command::NicRequest;
 use super::networks::is_assignable_address;
 use super::rules::Rules;
 use super::state::{Compute, Vps};
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{Endpoints, Refused, SYSTEM};
 
 impl Compute {
-    /// The lowest address of a network that no server, gateway or host has.
-    pub fn free_address(&self, network: &VpsNetwork, hosts: impl Iterator<Item = IpAddr>) -> Option<IpAddr> {
-        let taken: BTreeSet<IpAddr> = self.addresses().chain(hosts).chain([network.gateway]).collect();
-        let mut free = network
-            .range
-            .hosts()
+    /// The lowest address that a network gives, and that no server, gateway, host or named system
+    /// has.
+    pub fn free_address(
+        &self,
+        network: &VpsNetwork,
+        hosts: impl Iterator<Item = IpAddr>,
+        endpoints: &Endpoints,
+    ) -> Option<IpAddr> {
+        let others = hosts.chain(named_addresses(endpoints, network.range)).chain([network.gateway]);
+        let taken: BTreeSet<IpAddr> = self.addresses().chain(others).collect();
+        let given = match self.policy_of(network).give.map(|give| (give.first, give.last)) {
+            Some((IpAddr::V4(first), IpAddr::V4(last))) => Ipv4AddrRange::new(first, last).into(),
+            Some((IpAddr::V6(first), IpAddr::V6(last))) => Ipv6AddrRange::new(first, last).into(),
+            _ => network.range.hosts(),
+        };
+        let mut free = given
             .filter(|address| is_assignable_address(network.range, *address) && !taken.contains(address));
         // Phones keep contacting a deleted server's address, so such addresses are assigned last.
         let first = free.next()?;
         [first].into_iter().chain(free).find(|address| !self.retired.contains(address)).or(Some(first))
     }
+}
+
+/// The single addresses of a range that have a name. A named network takes no address.
+fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = IpAddr> {
+    let named = Vec::from_iter(endpoints.within(&range));
+    named.into_iter().filter(|named| named.prefix_len() == named.max_prefix_len()).map(|named| named.addr())
 }
 
 /// Whether a clone or a restored server keeps the IP and MAC addresses of the original.
@@ -76,7 +93,7 @@ impl Rules<'_> {
         let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
         let address = match wanted {
             Some(address) => self.check_address(network, address)?,
-            None => self.compute.free_address(network, taken).ok_or_else(|| {
+            None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
                 let detail = format!("the network {} has no free address; add another one", network.name);
                 Refused::Conflict("network_full", detail)
             })?,
@@ -86,13 +103,39 @@ impl Rules<'_> {
 
     pub(super) fn is_on_bridge(&self, card: &Nic, network: &VpsNetwork) -> bool {
         let own = card.addresses.first().and_then(|own| self.compute.network(&own.network));
-        own.is_some_and(|own| own.bridge == network.bridge)
+        own.is_some_and(|own| self.compute.share_link(own, network))
+    }
+
+    /// Whether the caller owns a network, and all others that share its bridge and VLAN.
+    pub(super) fn owns_link(&self, network: &VpsNetwork) -> bool {
+        let is_foreign = |other: &VpsNetwork| {
+            !self.rights.reaches(&other.partition) && self.compute.share_link(other, network)
+        };
+        self.is_provider() || !self.compute.networks().any(is_foreign)
+    }
+
+    /// Refuses the address or MAC address that a customer has chosen on a network of others, where
+    /// it could be that of a machine which the cluster does not know.
+    pub(super) fn check_choice(&self, network: &VpsNetwork, request: &NicRequest) -> Result<(), Refused> {
+        let is_own = self.is_provider() || self.rights.reaches(&network.partition);
+        let what = match request {
+            NicRequest { address: Some(_), .. } if !is_own => "addresses",
+            NicRequest { mac: Some(_), .. } if !self.owns_link(network) => "MAC addresses",
+            NicRequest { .. } => return Ok(()),
+        };
+        Err(Refused::Forbidden(format!(
+            "the network {} is shared, so only the provider chooses {what} there; leave it out",
+            network.name
+        )))
     }
 
     /// Gives a new server its primary address, if there is a network for it.
     pub(super) fn give_first_address(&self, spec: &mut VpsSpec, request: &NicRequest) -> Result<(), Refused> {
         let network = self.network_for(request, &spec.partition, None)?;
-        network.map_or(Ok(()), |network| self.give_address(spec, network, request, 0))
+        network.map_or(Ok(()), |network| {
+            self.check_choice(network, request)?;
+            self.give_address(spec, network, request, 0)
+        })
     }
 
     /// The settings of a clone or a restored server: cards with the old numbers, and an address in
@@ -120,11 +163,18 @@ impl Rules<'_> {
             return Ok(spec);
         };
         let kept = reuse(&spec, primary, first, network);
+        let chosen = NicRequest {
+            network: None,
+            address: request.address.filter(|address| Some(*address) != kept.address),
+            mac: request.mac.filter(|mac| Some(*mac) != kept.mac),
+        };
+        self.check_choice(network, &chosen)?;
         let (address, mac) = (request.address.or(kept.address), request.mac.or(kept.mac));
         self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
         // A copy whose primary card was put on another bridge drops that card's other addresses, so
         // that it cannot reach the old bridge.
-        let has_left = self.compute.network(&first.network).is_some_and(|old| old.bridge != network.bridge);
+        let has_left =
+            self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
         for (card, own) in former.filter(|(card, _)| !has_left || card.number != primary.number) {
             if let Some(network) = self.former_network(&own.network, &old.partition) {
                 let request = reuse(&spec, card, own, network);
@@ -189,12 +239,14 @@ impl Rules<'_> {
         if address == network.gateway || self.model.hosts.owner(address).is_some() {
             return invalid("belongs to the gateway or to a host of the cluster; choose another".to_owned());
         }
-        self.compute.servers().find(|vps| vps.profile.has_address(address)).map_or(Ok(address), |holder| {
-            Err(Refused::Conflict(
-                "address_in_use",
-                format!("{address} is in use by {}", self.describe_server_for_caller(holder)),
-            ))
-        })
+        let holder = match self.compute.servers().find(|vps| vps.profile.has_address(address)) {
+            Some(holder) => self.describe_server_for_caller(holder),
+            None if named_addresses(&self.model.endpoints, address.into()).next().is_some() => {
+                "a named telephone system; `palisade settings endpoints` lists them".to_owned()
+            }
+            None => return Ok(address),
+        };
+        Err(Refused::Conflict("address_in_use", format!("{address} is in use by {holder}")))
     }
 
     /// Refuses a MAC address that is invalid for a network card, or that another server has.
@@ -205,6 +257,9 @@ impl Rules<'_> {
                 &mac.to_string(),
                 format!("{flaw}; use one like {}", self.new_mac(&[])),
             ));
+        }
+        if self.compute.capacities.knows_mac(mac) && self.compute.holder_of(mac).is_none() {
+            return Err(Refused::Conflict("mac_in_use", format!("{mac} is in use by a host or a router")));
         }
         self.compute.other_server_with_mac(mac, own).map_or(Ok(mac), |holder| {
             Err(Refused::Conflict(

@@ -1,22 +1,16 @@
 //! Which host and pool can take a virtual server, and what the others lack.
 
+use std::cmp::Reverse;
+
 use log_format::event::{
-    EngineKind, HostCapabilities, JobKind, MissingPrerequisite, Nic, Pool, PoolRef, PoolSite, Privilege,
-    Source, StoreKind, Virtualization, VpsNetwork, VpsSpec,
+    EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind, Virtualization,
+    VpsNetwork, VpsSpec,
 };
 use log_format::ids::HostId;
 
-use super::rules::{Decided, Rules};
+use super::rules::Rules;
 use super::state::Compute;
-use super::values::{check_name, check_path};
 use crate::decide::Refused;
-use engine_protocol::bytes_in_words;
-
-/// The most pools that one host can have.
-const MAX_POOLS: usize = 32;
-/// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
-/// maximum is beyond what file systems can hold.
-const LOOP_FILE_BYTES_RANGE: (u64, u64) = (256 << 20, 1 << 50);
 
 /// What a virtual server needs of a host.
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +23,9 @@ pub(super) struct Needs<'a> {
     pub(super) source: Option<&'a Source>,
     /// The server's network cards, each of which needs a bridge on the host.
     pub(super) nics: &'a [Nic],
+    /// The server whose memory and data must fit; `None` if there is no better choice than a host
+    /// that is too full, as for a takeover.
+    pub(super) must_fit: Option<&'a VpsSpec>,
 }
 
 impl<'a> Needs<'a> {
@@ -40,6 +37,7 @@ impl<'a> Needs<'a> {
         store: None,
         source: None,
         nics: &[],
+        must_fit: None,
     };
 
     pub(super) fn of(profile: &'a VpsSpec) -> Self {
@@ -50,7 +48,13 @@ impl<'a> Needs<'a> {
             store: None,
             source: None,
             nics: &profile.nics,
+            must_fit: None,
         }
+    }
+
+    /// What a server needs that is new on a host: that, and memory and room.
+    pub(super) fn with_capacity(profile: &'a VpsSpec) -> Self {
+        Self { must_fit: Some(profile), ..Self::of(profile) }
     }
 }
 
@@ -127,7 +131,11 @@ impl Compute {
             ),
             None => missing_pool(needs.store.unwrap_or(usual)),
         };
-        first_usable_pool(survey.pools.iter().filter(suits), none)
+        let place = |pool: &Pool| PoolRef { host, pool: pool.name.clone() };
+        let mut pools = Vec::from_iter(survey.pools.iter().filter(suits));
+        pools.retain(|pool| !self.is_being_removed(&place(pool)));
+        pools.sort_by_key(|pool| self.is_nearly_full(&place(pool)));
+        first_usable_pool(pools.into_iter(), none)
     }
 }
 
@@ -159,10 +167,14 @@ impl Rules<'_> {
         }
     }
 
+    pub(super) fn survey_of_active_host(&self, host: HostId) -> Result<&HostCapabilities, Refused> {
+        self.need_active_host(host)?;
+        self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))
+    }
+
     /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
     pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<PoolRef, Refused> {
-        self.need_active_host(host)?;
-        let survey = self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))?;
+        let survey = self.survey_of_active_host(host)?;
         if needs.engine == EngineKind::Qemu
             && !needs.may_emulate
             && survey.virtualization != Virtualization::Active
@@ -181,7 +193,8 @@ impl Rules<'_> {
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
         networks.try_for_each(|network| self.need_bridge(network, host))?;
-        Ok(PoolRef { host, pool: pool.name.clone() })
+        let place = PoolRef { host, pool: pool.name.clone() };
+        needs.must_fit.map_or(Ok(()), |spec| self.need_capacity(&place, spec)).map(|()| place)
     }
 
     pub(super) fn need_bridge(&self, network: &VpsNetwork, host: HostId) -> Result<(), Refused> {
@@ -190,38 +203,27 @@ impl Rules<'_> {
         })
     }
 
-    /// Chooses a pool on the suitable host that has the fewest virtual servers.
+    /// Chooses a pool on `host` while that has memory and room to spare, or else on the best host.
+    pub(super) fn place_near(&self, host: HostId, needs: Needs<'_>) -> Result<PoolRef, Refused> {
+        let memory = needs.must_fit.map_or(0, |spec| i128::from(spec.memory_bytes));
+        let has_spare = |place: &PoolRef| {
+            !self.compute.is_nearly_full(place)
+                && self.compute.unbooked_memory(host).is_none_or(|unbooked| memory <= unbooked)
+        };
+        match self.place_on(host, needs) {
+            Ok(place) if has_spare(&place) => Ok(place),
+            near => self.place_anywhere(needs, |_| true).map_or(near, Ok),
+        }
+    }
+
+    /// Chooses among the suitable hosts: first by room in the pool, then by the memory that no
+    /// server has, then by the fewest servers.
     pub(super) fn place_anywhere(&self, needs: Needs<'_>, suits: impl Fn(HostId) -> bool) -> Option<PoolRef> {
         let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
         let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
-        places.min_by_key(|place| self.compute.servers().filter(|vps| vps.place.host == place.host).count())
-    }
-
-    pub(super) fn make_pool(&self, place: PoolRef, kind: StoreKind, site: PoolSite) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
-        check_name("name", &place.pool)?;
-        match &site {
-            PoolSite::Loop(bytes) if !(LOOP_FILE_BYTES_RANGE.0..=LOOP_FILE_BYTES_RANGE.1).contains(bytes) => {
-                let advice = "is no size for a pool; use 256M or more, as in 8G";
-                return Err(Refused::invalid("loop", &bytes_in_words(*bytes), advice));
-            }
-            PoolSite::Existing(path) => check_path("path", path)?,
-            PoolSite::Default | PoolSite::Loop(_) => {}
-        }
-        self.need_active_host(place.host)?;
-        let survey = self
-            .compute
-            .survey_of(place.host)
-            .map_err(|lack| self.host_not_ready_error(place.host, &lack))?;
-        if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
-            return Err(self.host_not_ready_error(place.host, lack));
-        }
-        if self.compute.pool(&place).is_some() || self.compute.open_jobs().any(|job| job.at == place) {
-            return Err(Refused::Exists("pool", place.pool));
-        }
-        if MAX_POOLS <= survey.pools.len() {
-            return Err(Refused::Full("pools on this host", MAX_POOLS));
-        }
-        self.start(None, place, JobKind::MakePool { kind, site })
+        places.min_by_key(|place| {
+            let servers = self.compute.servers().filter(|vps| vps.place.host == place.host).count();
+            (self.compute.is_nearly_full(place), Reverse(self.compute.unbooked_memory(place.host)), servers)
+        })
     }
 }

@@ -37,6 +37,8 @@ impl Rules<'_> {
             Report::Bridges(seen) => Some(self.observe_bridges(seen)),
             Report::Lost { vps, pool, points } => Some(self.record_lost_points(vps, &pool, &points)),
             Report::Measured(vps, point, bytes) => self.record_point_size(vps, point, bytes),
+            Report::Capacity(capacity) => Some(self.record_capacity(capacity)),
+            Report::Filtered(reports) => Some(self.record_filtered(reports)),
             Report::Due => self
                 .compute
                 .open_jobs()
@@ -198,7 +200,7 @@ impl Rules<'_> {
         };
         if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
             && let Some(to) =
-                self.place_anywhere(Needs { source: Some(source), ..Needs::of(profile) }, is_clean)
+                self.place_anywhere(Needs { source: Some(source), ..Needs::with_capacity(profile) }, is_clean)
         {
             let volume =
                 Leftover { place: job.at.clone(), vps: job.vps()?, remains: LeftoverKind::Volume(job.epoch) };

@@ -1,7 +1,7 @@
 //! Hands each command about virtual servers to its rule, and holds what all rules share.
 
 use log_format::event::{
-    Actor, Addressees, Event, JobKind, JobStarted, Leftover, LeftoversNoted, MessagesQueued, NetworkServices,
+    Actor, Addressees, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, MessagesQueued,
     PoolRef, Privilege, Subject, Topic,
 };
 use log_format::ids::{HostId, JobId, VpsId};
@@ -12,7 +12,7 @@ use super::command::{ComputeCommand, NetworkChange, NewClone};
 use super::schedules::ScheduleChange;
 use super::state::{Compute, Vps};
 use crate::decide::access::reach::allow;
-use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rejection, Rights, Times};
+use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rejection, Rights, SYSTEM, Times};
 
 /// The number of running jobs at which further requests for a job are refused.
 const MAX_OPEN_JOBS: usize = 1_024;
@@ -39,20 +39,48 @@ pub(in crate::decide) fn decide(
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let rules = Rules { model, compute: &model.compute, rights, command, now };
-    let mut events = match asked {
+    let is_report = matches!(asked, ComputeCommand::Report(_));
+    let mut events = dispatch(&rules, asked)?;
+    // A report tells what has happened, so no quota can refuse it.
+    if !is_report {
+        events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
+    }
+    events.extend(rules.mail_about_checks_and_losses(&events));
+    Ok(events)
+}
+
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
+fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
+    match asked {
         ComputeCommand::Report(report) => {
-            allow(credential.is_none(), "only a host reports that").map(|()| rules.report(report))
+            allow(rules.command.by.credential.is_none(), "only a host reports that")
+                .map(|()| rules.report(report))
         }
         ComputeCommand::MakePool { host, name, kind, site } => {
             rules.make_pool(PoolRef { host, pool: name }, kind, site)
         }
-        ComputeCommand::AddNetwork(network) => rules.add_network(network, NetworkServices::default()),
-        ComputeCommand::AddNetworkWith(network, services) => rules.add_network(network, services),
-        ComputeCommand::ChangeNetwork(name, change) => rules.change_network(&name, change),
-        ComputeCommand::SetDecoys(name, has_decoys) => rules.change_network(
-            &name,
-            NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() },
-        ),
+        ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
+        ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
+        ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
+        ComputeCommand::AddNetwork(network) => {
+            rules.add_network(network, Default::default(), Default::default())
+        }
+        ComputeCommand::AddNetworkWith(network, services) => {
+            rules.add_network(network, services, Default::default())
+        }
+        ComputeCommand::AddNetworkWithPolicy(network, services, policy) => {
+            rules.add_network(network, services, policy)
+        }
+        ComputeCommand::ChangeNetwork(name, change) => {
+            rules.change_network(&name, change, Default::default())
+        }
+        ComputeCommand::ChangeNetworkWithPolicy(name, change, policy) => {
+            rules.change_network(&name, change, policy)
+        }
+        ComputeCommand::SetDecoys(name, has_decoys) => {
+            let change = NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() };
+            rules.change_network(&name, change, Default::default())
+        }
         ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
         ComputeCommand::Create(new) => rules.create(new, Vec::new(), None),
         ComputeCommand::CreateWith(new, options) => rules.create(new, options, None),
@@ -94,12 +122,26 @@ pub(in crate::decide) fn decide(
         ComputeCommand::Run(name) => rules.run_now(&name),
         ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
         ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
-    }?;
-    events.extend(rules.mail_about_checks_and_losses(&events));
-    Ok(events)
+    }
 }
 
 impl<'a> Rules<'a> {
+    /// Whether the caller works for the provider, and not only for customers.
+    pub(super) fn is_provider(&self) -> bool {
+        self.rights.reaches(SYSTEM)
+    }
+
+    fn check_quotas_for(&self, event: &Event) -> Result<(), Refused> {
+        let Event::Compute(event) = event else { return Ok(()) };
+        if let ComputeEvent::VpsAdded(added) = &**event {
+            self.check_quotas(None, &added.profile)
+        } else if let ComputeEvent::VpsChanged(changed) = &**event {
+            self.check_quotas(Some(&changed.before), &changed.after)
+        } else {
+            Ok(())
+        }
+    }
+
     pub(super) fn actor(&self) -> Actor {
         self.command.by.actor.clone()
     }

@@ -11,6 +11,7 @@ use super::rules::{Decided, Rules};
 use super::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
 use super::state::ScheduleState;
 use super::values::{check_name, check_range};
+use crate::decide::access::reach::allow;
 use crate::decide::{Calendar, Refused};
 
 /// The most schedules of a cluster, and also the most datasets.
@@ -27,15 +28,27 @@ pub(super) enum ScheduleChange {
 }
 
 impl<'a> Rules<'a> {
-    /// Requires the privilege in the whole cluster, since a schedule copies servers of any
-    /// partition.
     fn need_replication_privilege(&self) -> Result<(), Refused> {
         self.rights.need(Privilege::ReplicationEdit)
     }
 
     pub(super) fn plan(&self, name: &str) -> Result<&'a ScheduleState, Refused> {
         self.need_replication_privilege()?;
-        self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))
+        let plan = self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?;
+        self.need_all_selected(&plan.schedule.selection).map(|()| plan)
+    }
+
+    /// Refuses a caller who does not reach every server that a schedule copies.
+    fn need_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
+        let reaches_all = match selection {
+            Selection::All => self.rights.reaches_all(),
+            Selection::Partition(partition) => self.rights.reaches(partition),
+            Selection::Listed(servers) => {
+                let mut servers = servers.iter().filter_map(|id| self.compute.vps(*id));
+                servers.all(|vps| self.rights.reaches(&vps.profile.partition))
+            }
+        };
+        allow(reaches_all, "the job copies servers outside your partitions; ask an administrator of all")
     }
 
     pub(super) fn define_schedule(&self, schedule: Schedule, definition: ScheduleChange) -> Decided {
@@ -105,7 +118,7 @@ impl<'a> Rules<'a> {
             .clone_into(&mut schedule.time_zone);
         self.check_destination(&schedule.destination, before.map(|before| &before.destination))?;
         match &mut schedule.selection {
-            Selection::All => {}
+            Selection::All => self.need_all_selected(&Selection::All)?,
             Selection::Partition(partition) => self.check_partition(partition)?,
             Selection::Listed(servers) => {
                 servers.sort();
@@ -159,6 +172,8 @@ impl<'a> Rules<'a> {
         if points.iter().any(|point| self.is_used_by_open_job(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
+        let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.partition));
+        allow(are_own, "that would remove copies outside your partitions; ask an administrator of all")?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
                 |base: &&Point| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
@@ -177,9 +192,8 @@ impl<'a> Rules<'a> {
             check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
         }
         let host = dataset.place.host;
-        self.need_active_host(host)?;
-        self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))?;
-        if self.compute.pool(&dataset.place).is_none() {
+        self.survey_of_active_host(host)?;
+        if self.compute.pool(&dataset.place).is_none() || self.compute.is_being_removed(&dataset.place) {
             let advice =
                 format!("is no pool of host {}; `palisade storage list` shows them", self.host_name(host));
             return Err(Refused::invalid("pool", &dataset.place.pool, advice));

@@ -16,7 +16,7 @@ use super::rules::{Decided, Rules};
 use super::state::{Vps, VpsState};
 use super::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_image_source, check_name, checked_grace, checked_memory,
-    checked_rules, set_options,
+    checked_rules,
 };
 use crate::decide::{Refused, SYSTEM};
 
@@ -48,15 +48,16 @@ impl<'a> Rules<'a> {
             options: Vec::new(),
         };
         self.give_first_address(&mut profile, &new.card)?;
-        set_options(&mut profile, options)?;
-        let needs = Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::of(&profile) };
+        self.switch_filter_on(&mut profile);
+        self.set_options(&mut profile, options)?;
+        let needs =
+            Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::with_capacity(&profile) };
         // An image file exists on one host only, so only a server from a template may go to
         // another.
         let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
-        let place =
-            self.place_on(new.host.unwrap_or(self.command.origin.host), needs).or_else(|refused| {
-                may_move.then(|| self.place_anywhere(needs, |_| true)).flatten().ok_or(refused)
-            })?;
+        let host = new.host.unwrap_or(self.command.origin.host);
+        let place = if may_move { self.place_near(host, needs) } else { self.place_on(host, needs) }?;
+        self.need_pool_for_disk(&place, &profile)?;
         self.need_image_on_active_host(&new.source)?;
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
@@ -96,7 +97,7 @@ impl<'a> Rules<'a> {
         };
         self.place_on(
             original.place.host,
-            Needs { pool: Some(&original.place.pool), ..Needs::of(&profile) },
+            Needs { pool: Some(&original.place.pool), ..Needs::with_capacity(&profile) },
         )?;
         let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
         let mut events = self.add_server(
@@ -137,14 +138,19 @@ impl<'a> Rules<'a> {
         self.rights.need(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
-        let profile = match card {
+        let mut profile = match card {
             Some(card) => VpsSpec {
                 name,
                 ..self.spec_with_copied_cards(&point.profile, &card, OldAddresses::KeptIfFree)?
             },
             None => VpsSpec { name, nics: Vec::new(), ..point.profile.clone() },
         };
-        self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..Needs::of(&profile) })?;
+        let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
+        profile.options = self.restored_options(&point.profile, present);
+        self.place_on(
+            point.place.host,
+            Needs { pool: Some(&point.place.pool), ..Needs::with_capacity(&profile) },
+        )?;
         self.add_server(
             profile,
             point.place.clone(),
@@ -171,17 +177,29 @@ impl<'a> Rules<'a> {
 
     fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
         check_name("name", name)?;
-        self.compute.named(name).map_or(Ok(()), |_| Err(Refused::Exists("virtual server", name.to_owned())))
+        // A deleted server keeps its name for the restore, against callers who cannot restore it.
+        let is_foreign = |id: &VpsId| {
+            self.compute
+                .points_of(*id)
+                .last()
+                .is_some_and(|point| !self.rights.reaches(&point.profile.partition))
+        };
+        let is_kept = self.compute.deleted.iter().any(|(id, gone)| gone.name == name && is_foreign(id));
+        if is_kept || self.compute.named(name).is_some() {
+            return Err(Refused::Exists("virtual server", name.to_owned()));
+        }
+        Ok(())
     }
 
     fn new_id(&self) -> VpsId {
         VpsId::new(self.unique_bytes(b"vps"))
     }
 
-    fn add_server(&self, profile: VpsSpec, place: PoolRef, is_on: bool, work: JobKind) -> Decided {
+    fn add_server(&self, mut profile: VpsSpec, place: PoolRef, is_on: bool, work: JobKind) -> Decided {
         if MAX_SERVERS <= self.compute.servers.len() {
             return Err(Refused::Full("virtual servers", MAX_SERVERS));
         }
+        self.compute.add_limits_for_quotas(&mut profile);
         let subject =
             Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
         let added = VpsAdded { vps: subject.id, profile, place: place.clone(), is_on };
@@ -198,8 +216,12 @@ impl<'a> Rules<'a> {
         if let Some(mac) = change.mac {
             self.set_mac(&mut after, id, mac)?;
         }
-        set_options(&mut after, options)?;
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
+        self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
+        self.set_options(&mut after, options)?;
+        if VpsOption::disk_bytes(&after.options) != VpsOption::disk_bytes(&before.options) {
+            self.need_pool_for_disk(&vps.place, &after)?;
+        }
         after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
         after.exclusion = change.exclusion.unwrap_or(before.exclusion);
         if let Some(rules) = change.rules {
@@ -225,6 +247,10 @@ impl<'a> Rules<'a> {
     /// Gives the primary card a MAC address.
     fn set_mac(&self, spec: &mut VpsSpec, id: VpsId, mac: Mac) -> Result<(), Refused> {
         let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
+        let network = self.compute.networks_of(spec).next();
+        if let Some(network) = network.filter(|_| spec.nics.first().is_some_and(|card| card.mac != mac)) {
+            self.check_choice(network, &NicRequest { mac: Some(mac), ..NicRequest::default() })?;
+        }
         let (primary, others) = spec
             .nics
             .split_first_mut()
@@ -275,6 +301,7 @@ impl<'a> Rules<'a> {
             JobKind::Drill { .. } => false,
             JobKind::Clone { original } if original == vps => true,
             JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
             | JobKind::Create { .. }
             | JobKind::Clone { .. }
             | JobKind::Restore { .. }

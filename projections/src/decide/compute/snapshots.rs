@@ -9,7 +9,7 @@
 
 use log_format::event::{
     Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, Privilege, Problem,
-    ProblemCode, SnapshotPurpose, Step,
+    ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
 };
 use log_format::ids::{PointId, VpsId};
 
@@ -62,13 +62,15 @@ impl Rules<'_> {
     }
 
     pub(super) fn remove_snapshot(&self, id: VpsId, label: &str) -> Decided {
-        self.vps(id, Privilege::VpsEdit)?;
+        let subject = self.vps(id, Privilege::VpsEdit)?.subject();
         let point = self.compute.labelled(id, label);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", label.to_owned()))?;
         if self.is_used_by_open_job(point) {
             return Err(Refused::InUse(label.to_owned(), "tasks at work"));
         }
-        Ok(self.mark_for_removal(None, vec![snapshot(point)]))
+        let removed = SnapshotRemoved { subject, point: point.id, label: label.to_owned() };
+        let audited = self.compute.has_level_9().then(|| removed.into());
+        Ok(audited.into_iter().chain(self.mark_for_removal(None, vec![snapshot(point)])).collect())
     }
 
     pub(super) fn roll_back(&self, id: PointId) -> Decided {

@@ -8,15 +8,16 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    BackupExclusion, Condition, Dataset, Destination, HostCapabilities, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkServices, Point, Pool, PoolRef, Schedule, Selection, SnapshotPurpose, Step, Stop, Subject,
-    VpsNetwork, VpsSpec,
+    BackupExclusion, Condition, Dataset, Destination, Filtered, HostCapabilities, JobKind, Leftover,
+    LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection,
+    SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::bridges::Bridges;
+use super::capacity::Capacities;
 use super::images::AddedImage;
 use super::job::{Job, Run};
 use super::points::PointFacts;
@@ -60,7 +61,7 @@ pub struct Vps {
     pub longest_grace: u32,
     /// Whether a change of the MAC address has yet to be applied to the running server.
     pub is_mac_live: bool,
-    /// Whether the server is a container that may still run with former addresses or options.
+    /// Whether the server may still run with former settings that can change while it runs.
     pub is_outdated: bool,
     /// Rises with each change that the server's host must apply, so that late reports are
     /// recognised.
@@ -195,6 +196,13 @@ pub struct Compute {
     pub(super) bridges: BTreeMap<String, Bridges>,
     /// The name servers and NAT of the networks that have any, under the keys of `networks`.
     pub(super) services: BTreeMap<String, NetworkServices>,
+    /// The policies of the networks that have one, under the keys of `networks`.
+    pub(super) policies: BTreeMap<String, NetworkPolicy>,
+    /// The quotas that the provider has set, by partition.
+    pub(super) quotas: BTreeMap<String, BTreeMap<Resource, u64>>,
+    pub(super) capacities: Capacities,
+    /// The kinds of packets that each server's filter has met, and when that was last reported.
+    pub(super) filtered: BTreeMap<VpsId, (Timestamp, Vec<Filtered>)>,
     pub(super) images: BTreeMap<String, AddedImage>,
     pub(super) servers: BTreeMap<VpsId, Vps>,
     /// The deleted servers that still have snapshots.
@@ -231,6 +239,11 @@ impl Compute {
     /// lost or checked snapshots. Until then none of these events is written.
     pub fn has_level_5(&self) -> bool {
         Level::new(5) <= self.level
+    }
+
+    /// Whether all hosts can read the events of log format level 9: quotas, capacities and filters.
+    pub fn has_level_9(&self) -> bool {
+        Level::new(9) <= self.level
     }
 
     /// The engine service of a host.

@@ -14,6 +14,7 @@ pub(super) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
     use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
     match work {
         JobKind::MakePool { .. } => &[MakePool],
+        JobKind::ChangePool(_) => &[Step::ChangePool],
         JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
         JobKind::Clone { .. } => &[Snapshot, MakeVolume],
         JobKind::Delete => &[Stop, Wipe],
@@ -49,6 +50,7 @@ fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         ],
         JobKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
         JobKind::MakePool { .. }
+        | JobKind::ChangePool(_)
         | JobKind::Create { .. }
         | JobKind::Restore { .. }
         | JobKind::Clone { .. }

@@ -23,9 +23,11 @@ impl<'a> Rules<'a> {
         self.need_active_host(vps.place.host)?;
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let mut known = self.compute.points_of(id).iter().rev().map(|point| &point.place).chain(former);
-        let pool = known.find(|place| place.host == to).map(|place| place.pool.as_str());
+        let pool = known
+            .find(|place| place.host == to && self.compute.pool(place).is_some())
+            .map(|place| place.pool.as_str());
         let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
-        let to = self.place_on(to, Needs { store, pool, ..Needs::of(&vps.profile) })?;
+        let to = self.place_on(to, Needs { store, pool, ..Needs::with_capacity(&vps.profile) })?;
         let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
         Ok(events)
@@ -73,6 +75,7 @@ impl<'a> Rules<'a> {
             }
             JobKind::Copy { .. } | JobKind::Move { .. } | JobKind::Snapshot { .. } | JobKind::Restart => true,
             JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
             | JobKind::AddImage { .. }
             | JobKind::Create { .. }
             | JobKind::Restore { .. }

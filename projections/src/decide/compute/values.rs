@@ -1,8 +1,8 @@
 //! Validates the names, paths and numbers in commands about virtual servers.
 
-use log_format::event::{Cpus, EngineKind, OwnRules, VpsOption, VpsSpec};
+use log_format::event::OwnRules;
 
-use crate::decide::{Calendar, Refused};
+use crate::decide::Refused;
 use engine_protocol::bytes_in_words;
 
 /// The default number of seconds that a server gets to shut down before it is killed.
@@ -77,34 +77,4 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     let limit = rules.bad_registrations_per_minute;
     limit.map(|limit| check_range("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
     Ok(rules)
-}
-
-/// The most processors that QEMU gives a virtual machine without further options.
-const MAX_MACHINE_CPUS: u32 = 255;
-
-/// Sets options, if the server can have them.
-pub(super) fn set_options(spec: &mut VpsSpec, options: Vec<VpsOption>) -> Result<(), Refused> {
-    for option in options {
-        let flaw = match (&option, spec.engine) {
-            (VpsOption::Cpus(cpus), EngineKind::Lxc) => {
-                (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
-            }
-            (VpsOption::Cpus(cpus), EngineKind::Qemu) => cpus
-                .whole()
-                .is_none_or(|count| MAX_MACHINE_CPUS < count)
-                .then_some("does not fit a virtual machine; use a whole number up to 255, such as 2"),
-            (VpsOption::TimeZone(zone), _) if zone.is_empty() => None,
-            (VpsOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
-                .is_none_or(|known| known.name() != zone)
-                .then_some("is not a time zone; use a name such as Europe/Berlin"),
-            (VpsOption::TimeZone(_), EngineKind::Qemu) => {
-                Some("cannot be set for a virtual machine; set it inside")
-            }
-        };
-        if let Some(flaw) = flaw {
-            return Err(Refused::invalid(option.name(), &option.to_string(), flaw));
-        }
-        spec.set(option);
-    }
-    Ok(())
 }

@@ -179,7 +179,7 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     cluster.grant(limit(cluster.pbx, 50));
     cluster.observe("pbx", Condition::Failed(Problem::new(ProblemCode::Missing, "an older service")));
     let Some(EngineRequest::Reconfigure(_, config)) = cluster.request() else { panic!() };
-    assert_eq!(config.options, [VpsOption::Cpus(Cpus(50))]);
+    assert_eq!(VpsOption::cpus(&config.options), Some(&Cpus(50)));
     cluster.observe("pbx", running(&cluster));
     assert!(matches!(cluster.request(), Some(EngineRequest::SetMac(..))));
     cluster.observe("pbx", running(&cluster));

@@ -29,6 +29,13 @@ fn reports() -> Vec<Report> {
         Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
         Report::Lost { vps: VPS, pool: text("main"), points: vec![POINT] },
         Report::Measured(VPS, POINT, 1 << 30),
+        Report::Capacity(Capacity {
+            memory_bytes: 1 << 30,
+            processors: 2,
+            pools: Vec::new(),
+            taken_macs: vec![mac(9)],
+        }),
+        Report::Filtered(vec![(VPS, vec![Filtered::DhcpAnswer])]),
     ]
 }
 
@@ -148,9 +155,27 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
     ]
 }
 
+/// The variants from level 9 on, in their order.
+fn commands_about_neighbours() -> Vec<ComputeCommand> {
+    let give = Some(AddressSpan { first: [10, 1, 0, 20].into(), last: [10, 1, 0, 99].into() });
+    let policy = NetworkPolicy { vlan: Some(20), give, open_to: vec![text("acme")], reaches_console: true };
+    let change = PolicyChange { give: Some(give), open_to: Some(Vec::new()), reaches_console: Some(false) };
+    vec![
+        ComputeCommand::AddNetworkWithPolicy(
+            network("lan", "10.1.0.0/24", SYSTEM),
+            Default::default(),
+            policy,
+        ),
+        ComputeCommand::ChangeNetworkWithPolicy(text("lan"), NetworkChange::default(), change),
+        ComputeCommand::SetQuotas(text("acme"), vec![(Resource::Servers, Some(3)), (Resource::Disk, None)]),
+        ComputeCommand::SetOverbooking(150),
+        ComputeCommand::ChangePool(PoolRef { host: TWO, pool: text("main") }, PoolChange::Grow(1 << 30)),
+    ]
+}
+
 /// One of each variant, in their order.
 fn commands() -> Vec<ComputeCommand> {
-    [commands_up_to_level_7(), commands_about_guests()].concat()
+    [commands_up_to_level_7(), commands_about_guests(), commands_about_neighbours()].concat()
 }
 
 #[test]

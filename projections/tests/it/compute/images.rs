@@ -78,6 +78,7 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
         ComputeCommand::change_network(
             "LAN".to_owned(),
             NetworkChange { name_servers, has_nat: Some(true), has_decoys: None },
+            Default::default(),
         )
     };
     cluster.refuse(change(&[[9; 4]; 4]), "invalid_value", "at most 3 name servers");

@@ -240,12 +240,12 @@ fn a_server_from_an_image_needs_a_root_password_of_its_own() {
 }
 
 impl Cluster {
-    fn add_partition(&mut self, name: &str) {
+    pub(super) fn add_partition(&mut self, name: &str) {
         self.order(CommandBody::account(PartitionCreated { partition: name.to_owned() }));
     }
 
     /// From now on a new user with this role asks, by a token.
-    fn act_as(&mut self, role: &str, partitions: &[&str]) {
+    pub(super) fn act_as(&mut self, role: &str, partitions: &[&str]) {
         let number = u8::try_from(self.world.log.len()).unwrap();
         let (user, token) =
             (UserId::new([number; 16]), ApiTokenId::parse(&format!("Token{number:03}")).unwrap());
@@ -280,7 +280,7 @@ fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
     let limit = ComputeCommand::change(cluster.pbx, VpsChange::default(), vec![VpsOption::Cpus(Cpus(150))]);
     let add = ComputeCommand::AddAddress(cluster.pbx, NicRequest::default());
     for (command, expected) in [
-        (limit, ["options", "", "cpus/1.5"]),
+        (limit, ["options", "address_filter/on", "cpus/1.5, address_filter/on"]),
         (add, ["addresses", "eth0/10.1.0.2", "eth0/10.1.0.2, eth0/10.1.0.3"]),
     ] {
         cluster.grant(command);
@@ -355,7 +355,8 @@ fn a_partition_sees_and_names_only_its_own() {
     cluster.replicate();
     let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
     cluster.add_partition("acme");
-    cluster.grant(ComputeCommand::AddNetwork(network("acme", "10.2.0.0/24", "acme")));
+    let own_network = VpsNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
+    cluster.grant(ComputeCommand::AddNetwork(own_network));
     cluster.act_as("partition-admin", &["acme"]);
     let own = cluster.create(new("own"));
     assert_eq!(

@@ -15,6 +15,7 @@ fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunCo
         let (gateway, length) = if address.contains(':') { (":fe", 64) } else { (".254", 24) };
         NicConfig {
             has_nat: false,
+            vlan: None,
             bridge: Some(format!("br{}", 9 - number)),
             awaits_bridge: false,
             address: format!("{address}/{length}").parse().unwrap(),

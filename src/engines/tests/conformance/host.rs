@@ -232,6 +232,7 @@ impl Host {
             name_servers: Vec::new(),
             card: Some(NicConfig {
                 has_nat: false,
+                vlan: None,
                 awaits_bridge: false,
                 bridge: Some("br9".to_owned()),
                 address: format!("10.9.0.{number}/24").parse().unwrap(),

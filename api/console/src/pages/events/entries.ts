@@ -25,6 +25,7 @@ export const KINDS = {
     'DatasetDefined', 'DatasetRemoved', 'ScheduleDefined', 'ScheduleRemoved', 'RunClaimed', 'LinkJudged',
     'JobPlanned', 'BridgeObserved', 'NetworkClassified', 'PointLost', 'PointMeasured', 'PointChecked', 'SlotsReset',
     'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
+    'QuotasSet', 'CapacityMeasured', 'PoolJudged', 'OverbookingSet', 'NetworkPolicySet', 'PacketsFiltered', 'SnapshotRemoved',
   ],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [

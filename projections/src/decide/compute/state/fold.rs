@@ -7,7 +7,7 @@ use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, HostEvent, HostSurveyed, JobEnded,
     JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind, LeftoversNoted, MembershipEvent,
     NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged,
-    VpsMoved, VpsObserved, VpsSpec,
+    VpsMoved, VpsObserved, VpsOption, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -41,6 +41,10 @@ impl Compute {
             && let AccountEvent::PartitionRemoved(removed) = &**event
         {
             self.withdraw_offers(&removed.partition);
+            self.quotas.remove(&removed.partition);
+            self.policies
+                .values_mut()
+                .for_each(|policy| policy.open_to.retain(|name| *name != removed.partition));
         }
     }
 
@@ -55,15 +59,26 @@ impl Compute {
                 self.networks.remove(&removed.name.to_ascii_lowercase());
                 self.bridges.remove(&removed.name.to_ascii_lowercase());
                 self.services.remove(&removed.name.to_ascii_lowercase());
+                self.policies.remove(&removed.name.to_ascii_lowercase());
             }
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
+            ComputeEvent::NetworkPolicySet(set) => {
+                self.policies.insert(set.name.to_ascii_lowercase(), set.policy.clone());
+            }
+            ComputeEvent::QuotasSet(set) => self.apply_quotas_set(set),
+            ComputeEvent::CapacityMeasured(measured) => self.capacities.apply_measured(measured),
+            ComputeEvent::PoolJudged(judged) => self.capacities.apply_pool_judged(judged, at),
+            ComputeEvent::OverbookingSet(set) => self.capacities.memory_percent = Some(set.memory_percent),
+            ComputeEvent::PacketsFiltered(filtered) => {
+                self.filtered.insert(filtered.subject.id, (at, filtered.packets.clone()));
+            }
             ComputeEvent::ImageDefined(defined) => self.apply_image_defined(&defined.image),
             ComputeEvent::ImageUnpacked(unpacked) => self.apply_image_unpacked(unpacked),
             ComputeEvent::ImageRemoved(removed) => drop(self.images.remove(&removed.name)),
             ComputeEvent::GuestSetupSealed(sealed) => {
                 self.jobs.entry(sealed.job).and_modify(|job| job.setup = Some(sealed.setup.clone()));
             }
-            ComputeEvent::VpsEntered(_) => {}
+            ComputeEvent::VpsEntered(_) | ComputeEvent::SnapshotRemoved(_) => {}
             ComputeEvent::BridgeObserved(observed) => {
                 self.bridges_mut(&observed.network).states.insert(observed.host, observed.state);
             }
@@ -132,12 +147,13 @@ impl Compute {
         }
     }
 
-    /// Running containers on the network get its new name servers and its NAT at once.
+    /// Running containers get the new name servers at once. From level 9 on machines are marked
+    /// too, since a host changes its NAT only when it starts or reconfigures a server.
     fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
         self.services.insert(name.to_ascii_lowercase(), services.clone());
         let is_affected = |vps: &&Vps| {
             vps.is_on
-                && vps.profile.engine == EngineKind::Lxc
+                && (vps.profile.engine == EngineKind::Lxc || self.has_level_9())
                 && vps.profile.addresses().any(|own| own.network == *name)
         };
         for id in Vec::from_iter(self.servers().filter(is_affected).map(|vps| vps.id)) {
@@ -163,6 +179,7 @@ impl Compute {
     }
 
     fn forget_host(&mut self, host: HostId) {
+        self.capacities.forget_host(host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         if let Some(known) = self.hosts.get_mut(&host) {
             known.is_answering = false;
@@ -209,10 +226,9 @@ impl Compute {
     }
 
     fn apply_vps_changed(&mut self, VpsChanged { vps: id, after, before, is_live }: &VpsChanged) {
+        let applies_at_once = self.applies_while_running(before, after);
         let Some(vps) = self.servers.get_mut(id) else { return };
         let primary_mac = |spec: &VpsSpec| spec.nics.first().map(|card| card.mac);
-        let applies_at_once = after.engine == EngineKind::Lxc
-            && (after.options != before.options || after.addresses().ne(before.addresses()));
         vps.profile = after.clone();
         vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
         vps.is_mac_live = *is_live || (vps.is_mac_live && primary_mac(after) == primary_mac(before));
@@ -222,6 +238,24 @@ impl Compute {
         }
         self.retired.retain(|address| !after.has_address(*address));
         self.retire_addresses(before.addresses_beyond(after));
+    }
+
+    /// Whether a running server has to be reconfigured for a change. Hosts below level 9 fold the
+    /// same log, and leave a container's memory to its next start.
+    fn applies_while_running(&self, before: &VpsSpec, after: &VpsSpec) -> bool {
+        let is_of_port_or_disk = |option: &&VpsOption| !matches!(option, VpsOption::Cpus(_));
+        match after.engine {
+            EngineKind::Lxc => {
+                after.options != before.options
+                    || after.addresses().ne(before.addresses())
+                    || (self.has_level_9() && after.memory_bytes != before.memory_bytes)
+            }
+            EngineKind::Qemu => after
+                .options
+                .iter()
+                .filter(is_of_port_or_disk)
+                .ne(before.options.iter().filter(is_of_port_or_disk)),
+        }
     }
 
     fn retire_addresses(&mut self, addresses: impl Iterator<Item = IpAddr>) {
@@ -276,6 +310,7 @@ impl Compute {
 
     fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
         self.remember_deleted(id);
+        self.filtered.remove(&id);
         let gone = self.servers.remove(&id);
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {

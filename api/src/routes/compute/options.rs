@@ -1,0 +1,57 @@
+//! Reads the options of a virtual server from the members of a request.
+
+use log_format::event::{AddressFilter, AllowedAddress, AllowedAddresses, Cpus, Swap, VpsOption};
+use projections::decide::quoted;
+
+use super::parse_choice;
+use crate::error::ApiError;
+
+/// The members that the requests for a new server and for a change have in common.
+pub(super) struct TypedOptions {
+    pub(super) cpus: Option<f64>,
+    pub(super) time_zone: Option<String>,
+    pub(super) disk_bytes: Option<u64>,
+    pub(super) processes: Option<u32>,
+    pub(super) swap_bytes: Option<Option<u64>>,
+    pub(super) io_mbps: Option<u32>,
+    pub(super) bandwidth_mbps: Option<u32>,
+    pub(super) address_filter: Option<String>,
+    pub(super) allowed_addresses: Option<Vec<String>>,
+}
+
+impl TypedOptions {
+    pub(super) fn parse(self) -> Result<Vec<VpsOption>, ApiError> {
+        let filter =
+            |typed: String| parse_choice("address_filter", &typed, &AddressFilter::ALL, AddressFilter::name);
+        let allowed = |typed: Vec<String>| -> Result<_, ApiError> {
+            Ok(AllowedAddresses(
+                typed.iter().map(|one| parse_allowed_address(one)).collect::<Result<_, _>>()?,
+            ))
+        };
+        let options = [
+            self.cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus),
+            self.time_zone.map(VpsOption::TimeZone),
+            self.disk_bytes.map(VpsOption::Disk),
+            self.processes.map(VpsOption::Processes),
+            self.swap_bytes.map(Swap).map(VpsOption::Swap),
+            self.io_mbps.map(VpsOption::Io),
+            self.bandwidth_mbps.map(VpsOption::Bandwidth),
+            self.address_filter.map(filter).transpose()?.map(VpsOption::AddressFilter),
+            self.allowed_addresses.map(allowed).transpose()?.map(VpsOption::AllowedAddresses),
+        ];
+        Ok(options.into_iter().flatten().collect())
+    }
+}
+
+fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {
+    let typed = number.to_string();
+    typed
+        .parse()
+        .map_err(|advice| ApiError::invalid_field("cpus", format!("{typed:.20} is no limit; {advice}")))
+}
+
+fn parse_allowed_address(typed: &str) -> Result<AllowedAddress, ApiError> {
+    typed.parse().map_err(|advice| {
+        ApiError::invalid_field("allowed_addresses", format!("{} is no address; {advice}", quoted(typed)))
+    })
+}

@@ -1,0 +1,95 @@
+//! Routes that show and set the quotas of a partition, and the capacity of the hosts.
+
+use http::StatusCode;
+use log_format::event::{Privilege, Resource};
+use projections::decide::{ComputeCommand, Refused, plain_name};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::given_or_null;
+use crate::dto::compute::ComputeView;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/partitions/{partition}", |call| Box::pin(show_quotas(call))).may(Privilege::VpsRead),
+    Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call))).may(Privilege::PartitionEdit),
+    Route::get("/capacity", |call| Box::pin(show_capacity(call))).may(Privilege::HostRead),
+    Route::put("/capacity", |call| Box::pin(set_overbooking(call))).may(Privilege::StorageEdit),
+];
+
+/// The highest quota for processors: those of a thousand large hosts.
+const MAX_CPUS: f64 = 1_000_000.0;
+
+async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, name, now) = (call.rights()?, plain_name(call.path_value("partition")), context.now());
+    let shown = context.view(|views| {
+        let is_own = views.accounts.has_partition(&name) && rights.reaches(&name);
+        is_own.then(|| ComputeView::new(views, now).quotas(&name))
+    });
+    context.json(&shown.ok_or(Refused::NotFound("partition", name))?)
+}
+
+/// New quotas of a partition. Null gives one its default, and those that are left out stay.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PatchPartition {
+    #[serde(default, deserialize_with = "given_or_null")]
+    servers: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    memory_bytes: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    cpus: Option<Option<f64>>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    disk_bytes: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    addresses: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    users: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    roles: Option<Option<u64>>,
+}
+
+async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
+    let PatchPartition { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles } =
+        call.json().await?;
+    if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {
+        let advice = format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
+        return Err(ApiError::invalid_field("cpus", advice));
+    }
+    let quotas = [
+        (Resource::Servers, servers),
+        (Resource::Memory, memory_bytes),
+        (Resource::Cpus, cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64))),
+        (Resource::Disk, disk_bytes),
+        (Resource::Addresses, addresses),
+        (Resource::Users, users),
+        (Resource::Roles, roles),
+    ];
+    let given = quotas.into_iter().filter_map(|(resource, amount)| Some((resource, amount?)));
+    let command = ComputeCommand::SetQuotas(plain_name(call.path_value("partition")), given.collect());
+    call.submit_compute(StatusCode::OK, command).await
+}
+
+async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let now = context.now();
+    context.json(&context.view(|views| ComputeView::new(views, now).capacity()))
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutCapacity {
+    /// The memory that a host's servers may have together, in percent of the host's own.
+    memory_percent: u32,
+}
+
+async fn set_overbooking(mut call: Call) -> Result<Response, ApiError> {
+    let PutCapacity { memory_percent } = call.json().await?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::SetOverbooking(memory_percent)).await
+}

@@ -1,0 +1,46 @@
+//! What the guests of a host must not reach, as its engine service needs to know it.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use engine_protocol::{Isolation, Reach};
+use log_format::event::{JobKind, VpsNetwork};
+use log_format::ids::HostId;
+
+use crate::decide::{Compute, Job, SYSTEM, Vps};
+
+/// The addresses and ports at which the cluster's hosts listen.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterPorts {
+    /// The addresses of all hosts.
+    pub addresses: BTreeSet<IpAddr>,
+    /// The ports on which hosts talk to each other.
+    pub peer_ports: BTreeSet<u16>,
+    /// The ports of console and API.
+    pub console_ports: BTreeSet<u16>,
+}
+
+/// The isolation of one host's guests. Equal states give equal values.
+pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
+    let own_networks = compute.networks().filter(|network| compute.is_own(network) == Some(true));
+    let mut hosts = cluster.addresses;
+    hosts.extend(own_networks.map(|network| network.gateway));
+    let private: Vec<&VpsNetwork> =
+        compute.networks().filter(|network| network.partition != SYSTEM).collect();
+    let comes = |job: &&Job| matches!(&job.work, JobKind::Move { to } | JobKind::Takeover { to, .. } if to.host == host);
+    let coming: BTreeSet<_> = compute.open_jobs().filter(comes).filter_map(Job::vps).collect();
+    let reach = |vps: &Vps| {
+        let partition = vps.profile.partition.as_str();
+        let open = private.iter().filter(|network| compute.is_open_to(network, partition));
+        let networks = (partition != SYSTEM).then(|| open.map(|network| network.range).collect());
+        Reach { vps: vps.id, networks, console: compute.reaches_console(vps) }
+    };
+    let servers = compute.servers().filter(|vps| vps.place.host == host || coming.contains(&vps.id));
+    Isolation {
+        hosts: hosts.into_iter().collect(),
+        peer_ports: cluster.peer_ports.into_iter().collect(),
+        console_ports: cluster.console_ports.into_iter().collect(),
+        private_networks: private.iter().map(|network| network.range).collect(),
+        servers: servers.map(reach).collect(),
+    }
+}

@@ -1,0 +1,102 @@
+//! The capacity of hosts, and pools that fill, grow and go.
+
+use super::*;
+
+const GIB: u64 = 1 << 30;
+
+impl Cluster {
+    /// Reports a host's memory, and the free part of its pool of 100 GiB.
+    fn measure(&mut self, host: HostId, memory_gib: u64, free_gib: u64) -> Vec<Kind> {
+        let pools =
+            vec![PoolRoom { pool: "main".to_owned(), total_bytes: 100 * GIB, free_bytes: free_gib * GIB }];
+        let capacity =
+            Capacity { memory_bytes: memory_gib * GIB, processors: 4, pools, taken_macs: vec![mac(0xaa)] };
+        self.report(host, Report::Capacity(capacity)).iter().map(Event::kind).collect()
+    }
+}
+
+fn sized(name: &str, memory_gib: u64, host: Option<HostId>) -> NewVps {
+    NewVps { memory_bytes: Some(memory_gib * GIB), host, ..new(name) }
+}
+
+fn main_pool(host: HostId) -> PoolRef {
+    PoolRef { host, pool: "main".to_owned() }
+}
+
+#[test]
+fn a_server_that_cannot_fit_is_refused_with_the_figures() {
+    let mut cluster = Cluster::new();
+    for host in [ONE, TWO, THREE] {
+        cluster.measure(host, 8, 50);
+    }
+    cluster.refuse(ComputeCommand::Create(sized("a", 9, None)), "no_capacity", "it has 8 GiB");
+    let vps = cluster.create(sized("a", 8, Some(TWO)));
+    cluster.create(sized("b", 8, Some(TWO)));
+    cluster.refuse(ComputeCommand::Create(sized("c", 1, Some(TWO))), "no_capacity", "others have 16 GiB");
+    cluster.refuse(clone_of(vps, "c"), "no_capacity", "0 B are left");
+    cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(TWO)), "no_capacity", "512 MiB of memory");
+    cluster.refuse(set_memory(cluster.pbx, 9 * GIB), "no_capacity", "9 GiB of memory");
+    cluster.refuse(set_option(vps, VpsOption::Disk(101 * GIB)), "no_capacity", "holds 100 GiB");
+
+    cluster.grant(ComputeCommand::SetOverbooking(300));
+    cluster.complete(clone_of(vps, "c"));
+}
+
+#[test]
+fn a_takeover_goes_on_although_its_host_is_booked_out() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.measure(TWO, 1, 50);
+    cluster.grant(ComputeCommand::SetOverbooking(10));
+    cluster.complete(cluster.takeover(false));
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+}
+
+#[test]
+fn a_server_stays_near_while_there_is_memory_and_room_and_else_goes_to_the_roomiest_host() {
+    let mut cluster = Cluster::new();
+    cluster.measure(ONE, 4, 50);
+    cluster.measure(TWO, 16, 50);
+    cluster.measure(THREE, 64, 10);
+    cluster.create(sized("near", 3, None));
+    cluster.create(sized("far", 3, None));
+    assert_eq!(["near", "far"].map(|name| cluster.vps(name).place.host), [ONE, TWO]);
+
+    cluster.measure(THREE, 64, 1);
+    cluster.refuse(
+        ComputeCommand::Create(sized("c", 1, Some(THREE))),
+        "no_capacity",
+        "has 1 GiB free of 100 GiB",
+    );
+}
+
+#[test]
+fn a_pool_that_fills_is_mailed_once_and_small_changes_are_not_logged() {
+    let mut cluster = Cluster::mailing();
+    assert_eq!(cluster.measure(ONE, 8, 18), [Kind::CapacityMeasured]);
+    assert_eq!(cluster.measure(ONE, 8, 16), []);
+    assert_eq!(cluster.measure(ONE, 8, 14), [Kind::CapacityMeasured, Kind::PoolJudged, Kind::MessagesQueued]);
+    assert_eq!(cluster.measure(ONE, 8, 18), []);
+    assert!(cluster.state().is_nearly_full(&main_pool(ONE)));
+    assert_eq!(cluster.measure(ONE, 8, 21), [Kind::CapacityMeasured, Kind::PoolJudged]);
+    assert_eq!(cluster.measure(ONE, 8, 14), [Kind::CapacityMeasured, Kind::PoolJudged]);
+}
+
+#[test]
+fn the_mac_address_of_a_host_or_a_router_is_taken() {
+    let mut cluster = Cluster::new();
+    cluster.measure(TWO, 8, 50);
+    cluster.refuse(set_mac(cluster.pbx, mac(0xaa)), "mac_in_use", "a host or a router");
+}
+
+#[test]
+fn only_an_empty_pool_is_removed_and_nothing_goes_there_meanwhile() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    let remove = |host| ComputeCommand::ChangePool(main_pool(host), PoolChange::Remove);
+    cluster.refuse(remove(ONE), "still_in_use", "virtual servers");
+    cluster.refuse(remove(TWO), "still_in_use", "recovery points");
+    cluster.complete(ComputeCommand::ChangePool(main_pool(ONE), PoolChange::Grow(200 * GIB)));
+    cluster.grant(remove(THREE));
+    cluster.refuse(ComputeCommand::Create(sized("a", 1, Some(THREE))), "host_not_ready", "no pool");
+}

@@ -1,0 +1,243 @@
+//! What keeps one customer's servers from harming another's: filters, limits and addresses.
+
+use std::net::IpAddr;
+
+use engine_protocol::EngineRequest;
+use projections::plan::isolation::{ClusterPorts, isolation};
+
+use super::*;
+
+/// A cluster with the customers `acme` and `bravo`, and acme's server `a` on the shared network.
+fn with_customers() -> (Cluster, VpsId) {
+    let mut cluster = Cluster::new();
+    ["acme", "bravo"].into_iter().for_each(|name| cluster.add_partition(name));
+    let vps = cluster.create(new_in("acme", "a"));
+    (cluster, vps)
+}
+
+fn own_network(name: &str, range: &str, partition: &str) -> ComputeCommand {
+    ComputeCommand::AddNetwork(VpsNetwork { bridge: format!("br-{name}"), ..network(name, range, partition) })
+}
+
+fn set_policy(name: &str, change: PolicyChange) -> ComputeCommand {
+    ComputeCommand::change_network(name.to_owned(), NetworkChange::default(), change)
+}
+
+fn allow(address: &str) -> VpsOption {
+    VpsOption::AllowedAddresses(AllowedAddresses(vec![address.parse().unwrap()]))
+}
+
+fn address(text: &str) -> IpAddr {
+    text.parse().unwrap()
+}
+
+fn clone_with(original: VpsId, card: NicRequest) -> ComputeCommand {
+    ComputeCommand::Clone {
+        original,
+        name: "b".to_owned(),
+        card,
+        replicate: None,
+        exclusion: Default::default(),
+    }
+}
+
+#[test]
+fn a_new_server_is_filtered_and_one_from_before_the_upgrade_is_only_observed() {
+    let mut cluster = Cluster::at_level(Level::new(8));
+    cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+    cluster.create(new("new"));
+    let observe = vec![VpsOption::AddressFilter(AddressFilter::Observe)];
+    cluster.complete(ComputeCommand::create(new("asked"), observe, None));
+    let filters = ["pbx", "new", "asked"].map(|name| cluster.vps(name).profile.address_filter());
+    assert_eq!(filters, [AddressFilter::Observe, AddressFilter::On, AddressFilter::Observe]);
+}
+
+#[test]
+fn a_customer_can_tighten_the_limits_and_the_filter_but_not_loosen_them() {
+    let (mut cluster, vps) = with_customers();
+    cluster.grant(set_option(vps, VpsOption::Bandwidth(100)));
+    cluster.grant(own_network("own", "10.2.0.0/24", "acme"));
+    cluster.act_as("partition-admin", &["acme"]);
+    let looser = [
+        VpsOption::AddressFilter(AddressFilter::Off),
+        VpsOption::AddressFilter(AddressFilter::Observe),
+        VpsOption::Processes(DEFAULT_PROCESSES + 1),
+        VpsOption::Swap(Swap(Some(1 << 30))),
+        VpsOption::Bandwidth(101),
+        VpsOption::Bandwidth(0),
+        allow("10.1.0.77"),
+        allow("00:00:5e:00:01:07"),
+    ];
+    for option in looser {
+        cluster.refuse(set_option(vps, option), "forbidden", "only the provider can loosen it");
+    }
+    for option in [VpsOption::Processes(100), VpsOption::Bandwidth(10), VpsOption::Io(5), allow("10.2.0.77")]
+    {
+        cluster.grant(set_option(vps, option));
+    }
+}
+
+#[test]
+fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
+    let mut cluster = Cluster::new();
+    let limits = [VpsOption::Disk(1 << 30), VpsOption::Processes(99), VpsOption::Io(5), allow("10.1.0.77")];
+    cluster.grant(ComputeCommand::change(cluster.pbx, VpsChange::default(), limits.to_vec()));
+    let options = cluster.vps("pbx").profile.options.clone();
+    cluster.replicate();
+    let point = cluster.state().points_of(cluster.pbx)[0].id;
+    cluster.complete(ComputeCommand::Restore { point, name: Some("restored".to_owned()), card: None });
+    cluster.complete(clone_of(cluster.pbx, "clone"));
+    cluster.complete(cluster.takeover(false));
+    cluster.complete(ComputeCommand::Move(cluster.vps("clone").id, Some(THREE)));
+    assert_eq!(options.len(), limits.len() + 1);
+    for name in ["pbx", "clone", "restored"] {
+        assert_eq!(cluster.vps(name).profile.options, options, "{name}");
+    }
+}
+
+#[test]
+fn a_customer_does_not_get_a_switched_off_filter_back_by_a_restore() {
+    let (mut cluster, vps) = with_customers();
+    cluster.grant(set_option(vps, VpsOption::AddressFilter(AddressFilter::Off)));
+    cluster.replicate();
+    cluster.grant(set_option(vps, VpsOption::AddressFilter(AddressFilter::On)));
+    let point = cluster.state().points_of(vps)[0].id;
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.complete(ComputeCommand::Restore { point, name: Some("b".to_owned()), card: None });
+    assert_eq!(cluster.vps("b").profile.address_filter(), AddressFilter::On);
+}
+
+#[test]
+fn a_running_server_gets_new_limits_at_once() {
+    let mut cluster = Cluster::new();
+    let running = [Running { vps: cluster.pbx, mac: None, is_impaired: false }];
+    for change in [set_option(cluster.pbx, VpsOption::Processes(99)), set_memory(cluster.pbx, 1 << 30)] {
+        cluster.observe("pbx", Condition::Running(None));
+        cluster.grant(change);
+        let planned = cluster.planned(ONE, &running);
+        assert!(
+            matches!(planned[0].action, Action::Request(EngineRequest::Reconfigure(..), _)),
+            "{planned:?}"
+        );
+    }
+}
+
+#[test]
+fn on_a_shared_network_a_customer_chooses_neither_address_nor_mac_address() {
+    let (mut cluster, vps) = with_customers();
+    cluster.grant(own_network("own", "10.2.0.0/24", "acme"));
+    cluster.act_as("partition-admin", &["acme"]);
+    let wanted = NicRequest { address: Some(address("10.1.0.77")), ..NicRequest::default() };
+    let refused = [
+        set_mac(vps, mac(7)),
+        clone_with(vps, wanted.clone()),
+        clone_with(vps, NicRequest { mac: Some(mac(7)), ..NicRequest::default() }),
+        ComputeCommand::AddAddress(vps, wanted.clone()),
+        ComputeCommand::ChangeAddress(vps, cluster.nic("a").addresses[0].address, wanted),
+    ];
+    for command in refused {
+        cluster.refuse(command, "forbidden", "lan is shared");
+    }
+    let own = NicRequest { network: None, address: Some(address("10.2.0.77")), mac: Some(mac(7)) };
+    cluster.grant(ComputeCommand::AddAddress(vps, own));
+    cluster.complete(clone_of(vps, "b"));
+}
+
+#[test]
+fn a_network_gives_only_its_range_and_no_address_of_a_named_system() {
+    let mut cluster = Cluster::new();
+    let give = |first, last| {
+        let give = Some(Some(AddressSpan { first: address(first), last: address(last) }));
+        set_policy("lan", PolicyChange { give, ..PolicyChange::default() })
+    };
+    cluster.refuse(give("10.1.0.21", "10.1.0.20"), "invalid_value", "no range of hosts in 10.1.0.0/24");
+    cluster.refuse(give("10.1.0.20", "10.9.0.1"), "invalid_value", "no range of hosts");
+    cluster.grant(give("10.1.0.20", "10.1.0.21"));
+    let (network, name) = (address("10.1.0.20").into(), Text::new(b"carrier-sbc"));
+    let named = EndpointNamed { network, name, customer: Text::new(b""), by: Actor::System };
+    cluster.order(CommandBody::NameEndpoint(named));
+
+    let taken = NicRequest { address: Some(address("10.1.0.20")), ..NicRequest::default() };
+    cluster.refuse(clone_with(cluster.pbx, taken), "address_in_use", "a named telephone system");
+    cluster.create(new("a"));
+    assert_eq!(cluster.nic("a").addresses[0].address, address("10.1.0.21"));
+    cluster.refuse(ComputeCommand::Create(new("b")), "network_full", "lan");
+}
+
+#[test]
+fn each_vlan_of_a_bridge_gets_a_card_of_its_own() {
+    let mut cluster = Cluster::new();
+    let add = |vlan| {
+        let policy = NetworkPolicy { vlan: Some(vlan), ..NetworkPolicy::default() };
+        ComputeCommand::add_network(network("voice", "10.2.0.0/24", SYSTEM), Default::default(), policy)
+    };
+    cluster.refuse(add(4_095), "invalid_value", "1 to 4094");
+    cluster.grant(add(20));
+    let request = NicRequest { network: Some("voice".to_owned()), ..NicRequest::default() };
+    cluster.grant(ComputeCommand::AddAddress(cluster.pbx, request));
+    let [Action::Request(EngineRequest::Start(_, config), _)] = &cluster.actions(ONE)[..] else { panic!() };
+    assert_eq!(Vec::from_iter(config.cards().map(|card| card.vlan)), [None, Some(20)]);
+}
+
+#[test]
+fn a_customers_network_is_closed_to_others_until_it_is_opened() {
+    let (mut cluster, vps) = with_customers();
+    cluster.grant(own_network("na", "10.2.0.0/24", "acme"));
+    cluster.grant(own_network("nb", "10.3.0.0/24", "bravo"));
+    let open = |cluster: &Cluster, vps| {
+        let planned = isolation(cluster.state(), ONE, ClusterPorts::default());
+        let reach = planned.servers.into_iter().find(|reach| reach.vps == vps).unwrap();
+        reach.networks.map(|ranges| Vec::from_iter(ranges.iter().map(ToString::to_string)).join(" "))
+    };
+    assert_eq!((open(&cluster, vps).as_deref(), open(&cluster, cluster.pbx)), (Some("10.2.0.0/24"), None));
+    cluster.grant(set_policy(
+        "nb",
+        PolicyChange { open_to: Some(vec!["acme".to_owned()]), ..Default::default() },
+    ));
+    assert_eq!(open(&cluster, vps).as_deref(), Some("10.2.0.0/24 10.3.0.0/24"));
+}
+
+#[test]
+fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
+    let mut cluster = Cluster::new();
+    let report = |cluster: &mut Cluster, lasts: &[u8]| {
+        let packets = lasts.iter().map(|last| Filtered::Address([10, 9, 0, *last].into())).collect();
+        cluster.report(ONE, Report::Filtered(vec![(cluster.pbx, packets)])).len()
+    };
+    assert_eq!([&[1][..], &[1], &[1, 2], &[3]].map(|lasts| report(&mut cluster, lasts)), [1, 0, 1, 0]);
+    cluster.grant(set_option(cluster.pbx, allow("10.9.0.1")));
+    let shown = Vec::from_iter(cluster.state().filtered_packets(cluster.vps("pbx")));
+    assert_eq!(shown, [Filtered::Address(address("10.9.0.2"))]);
+    cluster.world.pass(601);
+    assert_eq!(report(&mut cluster, &[3]), 1);
+}
+
+#[test]
+fn a_deleted_server_with_backups_keeps_its_name_against_other_customers() {
+    let (mut cluster, vps) = with_customers();
+    backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+    cluster.run("nightly");
+    cluster.complete(ComputeCommand::Delete(vps));
+    cluster.act_as("partition-admin", &["bravo"]);
+    cluster.refuse(ComputeCommand::Create(new("a")), "already_exists", "virtual server");
+}
+
+#[test]
+fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
+    let (mut cluster, _) = with_customers();
+    cluster.replicate();
+    let (name, privileges) = ("copier".to_owned(), vec![Privilege::ReplicationEdit.name().to_owned()]);
+    let role = Role { name, partition: SYSTEM.to_owned(), privileges, needs_second_factor: false };
+    cluster.order(CommandBody::account(RoleDefined { role, before: None }));
+    cluster.act_as("copier", &[SYSTEM]);
+    let all = Schedule { name: "mine".to_owned(), ..geo(1) };
+    for command in
+        [ComputeCommand::AddSchedule(all.clone()), ComputeCommand::RemoveSchedule("geo".to_owned())]
+    {
+        cluster.refuse(command, "forbidden", "outside your partitions");
+    }
+    cluster.grant(ComputeCommand::AddSchedule(Schedule {
+        selection: Selection::Partition(SYSTEM.to_owned()),
+        ..all
+    }));
+}

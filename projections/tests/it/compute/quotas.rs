@@ -1,0 +1,100 @@
+//! The quotas of partitions.
+
+use super::*;
+
+fn quota(resource: Resource, amount: u64) -> ComputeCommand {
+    ComputeCommand::SetQuotas("acme".to_owned(), vec![(resource, Some(amount))])
+}
+
+/// A cluster with the partition `acme` and its server `a`.
+fn with_customer() -> (Cluster, VpsId) {
+    let mut cluster = Cluster::new();
+    cluster.add_partition("acme");
+    let vps = cluster.create(new_in("acme", "a"));
+    (cluster, vps)
+}
+
+#[test]
+fn no_way_to_a_further_server_passes_the_quota() {
+    let (mut cluster, vps) = with_customer();
+    cluster.replicate();
+    cluster.grant(quota(Resource::Servers, 1));
+    let point = cluster.state().points_of(vps)[0].id;
+    let restore = ComputeCommand::Restore { point, name: Some("b".to_owned()), card: None };
+    for command in [ComputeCommand::Create(new_in("acme", "b")), clone_of(vps, "b"), restore] {
+        cluster.refuse(command, "quota_exceeded", "for servers is 1; it uses 1, and this needs 1 more");
+    }
+    cluster.create(new("of-the-provider"));
+    cluster.grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Servers, None)]));
+    cluster.complete(clone_of(vps, "b"));
+}
+
+#[test]
+fn a_server_grows_up_to_the_quota_and_may_shrink_beyond_it() {
+    let (mut cluster, vps) = with_customer();
+    cluster.grant(quota(Resource::Memory, 1 << 30));
+    cluster.grant(set_memory(vps, 1 << 30));
+    cluster.refuse(set_memory(vps, 2 << 30), "quota_exceeded", "partition set acme --memory");
+    cluster.grant(quota(Resource::Memory, 1 << 20));
+    cluster.grant(set_memory(vps, 1 << 29));
+
+    cluster.grant(quota(Resource::Addresses, 1));
+    cluster.refuse(ComputeCommand::AddAddress(vps, NicRequest::default()), "quota_exceeded", "addresses");
+}
+
+#[test]
+fn a_partition_has_quotas_before_any_is_set() {
+    let (mut cluster, vps) = with_customer();
+    cluster.refuse(set_memory(vps, 16 << 40), "quota_exceeded", "memory is 256 GiB");
+    cluster.grant(set_memory(cluster.pbx, 16 << 40));
+}
+
+#[test]
+fn under_a_quota_for_processors_or_disk_no_new_server_is_unlimited() {
+    let (mut cluster, _) = with_customer();
+    cluster.grant(quota(Resource::Cpus, 250));
+    cluster.grant(quota(Resource::Disk, 100 << 30));
+    let vps = cluster.create(new_in("acme", "b"));
+    let options = cluster.vps("b").profile.options.clone();
+    assert_eq!(
+        (VpsOption::cpus(&options), VpsOption::disk_bytes(&options)),
+        (Some(&Cpus(100)), Some(&(10 << 30)))
+    );
+
+    cluster.refuse(set_option(vps, VpsOption::Disk(0)), "invalid_value", "acme has a quota");
+    cluster.refuse(set_option(vps, VpsOption::Cpus(Cpus(151))), "quota_exceeded", "cpus is 2.5; it uses 2");
+    cluster.grant(set_option(vps, VpsOption::Cpus(Cpus(150))));
+}
+
+#[test]
+fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
+    let (mut cluster, _) = with_customer();
+    cluster.grant(quota(Resource::Users, 1));
+    cluster.grant(quota(Resource::Roles, 0));
+    cluster.act_as("partition-admin", &["acme"]);
+    assert!(cluster.ask(quota(Resource::Users, 2)).is_err());
+
+    let (email, role, partitions) =
+        ("b@example.net".to_owned(), "viewer".to_owned(), vec!["acme".to_owned()]);
+    let profile = Profile { email, role, partitions, ..Profile::default() };
+    let user = UserCreated { user: UserId::new([0xf0; 16]), profile, password: None, link: None };
+    let role = Role {
+        name: "own".to_owned(),
+        partition: "acme".to_owned(),
+        privileges: Vec::new(),
+        needs_second_factor: false,
+    };
+    for body in [CommandBody::account(user), CommandBody::account(RoleDefined { role, before: None })] {
+        assert_eq!(cluster.world.submit(body).unwrap_err().code(), "quota_exceeded");
+    }
+}
+
+#[test]
+fn a_new_partition_does_not_inherit_the_quotas_of_a_removed_one() {
+    let mut cluster = Cluster::new();
+    cluster.add_partition("acme");
+    cluster.grant(quota(Resource::Servers, 0));
+    cluster.order(CommandBody::account(PartitionRemoved { partition: "acme".to_owned() }));
+    cluster.add_partition("acme");
+    assert_eq!(cluster.state().quota("acme", Resource::Servers), Some(default_quota(Resource::Servers)));
+}

@@ -1,0 +1,101 @@
+//! The options of `vps create` and `vps set` that protect a server's neighbours.
+
+use api::compute::Vps;
+use clap::Args;
+use engine_protocol::bytes_in_words;
+use log_format::event::AllowedAddress;
+use serde_json::{Value, json};
+
+use super::{Amount, parse_size_or_zero, text_or_empty};
+use crate::cli::Failure;
+use crate::cli::print::plain;
+
+/// The ids of the options in [`Limits`].
+pub(super) const OPTIONS: [&str; 7] =
+    ["disk", "processes", "swap", "io_mbps", "bandwidth_mbps", "address_filter", "allow_address"];
+
+#[derive(Args, Default, PartialEq)]
+#[group(skip)]
+pub(super) struct Limits {
+    /// The most that a container's files may take, such as 10G; 0 for as much as its pool can spare
+    #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
+    disk: Option<u64>,
+    /// The most processes and threads of a container; 0 for the default, 4096
+    #[arg(long, value_name = "N")]
+    processes: Option<u32>,
+    /// The swap that a container may use, such as 512M or 0; `default` for half of its memory
+    #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
+    swap: Option<Amount<u64>>,
+    /// The most megabytes a second that the server reads, and that it writes; 0 for no limit
+    #[arg(long, value_name = "N")]
+    io_mbps: Option<u32>,
+    /// The most megabits a second that each card sends, and that it receives; 0 for no limit
+    #[arg(long, value_name = "N")]
+    bandwidth_mbps: Option<u32>,
+    /// Whether packets with an address that is not the server's are dropped (on, as for a new
+    /// server), only reported (observe), or let through (off)
+    #[arg(long, value_name = "MODE", value_parser = ["on", "observe", "off"])]
+    address_filter: Option<String>,
+    /// Let the server also send with this address, range or MAC address, such as a floating
+    /// address. It can be repeated
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    allow_address: Vec<AllowedAddress>,
+}
+
+impl Limits {
+    /// Adds the given limits to a request. `allowed` is the server's whole new list, if it changes.
+    pub(super) fn add_to(&self, form: &mut Value, allowed: Option<Vec<String>>) {
+        form["disk_bytes"] = json!(self.disk);
+        form["processes"] = json!(self.processes);
+        form["io_mbps"] = json!(self.io_mbps);
+        form["bandwidth_mbps"] = json!(self.bandwidth_mbps);
+        form["address_filter"] = json!(self.address_filter);
+        form["allowed_addresses"] = json!(allowed);
+        super::remove_nulls(form);
+        if let Some(Amount(swap)) = self.swap {
+            form["swap_bytes"] = json!(swap);
+        }
+    }
+
+    /// The allowed addresses of a server that `had` some and is to lose those in `removed`; `None`
+    /// if nothing is added or removed.
+    pub(super) fn allowed_after(
+        &self,
+        had: impl FnOnce() -> Result<Vec<String>, Failure>,
+        removed: &[AllowedAddress],
+    ) -> Result<Option<Vec<String>>, Failure> {
+        if self.allow_address.is_empty() && removed.is_empty() {
+            return Ok(None);
+        }
+        let mut allowed = had()?;
+        for address in removed.iter().map(ToString::to_string) {
+            let unknown =
+                || Failure::Refused(format!("'{address}' is not among the server's allowed addresses"));
+            allowed.remove(allowed.iter().position(|known| *known == address).ok_or_else(unknown)?);
+        }
+        allowed.extend(self.allow_address.iter().map(ToString::to_string));
+        Ok(Some(allowed))
+    }
+}
+
+/// The rows of `vps show` for a server's limits and its filter.
+pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
+    let limits = [
+        vps.disk_bytes.map(|bytes| format!("{} of disk", bytes_in_words(bytes))),
+        vps.processes.map(|count| format!("{count} processes")),
+        vps.swap_bytes.map(|bytes| format!("{} of swap", bytes_in_words(bytes))),
+        vps.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
+        vps.bandwidth_mbps.map(|rate| format!("{rate} Mbit/s on each card")),
+    ];
+    let mut rows = vec![
+        ("limits", Vec::from_iter(limits.into_iter().flatten()).join(", ")),
+        ("address filter", plain(&vps.address_filter)),
+        ("also sends as", plain(&vps.allowed_addresses.join(", "))),
+    ];
+    rows.extend(vps.filtered.iter().map(|packets| {
+        let remedy = packets.remedy.as_ref().map(|command| format!("; `{command}` allows them"));
+        let name = if packets.dropped { "dropped" } else { "would drop" };
+        (name, plain(&packets.what) + &text_or_empty(remedy.as_ref()))
+    }));
+    rows
+}

@@ -1,0 +1,151 @@
+//! `palisade partition set|show` and `palisade capacity`: what customers may have, and what hosts
+//! can give.
+
+use api::compute::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas};
+use clap::{Args, Subcommand};
+use engine_protocol::bytes_in_words;
+use serde_json::{Map, Value, json};
+
+use super::rows::TableLayout;
+use super::{Amount, format_bytes, parse_response, resource_path};
+use crate::cli::print::plain;
+use crate::cli::{DocumentFormat, Failure, Host, ask};
+
+const QUOTA_TABLE: TableLayout<[String; 3], 3> =
+    TableLayout { headings: ["RESOURCE", "USED", "QUOTA"], row: Clone::clone, empty: "" };
+
+const HOST_TABLE: TableLayout<HostCapacity, 6> = TableLayout {
+    headings: ["HOST", "SERVERS", "PROCESSORS", "MEMORY", "BOOKED", "LEFT"],
+    row: |row| {
+        let left = row.bookable_memory_bytes.map(|bookable| bookable.saturating_sub(row.booked_memory_bytes));
+        [
+            plain(&row.host.name),
+            row.servers.to_string(),
+            row.processors.map(|count| count.to_string()).unwrap_or_default(),
+            row.memory_bytes.map_or("unknown".to_owned(), bytes_in_words),
+            bytes_in_words(row.booked_memory_bytes),
+            format_bytes(left),
+        ]
+    },
+    empty: "no host can have virtual servers",
+};
+
+/// The quotas of `partition set`.
+#[derive(Args)]
+#[group(required = true, multiple = true)]
+pub(in crate::cli) struct Quotas {
+    /// The most virtual servers
+    #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
+    servers: Option<Amount<u64>>,
+    /// The memory of all servers together, such as 16G
+    #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
+    memory: Option<Amount<u64>>,
+    /// The processors of all servers together. A new server without --cpus then gets 1
+    #[arg(long, value_name = "N", value_parser = Amount::<f64>::number)]
+    cpus: Option<Amount<f64>>,
+    /// The disks of all servers together, such as 200G. A new server without --disk then gets 10G
+    #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
+    disk: Option<Amount<u64>>,
+    /// The most IP addresses of all servers together
+    #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
+    addresses: Option<Amount<u64>>,
+    /// The most users
+    #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
+    users: Option<Amount<u64>>,
+    /// The most roles of the partition's own
+    #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
+    roles: Option<Amount<u64>>,
+}
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Capacity {
+    /// Show the memory of each host, and how much of it its servers have
+    Show {
+        /// Output format
+        #[arg(long, value_enum, default_value = "text")]
+        format: DocumentFormat,
+        #[command(flatten)]
+        host: Host,
+    },
+    /// Set how far the memory of a host may be overbooked
+    Set {
+        /// The memory that a host's servers may have together, in percent of its own: 100 for no
+        /// overbooking. At first it is 200
+        #[arg(long, value_name = "N")]
+        memory_percent: u32,
+        #[command(flatten)]
+        host: Host,
+    },
+}
+
+pub(in crate::cli) fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
+    let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| json!(amount));
+    if let Some(Amount(Some(cpus))) = quotas.cpus.filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
+    {
+        return Err(Failure::Usage(format!("'{cpus}' is no number of processors; use one such as 8 or 1.5")));
+    }
+    let members = [
+        ("servers", given(quotas.servers)),
+        ("memory_bytes", given(quotas.memory)),
+        ("cpus", quotas.cpus.map(|Amount(cpus)| json!(cpus))),
+        ("disk_bytes", given(quotas.disk)),
+        ("addresses", given(quotas.addresses)),
+        ("users", given(quotas.users)),
+        ("roles", given(quotas.roles)),
+    ];
+    let form: Map<_, _> =
+        members.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+    ask(host, "PATCH", &resource_path("partitions", partition), Some(&Value::Object(form)))?;
+    println!("changed the quotas of {partition}");
+    Ok(())
+}
+
+pub(in crate::cli) fn show(host: &Host, partition: &str, format: DocumentFormat) -> Result<(), Failure> {
+    let answer = ask(host, "GET", &resource_path("partitions", partition), None)?;
+    match format {
+        DocumentFormat::Text => QUOTA_TABLE.print_text(&quota_rows(&parse_response(&answer)?)),
+        DocumentFormat::Json => println!("{answer:#}"),
+    }
+    Ok(())
+}
+
+fn quota_rows(PartitionQuotas { quota, used, set, .. }: &PartitionQuotas) -> Vec<[String; 3]> {
+    let quotas = quota.as_ref().map(amounts_in_words);
+    let row = |(place, (name, used)): (usize, (&str, String))| {
+        let quota = quotas.as_ref().and_then(|all| all.get(place)).map(|(_, quota)| {
+            if set.iter().any(|own| own == name) { quota.clone() } else { format!("{quota} (default)") }
+        });
+        [name.to_owned(), used, quota.unwrap_or("none".to_owned())]
+    };
+    amounts_in_words(used).into_iter().enumerate().map(row).collect()
+}
+
+fn amounts_in_words(amounts: &Amounts) -> [(&'static str, String); 7] {
+    [
+        ("servers", amounts.servers.to_string()),
+        ("memory", bytes_in_words(amounts.memory_bytes)),
+        ("cpus", amounts.cpus.to_string()),
+        ("disk", bytes_in_words(amounts.disk_bytes)),
+        ("addresses", amounts.addresses.to_string()),
+        ("users", amounts.users.to_string()),
+        ("roles", amounts.roles.to_string()),
+    ]
+}
+
+pub(in crate::cli) fn capacity(command: &Capacity) -> Result<(), Failure> {
+    match command {
+        Capacity::Show { format: DocumentFormat::Json, host } => {
+            println!("{:#}", ask(host, "GET", "/capacity", None)?);
+        }
+        Capacity::Show { format: DocumentFormat::Text, host } => {
+            let ClusterCapacity { memory_percent, hosts } = super::get(host, "/capacity")?;
+            HOST_TABLE.print_text(&hosts);
+            println!("the servers of a host may have {memory_percent} % of its memory");
+        }
+        Capacity::Set { memory_percent, host } => {
+            ask(host, "PUT", "/capacity", Some(&json!({ "memory_percent": memory_percent })))?;
+            println!("the servers of a host may have {memory_percent} % of its memory");
+        }
+    }
+    Ok(())
+}

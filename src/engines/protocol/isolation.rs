@@ -1,0 +1,47 @@
+//! What the guests of a host must not reach, and what their filters have met.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::Filtered;
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// The cluster's own ports and the customers' networks. The service keeps the last one that it was
+/// given, so the rules hold while the host's other processes do not run.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Isolation {
+    /// The addresses of all hosts of the cluster, and the gateways of its own networks.
+    pub hosts: Vec<IpAddr>,
+    /// The ports on which hosts talk to each other. No guest reaches them.
+    pub peer_ports: Vec<u16>,
+    /// The ports of console and API.
+    pub console_ports: Vec<u16>,
+    /// The networks that belong to customers.
+    pub private_networks: Vec<IpNet>,
+    /// What each server of this host may reach of these, and each server that is about to come. A
+    /// server that is not listed reaches only the networks in which it has an address.
+    pub servers: Vec<Reach>,
+}
+
+/// What one server may reach of that which [`Isolation`] closes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Reach {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// The private networks that are open to it; `None`: all of them.
+    pub networks: Option<Vec<IpNet>>,
+    /// Whether it may reach console and API.
+    pub console: bool,
+}
+
+/// The kinds of packets that the filter of a running server has met in the last hour.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FilterReport {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// The kinds of packets: sorted, and at most `PacketsFiltered::MAX`.
+    pub packets: Vec<Filtered>,
+}
