@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use api::compute::{TemplateList, Vps, VpsCreated, VpsTask};
+use api::compute::{TemplateList, Vps, VpsCreated, VpsTask, VpsTaskStarted};
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
 use serde_json::{Value, json};
@@ -312,7 +312,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Clone(arguments) => clone(arguments),
-        Command::Restart(target) => target.run_task_and_print_location("restart", json!({})),
+        Command::Restart(target) => restart(target),
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
@@ -412,12 +412,26 @@ fn clone(
     target.run_task_and_print_location("clone", form)
 }
 
-fn start_or_stop(
+/// A server that is switched off is only started, which needs no task.
+fn restart(target: &VpsWaitArguments) -> Result<(), Failure> {
+    let VpsWaitArguments { vps: NameArguments { name, host }, wait } = target;
+    let answer = send(host, "POST", &format!("{}/restart", resource_path("vps", name)), json!({}))?;
+    if parse_response::<VpsTaskStarted>(&answer)?.task.is_none() {
+        return wait_for_start_or_stop(target, "start");
+    }
+    wait.wait_for_task(host, &answer)?.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
+}
+
+fn start_or_stop(target: &VpsWaitArguments, verb: &str, form: Value) -> Result<(), Failure> {
+    let NameArguments { name, host } = &target.vps;
+    send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
+    wait_for_start_or_stop(target, verb)
+}
+
+fn wait_for_start_or_stop(
     VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
     verb: &str,
-    form: Value,
 ) -> Result<(), Failure> {
-    send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
     if wait.no_wait {
         println!("{name} is to {verb}");
         return Ok(());
