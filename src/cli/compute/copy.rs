@@ -25,6 +25,7 @@ use crate::cli::{Failure, Host, block_on, checked};
 const PART_BYTES: usize = 128 << 10;
 /// The name of standard input or output in place of a file.
 const STANDARD_STREAM: &str = "-";
+const INTERRUPTED: &str = "the copy was interrupted";
 
 #[derive(Args)]
 pub(in crate::cli) struct Arguments {
@@ -87,6 +88,20 @@ pub(super) fn interrupted(error: ClientError, what: &str) -> Failure {
     }
 }
 
+/// Runs a copy to its end, or until Ctrl-C or SIGTERM cuts it.
+fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failure> {
+    block_on(async {
+        let listen = |kind| signal(kind).context("listen for signals");
+        let mut interrupt = listen(SignalKind::interrupt())?;
+        let mut terminate = listen(SignalKind::terminate())?;
+        tokio::select! {
+            result = copy => Ok::<T, anyhow::Error>(result),
+            _ = interrupt.recv() => Err(anyhow!(INTERRUPTED)),
+            _ = terminate.recv() => Err(anyhow!(INTERRUPTED)),
+        }
+    })
+}
+
 /// Hands what is written to the task that uploads it.
 struct Parts(mpsc::Sender<io::Result<Vec<u8>>>);
 
@@ -118,10 +133,18 @@ fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failur
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
         }
     });
-    let answer = block_on(async { Ok::<_, Failure>(client.upload(&target.url(source), parts).await) })?;
+    let url = target.url(source);
+    let sending = client.upload(&url, parts);
+    // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
+    // could take that for the end of the file, and save half of it.
+    let answer = if source == STANDARD_STREAM {
+        block_on(async { Ok::<_, Failure>(sending.await) })?
+    } else {
+        until_signal(sending)?
+    };
     let answer = answer.map_err(|error| match read_error.try_recv() {
         Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(cause),
-        Ok(_) | Err(_) => interrupted(error, "the copy was interrupted"),
+        Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
     });
     checked(answer?).map(drop)
 }
@@ -147,18 +170,8 @@ fn pack(found: &Path, typed: &Path, out: impl Write) -> io::Result<()> {
 fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Result<(), Failure> {
     let client = host.client()?;
     let fetch = |out: &mut (dyn Write + Send)| {
-        block_on(async {
-            let listen = |kind| signal(kind).context("listen for signals");
-            let (mut interrupt, mut terminate) =
-                (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
-            tokio::select! {
-                answer = client.fetch_file(url, out) => {
-                    checked(answer.map_err(|error| interrupted(error, "the copy was interrupted"))?).map(drop)
-                }
-                _ = interrupt.recv() => Err(anyhow!("the copy was interrupted").into()),
-                _ = terminate.recv() => Err(anyhow!("the copy was interrupted").into()),
-            }
-        })
+        let answer = until_signal(client.fetch_file(url, out))?;
+        checked(answer.map_err(|error| interrupted(error, INTERRUPTED))?).map(drop)
     };
     if destination == STANDARD_STREAM {
         return fetch(&mut crate::cli::print::Output)
