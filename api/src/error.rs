@@ -105,9 +105,9 @@ codes! {
     NoLicenseServer = "no_license_server", CONFLICT, "No licence server is configured";
     /// The licence server did not answer, or not with a licence.
     LicenseNotFetched = "license_not_fetched", BAD_GATEWAY, "The licence could not be fetched";
-    /// A list has no room for the new entries.
     /// The host of a virtual server, or its engine service, does not answer.
     GuestUnreachable = "guest_unreachable", BAD_GATEWAY, "The server's host does not answer";
+    /// A list has no room for the new entries.
     ListFull = "list_full", CONFLICT, "The list is full";
     /// `If-Match` names an older version.
     ChangedMeanwhile = "changed_meanwhile", PRECONDITION_FAILED, "It was changed in the meantime";

@@ -1,10 +1,9 @@
 //! The rules for snapshots that users take, and for rolling a server back in place.
 //!
 //! ```text
-//! (send the point to the server's pool) ─ stop ─ snapshot ─ replace the volume ─ the host starts
-//! it
-//!                                                   │              │ fails
-//!                      kept as before-rollback-… ───┴──────────────┴─> make the volume from that
+//! (send the point) ─ stop ─ snapshot ─ replace the volume ─ the host starts the server
+//!                              │              │ fails
+//! kept as before-rollback-… ───┴──────────────┴─> make the volume from that
 //! ```
 
 use log_format::event::{
