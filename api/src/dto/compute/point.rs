@@ -17,6 +17,8 @@ pub struct Point {
     /// The id of the original server, if this point's server was restored from a backup; otherwise
     /// the server's own id.
     pub original_vps_id: String,
+    #[cfg_attr(test, schemars(extend("enum" = event::EngineKind::ALL.map(event::EngineKind::name))))]
+    pub engine: String,
     /// Why the snapshot is kept. `base`: the source host needs it for the next incremental copy.
     /// `diverged`: it has the data that the former host wrote after the recovery point of a
     /// takeover. `snapshot`: a user or a rollback has taken it.
@@ -76,6 +78,7 @@ impl ComputeView<'_> {
             vps: VpsName::new(point.vps, &self.compute.subject_of(point).name),
             vps_exists: self.compute.vps(point.vps).is_some(),
             original_vps_id: self.compute.original_of(point.vps).to_string(),
+            engine: point.profile.engine.name().to_owned(),
             kind: point.keeper.name().to_owned(),
             keeper,
             host: self.host(point.place.host),

@@ -13,7 +13,7 @@
   import Points from './Points.svelte';
   import Turn, { pageIn } from './Turn.svelte';
 
-  const { vps = null, hasFiles = true, datasets }: { vps?: string | null; hasFiles?: boolean; datasets: readonly Dataset[] } = $props();
+  const { vps = null, datasets }: { vps?: string | null; datasets: readonly Dataset[] } = $props();
 
   const PER = 20;
   const say = words.compute;
@@ -34,7 +34,7 @@
   {#if backups.value?.total === 0}
     <Nothing text={dataset === null ? say.noBackups : say.noBackupsIn(dataset)} more={say.noBackupsMore} />
   {:else if backups.value !== null}
-    <Points points={backups.value.items} label={words.titles.backups} isMixed={vps === null} {hasFiles} />
+    <Points points={backups.value.items} label={words.titles.backups} isMixed={vps === null} />
     <Turn name="page" total={backups.value.total} per={PER} />
   {/if}
 </Section>

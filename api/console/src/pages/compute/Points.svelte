@@ -21,12 +21,10 @@
     label: string;
     /** Whether they are of several servers. */
     isMixed?: boolean;
-    /** False for the copies of a virtual machine, whose files the host cannot read. */
-    hasFiles?: boolean;
     more?: Snippet<[Point]>;
   }
 
-  const { points, label, isMixed = false, hasFiles = true, more }: Props = $props();
+  const { points, label, isMixed = false, more }: Props = $props();
 
   const say = words.compute;
   let restoring = $state.raw<Point | null>(null);
@@ -69,7 +67,7 @@
         <td class="act wide">
           <div>
             {@render more?.(point)}
-            {#if hasFiles && may('vps.enter')}<Act kind="small" label="{say.downloadFile}: {name}" onclick={() => download(point)}>{say.downloadFile}</Act>{/if}
+            {#if point.engine === 'lxc' && may('vps.enter')}<Act kind="small" label="{say.downloadFile}: {name}" onclick={() => download(point)}>{say.downloadFile}</Act>{/if}
             {#if may('vps.edit')}
               <Act kind="small" label={say.named(say.check, name)} onclick={() => check(point)}>{say.check}</Act>
               <Act kind="small" label={say.named(say.restore, name)} onclick={() => (restoring = point)}>{say.restore}</Act>

@@ -53,7 +53,7 @@
   {#if points.length > 0}
     <p><Age recovery={vps.recovery} /></p>
     <p class="dim small about">{say.drillMore}</p>
-    <Points {points} label={say.points} hasFiles={vps.engine === 'lxc'}>
+    <Points {points} label={say.points}>
       {#snippet more(point)}
         {#if may('vps.takeover') && isElsewhere(point)}
           <Act kind="small" label={words.compute.named(say.takeOver, fullTime(point.taken_at))} onclick={() => (forms.open = { form: 'takeover', vps, point })}>{say.takeOver}</Act>
@@ -66,7 +66,7 @@
   {/if}
 </Section>
 
-<BackupList vps={vps.id} hasFiles={vps.engine === 'lxc'} datasets={datasets.value?.items ?? []} />
+<BackupList vps={vps.id} datasets={datasets.value?.items ?? []} />
 
 <style>
   .about {
