@@ -51,7 +51,7 @@ pub(super) struct List {
 /// The arguments of a command that acts on one named object, such as a server, network or job.
 #[derive(Args)]
 pub(super) struct NameArguments {
-    /// The name of the virtual server, network, dataset or job
+    /// The name of the virtual server, network, image, dataset or job
     #[arg(value_parser = named)]
     name: String,
     #[command(flatten)]

@@ -48,7 +48,7 @@
     <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {say.atNextStart}" {sending} bind:value={wish.memory} />
     <Field name="cpus" inputmode="decimal" label={say.cpus} hint="{say.cpusHint[vps.engine]} {vps.engine === 'qemu' ? say.atNextStart : say.atOnce}" {sending} bind:value={wish.cpus} />
     <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
-    {#if vps.engine === 'lxc'}<ZoneField hint="{say.timeZoneHint} {say.atNextStart}" {sending} bind:value={wish.zone} />{/if}
+    {#if vps.engine === 'lxc'}<ZoneField hint="{say.timeZoneHint} {say.atOnce}" {sending} bind:value={wish.zone} />{/if}
     <Exclusion bind:value={wish.exclusion} />
     <div>
       <h3>{say.parts.storage}</h3>

@@ -30,7 +30,7 @@ export const storage: Words['storage'] = {
   gateway: 'Gateway',
   gatewayHint: 'Leer: die erste Adresse des Bereichs.',
   dns: 'Nameserver',
-  dnsHint: 'Adressen, durch Kommas getrennt. Leer: die des Hosts. Ein Container erhält sie beim Start.',
+  dnsHint: 'Adressen, durch Kommas getrennt. Leer: die des Hosts. Laufende Container erhalten sie sofort.',
   natOn: 'NAT: Server erreichen andere Netze unter der Adresse ihres Hosts',
   nextFree: 'Nächste freie',
   full: 'keine',

@@ -29,7 +29,7 @@ export const storage = {
   gateway: 'Gateway',
   gatewayHint: 'Empty: the first address of the range.',
   dns: 'Name servers',
-  dnsHint: 'Addresses, separated by commas. Empty: those of the host. A container gets them when it starts.',
+  dnsHint: 'Addresses, separated by commas. Empty: those of the host. Running containers get them at once.',
   natOn: 'NAT: servers reach other networks under their host’s address',
   nextFree: 'Next free',
   full: 'none',
