@@ -1,7 +1,8 @@
 //! Gives a container what every runtime gives its guests: an identity, keys and variables once,
 //! and its name, name servers and time zone at each start. docs/internals/guests.md has the rules.
 
-mod files;
+pub(crate) mod accounts;
+mod config_files;
 mod host_keys;
 mod hosts;
 mod identity;
@@ -14,7 +15,7 @@ use std::path::Path;
 use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
-use self::files::{Entry, GuestFiles};
+use self::config_files::{ConfigFiles, Entry};
 use self::managed::ManagedFiles;
 use crate::engine::VolumeSource;
 use crate::lxc::launch::{self, Launch};
@@ -29,7 +30,7 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
     let is_new = !matches!(source.contents, Contents::Point { .. });
     add_variables(draft, &source.setup.environment)?;
     if !source.setup.ssh_keys.is_empty() {
-        identity::authorize(&GuestFiles::open(draft)?, &source.setup.ssh_keys)
+        identity::authorize(&ConfigFiles::open(draft)?, &source.setup.ssh_keys)
             .doing("write root's authorized_keys")?;
     }
     if !is_new && !source.setup.is_clone {

@@ -9,7 +9,7 @@ use data_encoding::BASE64;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 
-use super::files::{Entry, GuestFiles};
+use super::config_files::{ConfigFiles, Entry};
 use super::identity::random;
 
 const SETTINGS: &str = "etc/ssh/sshd_config";
@@ -35,7 +35,7 @@ struct HostKey {
     secret: Vec<u8>,
 }
 
-pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
+pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     let ed25519 = HostKey::ed25519()?;
     let of_dropbear =
         files.list("etc/dropbear", |name| name.starts_with("dropbear_") && name.contains("_host_key"));
@@ -62,7 +62,7 @@ pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
 }
 
 /// The private key files that `HostKey` lines name in sshd's settings.
-fn configured_key_files(files: &GuestFiles) -> Vec<String> {
+fn configured_key_files(files: &ConfigFiles) -> Vec<String> {
     let key_in = |line: &str| {
         let (keyword, rest) = line.trim().split_once([' ', '\t', '='])?;
         let rest = rest.trim_start_matches([' ', '\t', '=']);

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use engine_protocol::RunConfig;
 use log_format::event::Problem;
 
-use super::files::Entry;
+use super::config_files::Entry;
 use super::managed::ManagedFiles;
 
 pub(super) const FILE: &str = "etc/hosts";

@@ -4,7 +4,7 @@ use std::io;
 
 use data_encoding::HEXLOWER;
 
-use super::files::{Entry, GuestFiles};
+use super::config_files::{ConfigFiles, Entry};
 
 const MACHINE_ID: &str = "etc/machine-id";
 /// The machine id of D-Bus. It is either a link to [`MACHINE_ID`] or a copy.
@@ -28,7 +28,7 @@ pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
 }
 
 /// Replaces the machine id, and removes the seeds that two machines must not share.
-pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
+pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     let id = Entry::text(format!("{}\n", HEXLOWER.encode(&random::<16>()?)));
     if files.entry(MACHINE_ID) != Entry::Other {
         files.write(MACHINE_ID, &id, 0o444)?;
@@ -40,7 +40,7 @@ pub(super) fn renew(files: &GuestFiles) -> io::Result<()> {
 }
 
 /// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.
-pub(super) fn authorize(files: &GuestFiles, keys: &[String]) -> io::Result<()> {
+pub(super) fn authorize(files: &ConfigFiles, keys: &[String]) -> io::Result<()> {
     let users = files.read_text("etc/passwd");
     let home = users
         .lines()

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
-use super::files::{Entry, GuestFiles};
+use super::config_files::{ConfigFiles, Entry};
 use crate::problem::IoContext;
 use crate::records;
 
@@ -28,7 +28,7 @@ pub(super) struct Record {
 }
 
 pub(super) struct ManagedFiles {
-    pub(super) files: GuestFiles,
+    pub(super) files: ConfigFiles,
     pub(super) record: Record,
     /// The record as it was last read or written.
     saved: Record,
@@ -41,7 +41,7 @@ impl ManagedFiles {
         let mut record: Record = records::read(&volume.join(RECORD_FILE)).ok().flatten().unwrap_or_default();
         record.host_lines.truncate(MAX_HOST_LINES);
         Ok(Self {
-            files: GuestFiles::open(volume)?,
+            files: ConfigFiles::open(volume)?,
             saved: record.clone(),
             record,
             volume: volume.to_owned(),

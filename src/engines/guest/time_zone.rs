@@ -5,7 +5,7 @@ use std::path::Path;
 
 use log_format::event::{Problem, VpsOption};
 
-use super::files::Entry;
+use super::config_files::Entry;
 use super::managed::ManagedFiles;
 use crate::problem::{missing, quoted};
 

@@ -10,9 +10,9 @@ use std::path::Path;
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lsetxattr};
 use rustix::io::Errno;
 
-use super::accounts::Accounts;
 use super::tar::bad_data;
 use crate::engine::{FIRST_ID, IDS};
+use crate::guest::accounts::Accounts;
 use crate::problem::quoted;
 
 pub(super) const ACCESS_ACL: &str = "system.posix_acl_access";

@@ -12,12 +12,12 @@ use std::time::{Duration, SystemTime};
 use log_format::event::Problem;
 use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat};
 
-use super::accounts::Accounts;
 use super::room::Room;
 use super::root::{Access, Root};
 use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
 use super::{attributes, image_problem};
 use crate::engine::IDS;
+use crate::guest::accounts::Accounts;
 use crate::problem::quoted;
 use crate::records;
 use crate::stores::CallContext;

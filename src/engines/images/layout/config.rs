@@ -3,7 +3,7 @@
 use log_format::event::Problem;
 use serde::Deserialize;
 
-use crate::images::accounts::Accounts;
+use crate::guest::accounts::Accounts;
 use crate::images::root::Root;
 use crate::lxc::launch::{Launch, parse_signal};
 use crate::problem::{invalid, quoted};

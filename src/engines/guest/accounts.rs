@@ -1,30 +1,30 @@
 //! The users and groups of an image.
 
-use super::root::Root;
+use crate::images::root::Root;
 
 /// The text of an image's `/etc/passwd` and `/etc/group`.
-pub(super) struct Accounts {
+pub(crate) struct Accounts {
     users: String,
     groups: String,
 }
 
 /// One line of `/etc/passwd`.
-pub(super) struct Account<'a> {
-    pub(super) name: &'a str,
-    pub(super) uid: u32,
-    pub(super) gid: u32,
-    pub(super) home: &'a str,
+pub(crate) struct Account<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    pub(crate) home: &'a str,
 }
 
 impl Accounts {
     /// Reads both files. A file that is missing or unreadable counts as empty.
-    pub(super) fn of(root: &Root) -> Self {
+    pub(crate) fn of(root: &Root) -> Self {
         let read = |path| root.read_text(path).ok().flatten().map(|(text, _)| text).unwrap_or_default();
         Self { users: read("etc/passwd"), groups: read("etc/group") }
     }
 
     /// Finds a user by name or number.
-    pub(super) fn user(&self, wanted: &str) -> Option<Account<'_>> {
+    pub(crate) fn user(&self, wanted: &str) -> Option<Account<'_>> {
         rows(&self.users).find_map(|row| match row[..] {
             [name, _, uid, gid, _, home, ..] if name == wanted || uid == wanted => {
                 Some(Account { name, uid: uid.parse().ok()?, gid: gid.parse().ok()?, home })
@@ -33,12 +33,12 @@ impl Accounts {
         })
     }
 
-    pub(super) fn group_id(&self, wanted: &str) -> Option<u32> {
+    pub(crate) fn group_id(&self, wanted: &str) -> Option<u32> {
         rows(&self.groups).find(|row| row.first() == Some(&wanted))?.get(2)?.parse().ok()
     }
 
     /// The ids of the groups that list this user as a member.
-    pub(super) fn groups_of(&self, user: &str) -> Vec<u32> {
+    pub(crate) fn groups_of(&self, user: &str) -> Vec<u32> {
         let id_if_member = |row: Vec<&str>| match row[..] {
             [_, _, id, members, ..] if members.split(',').any(|member| member == user) => id.parse().ok(),
             _ => None,

@@ -27,7 +27,7 @@ const MAX_FOLDER_ENTRIES: usize = 4_096;
 const ROOT_USER: Option<Uid> = Some(Uid::from_raw_unchecked(FIRST_ID));
 const ROOT_GROUP: Option<Gid> = Some(Gid::from_raw_unchecked(FIRST_ID));
 
-pub(super) struct GuestFiles(Root);
+pub(super) struct ConfigFiles(Root);
 
 /// The kind and contents of whatever is at a path in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl Entry {
     }
 }
 
-impl GuestFiles {
+impl ConfigFiles {
     pub(super) fn open(volume: &Path) -> Result<Self, Problem> {
         Root::open(&volume.join(ROOTFS)).map(Self)
     }
