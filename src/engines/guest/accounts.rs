@@ -1,8 +1,11 @@
-//! The users and groups of an image.
+//! The users and groups of an image or a container.
 
 use crate::images::root::Root;
 
-/// The text of an image's `/etc/passwd` and `/etc/group`.
+/// The most bytes of a line in `/etc/passwd`. Longer lines are ignored.
+const MAX_ACCOUNT_BYTES: usize = 4 << 10;
+
+/// The text of `/etc/passwd` and `/etc/group`. Their ids may be outside the containers' range.
 pub(crate) struct Accounts {
     users: String,
     groups: String,
@@ -14,23 +17,25 @@ pub(crate) struct Account<'a> {
     pub(crate) uid: u32,
     pub(crate) gid: u32,
     pub(crate) home: &'a str,
+    pub(crate) shell: &'a str,
 }
 
 impl Accounts {
-    /// Reads both files. A file that is missing or unreadable counts as empty.
-    pub(crate) fn of(root: &Root) -> Self {
-        let read = |path| root.read_text(path).ok().flatten().map(|(text, _)| text).unwrap_or_default();
-        Self { users: read("etc/passwd"), groups: read("etc/group") }
+    /// Reads both files with `read_text`, which returns an empty text for an unreadable file.
+    pub(crate) fn read(read_text: impl Fn(&str) -> String) -> Self {
+        Self { users: read_text("etc/passwd"), groups: read_text("etc/group") }
     }
 
-    /// Finds a user by name or number.
+    pub(crate) fn of_image(root: &Root) -> Self {
+        Self::read(|path| root.read_text(path).ok().flatten().map(|(text, _)| text).unwrap_or_default())
+    }
+
+    /// Finds a user by name, or else by number.
     pub(crate) fn user(&self, wanted: &str) -> Option<Account<'_>> {
-        rows(&self.users).find_map(|row| match row[..] {
-            [name, _, uid, gid, _, home, ..] if name == wanted || uid == wanted => {
-                Some(Account { name, uid: uid.parse().ok()?, gid: gid.parse().ok()?, home })
-            }
-            _ => None,
-        })
+        let accounts = || self.users.lines().filter_map(Account::parse);
+        // "0" always means root, even if there is a user of that name.
+        let by_name = accounts().find(|account| account.name == wanted && wanted != "0");
+        by_name.or_else(|| accounts().find(|account| Some(account.uid) == uid_of(wanted)))
     }
 
     pub(crate) fn group_id(&self, wanted: &str) -> Option<u32> {
@@ -45,6 +50,23 @@ impl Accounts {
         };
         rows(&self.groups).filter_map(id_if_member).collect()
     }
+}
+
+impl<'a> Account<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        if line.len() > MAX_ACCOUNT_BYTES || line.contains('\0') {
+            return None;
+        }
+        let fields: Vec<&str> = line.split(':').collect();
+        let [name, _, uid, gid, _, home, ..] = fields[..] else { return None };
+        let shell = fields.get(6).copied().unwrap_or_default();
+        Some(Self { name, uid: uid.parse().ok()?, gid: gid.parse().ok()?, home, shell })
+    }
+}
+
+/// The id of a user that needs no line in `/etc/passwd`: root, or a number.
+pub(crate) fn uid_of(user: &str) -> Option<u32> {
+    if user == "root" { Some(0) } else { user.parse().ok() }
 }
 
 fn rows(table: &str) -> impl Iterator<Item = Vec<&str>> {

@@ -11,12 +11,11 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
-use rustix::fs::{AtFlags, FileType, Gid, Mode, OFlags, Uid};
+use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid};
 use rustix::io::Errno;
 
 use crate::engine::FIRST_ID;
-use crate::images::root::Root;
-use crate::lxc::ROOTFS;
+use crate::lxc::files::GuestFiles;
 use crate::records;
 
 /// The name of a new file until it is complete. The next write removes one that a crash left.
@@ -27,7 +26,7 @@ const MAX_FOLDER_ENTRIES: usize = 4_096;
 const ROOT_USER: Option<Uid> = Some(Uid::from_raw_unchecked(FIRST_ID));
 const ROOT_GROUP: Option<Gid> = Some(Gid::from_raw_unchecked(FIRST_ID));
 
-pub(super) struct ConfigFiles(Root);
+pub(super) struct ConfigFiles(GuestFiles);
 
 /// The kind and contents of whatever is at a path in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,16 +46,16 @@ impl Entry {
 
 impl ConfigFiles {
     pub(super) fn open(volume: &Path) -> Result<Self, Problem> {
-        Root::open(&volume.join(ROOTFS)).map(Self)
+        GuestFiles::of_volume(volume).map(Self)
     }
 
     /// Reads whatever is at a path. A link at the end of the path is not followed.
     pub(super) fn entry(&self, path: &str) -> Entry {
         let read = |found: OwnedFd| match rustix::fs::readlinkat(&found, "", Vec::new()) {
             Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),
-            Err(_) => contents_of(&found).map(Entry::File),
+            Err(_) => records::contents(self.0.describe(found.into())?.open_file()?).map(Entry::File),
         };
-        match self.0.find(Path::new(path), OFlags::NOFOLLOW).and_then(read) {
+        match self.0.root.find(Path::new(path), OFlags::NOFOLLOW).and_then(read) {
             Ok(entry) => entry,
             Err(error) if error.kind() == ErrorKind::NotFound => Entry::Missing,
             Err(_) => Entry::Other,
@@ -65,17 +64,17 @@ impl ConfigFiles {
 
     /// The bytes of a small file. Links are followed inside the container.
     pub(super) fn read(&self, path: &str) -> Option<Vec<u8>> {
-        self.0.find(Path::new(path), OFlags::empty()).and_then(|found| contents_of(&found)).ok()
+        self.0.read(path)
     }
 
     /// The text of a small file; empty if the file cannot be read.
     pub(super) fn read_text(&self, path: &str) -> String {
-        String::from_utf8_lossy(&self.read(path).unwrap_or_default()).into_owned()
+        self.0.read_text(path)
     }
 
     /// The paths of those entries of a folder whose names `is_wanted` accepts, in sorted order.
     pub(super) fn list(&self, folder: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let Ok(open) = self.0.find(Path::new(folder), OFlags::DIRECTORY) else { return Vec::new() };
+        let Ok(open) = self.0.root.find(Path::new(folder), OFlags::DIRECTORY) else { return Vec::new() };
         let entries =
             fs::read_dir(records::path_of(&open)).into_iter().flatten().take(MAX_FOLDER_ENTRIES).flatten();
         let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
@@ -88,7 +87,7 @@ impl ConfigFiles {
     /// Replaces what is at a path by a file or a link of the container's root, in one step.
     pub(super) fn write(&self, path: &str, entry: &Entry, mode: u32) -> io::Result<()> {
         let (parent, name) = split(path)?;
-        let folder = self.folder(parent)?;
+        let folder = self.0.root.folder(parent)?;
         let remove_draft = || rustix::fs::unlinkat(&folder, DRAFT_NAME, AtFlags::empty());
         let _usually_missing = remove_draft();
         let written = write_draft(&folder, entry, mode)
@@ -99,7 +98,7 @@ impl ConfigFiles {
     /// Removes a file or a link, if there is one at the path.
     pub(super) fn remove(&self, path: &str) -> io::Result<()> {
         let (parent, name) = split(path)?;
-        let Ok(folder) = self.0.find(parent, OFlags::DIRECTORY) else { return Ok(()) };
+        let Ok(folder) = self.0.root.find(parent, OFlags::DIRECTORY) else { return Ok(()) };
         match rustix::fs::unlinkat(folder, name, AtFlags::empty()) {
             Ok(()) | Err(Errno::NOENT | Errno::ISDIR) => Ok(()),
             Err(error) => Err(error.into()),
@@ -108,39 +107,13 @@ impl ConfigFiles {
 
     /// Makes a folder if it is missing, and gives it to the container's root alone.
     pub(super) fn make_private_folder(&self, path: &str) -> io::Result<()> {
-        give_to_root(&self.folder(Path::new(path))?, 0o700)
-    }
-
-    /// Opens a folder, and first makes it and its parents if they are missing.
-    fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
-        let (mut walked, mut folder) = (PathBuf::new(), self.0.find(Path::new(""), OFlags::DIRECTORY)?);
-        for part in path {
-            walked.push(part);
-            folder = match self.0.find(&walked, OFlags::DIRECTORY) {
-                Err(error) if error.kind() == ErrorKind::NotFound => {
-                    rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
-                    let made = self.0.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
-                    give_to_root(&made, 0o755).map(|()| made)?
-                }
-                found => found?,
-            };
-        }
-        Ok(folder)
+        give_to_root(&self.0.root.folder(Path::new(path))?, 0o700)
     }
 }
 
 fn split(path: &str) -> io::Result<(&Path, &OsStr)> {
     let path = Path::new(path);
     path.parent().zip(path.file_name()).ok_or_else(|| io::Error::other("the path names no file"))
-}
-
-fn contents_of(found: &OwnedFd) -> io::Result<Vec<u8>> {
-    if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
-        return Err(ErrorKind::InvalidData.into());
-    }
-    // Without `NONBLOCK`, a guest that holds a lease on the file could make this call wait.
-    let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    records::contents(File::from(rustix::fs::open(records::path_of(found), flags, Mode::empty())?))
 }
 
 fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {

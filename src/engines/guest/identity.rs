@@ -4,6 +4,7 @@ use std::io;
 
 use data_encoding::HEXLOWER;
 
+use super::accounts::Accounts;
 use super::config_files::{ConfigFiles, Entry};
 
 const MACHINE_ID: &str = "etc/machine-id";
@@ -18,8 +19,6 @@ const RANDOM_SEED_FILES: [&str; 6] = [
     "var/lib/dhcp/dhclient.leases",
     "var/lib/NetworkManager/secret_key",
 ];
-/// The column of /etc/passwd that holds a user's home folder, counted from 0.
-const HOME_COLUMN: usize = 5;
 
 pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
@@ -41,11 +40,8 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
 
 /// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.
 pub(super) fn authorize(files: &ConfigFiles, keys: &[String]) -> io::Result<()> {
-    let users = files.read_text("etc/passwd");
-    let home = users
-        .lines()
-        .find(|line| line.starts_with("root:"))
-        .and_then(|line| line.split(':').nth(HOME_COLUMN));
+    let accounts = Accounts::read(|path| files.read_text(path));
+    let home = accounts.user("root").map(|root| root.home);
     let home = home.filter(|home| home.starts_with('/')).unwrap_or("/root");
     if files.entry(home) == Entry::Missing {
         files.make_private_folder(home)?;

@@ -114,7 +114,7 @@ impl<'a> Unpacker<'a> {
         if let Some(path) = &self.foreign_entry {
             return Err(entry_problem(path, bad_data(format!("its owner is not below {IDS}"))));
         }
-        let accounts = Accounts::of(system);
+        let accounts = Accounts::of_image(system);
         for (path, name, acl) in std::mem::take(&mut self.acls) {
             self.context.check()?;
             let value = match acl {

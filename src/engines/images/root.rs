@@ -1,7 +1,8 @@
 //! Reads and writes a container's files as the host's root, without escaping the container.
 //!
 //! The kernel resolves every path as if the container's root were `/`, so no link leads out. The
-//! last part of a path is never followed when writing. No container runs on these files meanwhile.
+//! last part of a path is never followed when writing. Only [`Root::find`] and [`Root::folder`] may
+//! be used while a container runs on these files.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
@@ -74,7 +75,8 @@ impl Root {
         Ok(lookups.find(|found| !matches!(found, Err(Errno::AGAIN))).unwrap_or(Err(Errno::AGAIN))?)
     }
 
-    /// Opens a folder, and first makes it and its parents if they are missing.
+    /// Opens a folder, and first makes it and its parents if they are missing. This is also safe
+    /// while the container runs, since a new folder gets its owner through a descriptor.
     pub(crate) fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
         if let Ok(found) = self.find(path, OFlags::DIRECTORY) {
             return Ok(found);
@@ -82,14 +84,15 @@ impl Root {
         let (mut walked, mut folder) = (PathBuf::new(), self.0.try_clone()?);
         for part in path {
             walked.push(part);
-            if self
-                .find(&walked, OFlags::DIRECTORY)
-                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
-            {
-                rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
-                Access::root(0o755).apply(&records::path_of(&folder).join(part))?;
-            }
-            folder = self.find(&walked, OFlags::DIRECTORY)?;
+            folder = match self.find(&walked, OFlags::DIRECTORY) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
+                    let made = self.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
+                    Access::root(0o755).apply(&records::path_of(&made).join("."))?;
+                    made
+                }
+                found => found?,
+            };
         }
         Ok(folder)
     }

@@ -26,7 +26,7 @@ const NOBODY: u32 = 65_534;
 
 /// The root folder of a container, of its volume, or of a snapshot.
 pub(crate) struct GuestFiles {
-    root: Root,
+    pub(crate) root: Root,
     volume_device: u64,
 }
 
@@ -77,10 +77,14 @@ impl GuestFiles {
         Ok(Found { handle, metadata, storage })
     }
 
+    /// The bytes of a small file; `None` if the file cannot be read.
+    pub(crate) fn read(&self, path: &str) -> Option<Vec<u8>> {
+        self.find(Path::new(path)).and_then(|found| records::contents(found.open_file()?)).ok()
+    }
+
     /// The text of a small file; empty if the file cannot be read.
-    pub(super) fn read_text(&self, path: &str) -> String {
-        let bytes = self.find(Path::new(path)).and_then(|found| records::contents(found.open_file()?));
-        String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
+    pub(crate) fn read_text(&self, path: &str) -> String {
+        String::from_utf8_lossy(&self.read(path).unwrap_or_default()).into_owned()
     }
 
     pub(crate) fn is_program(&self, path: &str) -> bool {

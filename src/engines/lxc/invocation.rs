@@ -8,12 +8,11 @@ use log_format::event::Problem;
 use super::files::GuestFiles;
 use super::launch::{Launch, MAX_GROUPS};
 use crate::engine::IDS;
+use crate::guest::accounts::{Account, Accounts, uid_of};
 use crate::problem::{invalid, missing, quoted};
 
 /// The most bytes of a command's words and variables together.
 const MAX_BYTES: usize = 100 << 10;
-/// The most bytes of an account's line in `/etc/passwd`. Longer lines are ignored.
-const MAX_ACCOUNT_BYTES: usize = 4 << 10;
 const FALLBACK_SHELL: &str = "/bin/sh";
 /// Starts the shell `$0` as a login shell in the user's home folder.
 const LOGIN_SCRIPT: &str = r#"cd 2>/dev/null; exec "$0" -l"#;
@@ -33,25 +32,16 @@ pub(crate) struct Invocation {
     pub(crate) warning: Option<String>,
 }
 
-/// A line of a container's `/etc/passwd`.
-#[derive(Debug, PartialEq, Eq)]
-struct Account {
-    name: String,
-    uid: u32,
-    gid: u32,
-    home: String,
-    shell: String,
-}
-
 impl Invocation {
     pub(crate) fn new(exec: &Exec, launch: &Launch, files: &GuestFiles) -> Result<Self, Problem> {
         check(exec)?;
-        let account = Account::find(exec.user.as_deref().unwrap_or("0"), &files.read_text("/etc/passwd"))?;
+        let accounts = Accounts::read(|path| files.read_text(path));
+        let account = find_account(exec.user.as_deref().unwrap_or("0"), &accounts)?;
         let is_usable = !NO_LOGIN_SHELLS.iter().any(|name| account.shell.ends_with(name));
-        let shell =
-            if is_usable && files.is_program(&account.shell) { &account.shell } else { FALLBACK_SHELL };
+        let shell = if is_usable && files.is_program(account.shell) { account.shell } else { FALLBACK_SHELL };
+        let home = if account.home.is_empty() { "/" } else { account.home };
         let of_account =
-            [("HOME", &*account.home), ("USER", &account.name), ("LOGNAME", &account.name), ("SHELL", shell)];
+            [("HOME", home), ("USER", account.name), ("LOGNAME", account.name), ("SHELL", shell)];
         // The image's own values of these variables are meant for the image's user.
         let is_set_by_image = |name: &str| {
             account.uid == launch.uid
@@ -75,15 +65,17 @@ impl Invocation {
             warning: None,
         };
         if account.uid != 0 {
-            invocation.add_groups(&account, files);
+            invocation.add_groups(&account, &accounts, files);
         }
         Ok(invocation)
     }
 
     /// `lxc-attach` cannot set supplementary groups. So the command starts as the container's root,
     /// and a program of the container changes to the user.
-    fn add_groups(&mut self, account: &Account, files: &GuestFiles) {
-        let groups = account.supplementary_groups(&files.read_text("/etc/group"));
+    fn add_groups(&mut self, account: &Account<'_>, accounts: &Accounts, files: &GuestFiles) {
+        let mut groups = accounts.groups_of(account.name);
+        groups.retain(|gid| *gid < IDS && *gid != account.gid);
+        groups.truncate(MAX_GROUPS);
         if groups.is_empty() {
             return;
         }
@@ -106,7 +98,7 @@ impl Invocation {
                 "-c",
                 r#"exec "$@""#,
                 "--",
-                &account.name,
+                account.name,
                 "sh",
             ])
         } else {
@@ -143,54 +135,19 @@ fn check(exec: &Exec) -> Result<(), Problem> {
     }
 }
 
-impl Account {
-    /// Finds a user by name, or else by number. Root and numbers need no line in `passwd`.
-    fn find(user: &str, passwd: &str) -> Result<Self, Problem> {
-        let number = if user == "root" { Some(0) } else { parse_id(user) };
-        let accounts = || passwd.lines().filter_map(Self::parse);
-        let unlisted = |uid: u32| {
-            let (name, home) = if uid == 0 { ("root", "/root") } else { (user, "/") };
-            Self { name: name.to_owned(), uid, gid: uid, home: home.to_owned(), shell: String::new() }
-        };
-        // "0" always means root, even if the container has a user of that name.
-        let by_name = accounts().find(|account| account.name == user && user != "0");
-        let found = by_name.or_else(|| accounts().find(|account| Some(account.uid) == number));
-        found.or_else(|| number.map(unlisted)).ok_or_else(|| {
-            missing(format!(
-                "the server has no user {}; give a name from its /etc/passwd, or a number below {IDS}",
-                quoted(user)
-            ))
-        })
-    }
-
-    fn parse(line: &str) -> Option<Self> {
-        if line.len() > MAX_ACCOUNT_BYTES || line.contains('\0') {
-            return None;
-        }
-        let [name, _, uid, gid, _, home, shell] = *line.split(':').collect::<Vec<_>>() else { return None };
-        let home = if home.is_empty() { "/" } else { home }.to_owned();
-        Some(Self {
-            name: name.to_owned(),
-            uid: parse_id(uid)?,
-            gid: parse_id(gid)?,
-            home,
-            shell: shell.to_owned(),
-        })
-    }
-
-    /// The groups that list this user as a member in the text of `/etc/group`.
-    fn supplementary_groups(&self, table: &str) -> Vec<u32> {
-        let of_line = |line: &str| {
-            let mut fields = line.split(':').skip(2);
-            let (gid, members) = (parse_id(fields.next()?)?, fields.next()?);
-            (gid != self.gid && members.split(',').any(|member| member == self.name)).then_some(gid)
-        };
-        table.lines().filter_map(of_line).take(MAX_GROUPS).collect()
-    }
-}
-
-fn parse_id(text: &str) -> Option<u32> {
-    text.parse().ok().filter(|id| *id < IDS)
+/// Finds a user whose ids exist in a container. Root and numbers need no line in `/etc/passwd`.
+fn find_account<'a>(user: &'a str, accounts: &'a Accounts) -> Result<Account<'a>, Problem> {
+    let unlisted = |uid: u32| {
+        let (name, home) = if uid == 0 { ("root", "/root") } else { (user, "/") };
+        Account { name, uid, gid: uid, home, shell: "" }
+    };
+    let mut candidates = accounts.user(user).into_iter().chain(uid_of(user).map(unlisted));
+    candidates.find(|account| account.uid.max(account.gid) < IDS).ok_or_else(|| {
+        missing(format!(
+            "the server has no user {}; give a name from its /etc/passwd, or a number below {IDS}",
+            quoted(user)
+        ))
+    })
 }
 
 #[cfg(test)]
@@ -200,7 +157,8 @@ mod tests {
     #[test]
     fn a_user_is_found_by_name_or_number_and_never_outside_the_container() {
         let passwd = "broken\n0:x:5:5::/:\nbig:x:70000:1::/:\npbx:x:101:102::/var/pbx:/bin/ash\n";
-        let ids = |user| Account::find(user, passwd).ok().map(|account| (account.uid, account.gid));
+        let accounts = Accounts::read(|_| passwd.to_owned());
+        let ids = |user: &str| find_account(user, &accounts).ok().map(|account| (account.uid, account.gid));
         assert_eq!(
             ["pbx", "101", "7", "0", "root"].map(ids),
             [(101, 102), (101, 102), (7, 7), (0, 0), (0, 0)].map(Some)

@@ -63,7 +63,7 @@ impl Image {
             stop_signal: given(config.stop_signal).as_deref().map(parse_signal).transpose()?,
             ..Launch::default()
         };
-        set_user(&mut launch, given(config.user).as_deref().unwrap_or("0"), &Accounts::of(root))?;
+        set_user(&mut launch, given(config.user).as_deref().unwrap_or("0"), &Accounts::of_image(root))?;
         Ok(launch)
     }
 }
