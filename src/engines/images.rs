@@ -100,6 +100,8 @@ impl<'a> Base<'a> {
 pub(crate) fn check(source: &VolumeSource<'_>) -> Result<(), Problem> {
     if let Contents::Template(name) = source.contents {
         catalogue::check_setup(name, source.setup)?;
+    } else if !source.setup.accounts.is_empty() {
+        return Err(invalid("only a template that is a telephone system takes accounts, such as asterisk"));
     }
     if is_image(source.contents) && source.password.is_none() && source.setup.ssh_keys.is_empty() {
         return Err(invalid(

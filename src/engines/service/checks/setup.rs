@@ -1,7 +1,8 @@
-//! Validates what a new guest is given. No error quotes a secret.
+//! Validates what a new guest is given. No error quotes a secret. Its accounts are
+//! checked by the template that takes them.
 
 use data_encoding::BASE64;
-use engine_protocol::{GuestSetup, SipAccount};
+use engine_protocol::GuestSetup;
 use log_format::event::Problem;
 
 use crate::problem::{invalid, quoted};
@@ -10,25 +11,19 @@ const MAX_KEYS: usize = 256;
 /// The longest line of `authorized_keys`; enough for an RSA key of 16,384 bits with options.
 const MAX_KEY_BYTES: usize = 8 << 10;
 const MAX_VARIABLES: usize = 1_024;
-const MAX_ACCOUNTS: usize = 100;
-const MAX_NUMBER_DIGITS: usize = 20;
-const MAX_PASSWORD_BYTES: usize = 128;
 /// The bytes before the algorithm's name in an encoded key, which hold the name's length.
 const LENGTH_BYTES: usize = 4;
 
 pub(super) fn check(setup: &GuestSetup) -> Result<(), Problem> {
-    for (count, most, what) in [
-        (setup.ssh_keys.len(), MAX_KEYS, "SSH keys"),
-        (setup.environment.len(), MAX_VARIABLES, "variables"),
-        (setup.accounts.len(), MAX_ACCOUNTS, "accounts"),
-    ] {
+    for (count, most, what) in
+        [(setup.ssh_keys.len(), MAX_KEYS, "SSH keys"), (setup.environment.len(), MAX_VARIABLES, "variables")]
+    {
         if count > most {
             return Err(invalid(format!("a new server gets at most {most} {what}, not {count}")));
         }
     }
     setup.ssh_keys.iter().try_for_each(|key| check_key(key))?;
-    setup.environment.iter().try_for_each(|variable| check_variable(variable))?;
-    setup.accounts.iter().try_for_each(check_account)
+    setup.environment.iter().try_for_each(|variable| check_variable(variable))
 }
 
 fn check_key(line: &str) -> Result<(), Problem> {
@@ -63,20 +58,4 @@ fn check_variable(variable: &str) -> Result<(), Problem> {
             quoted(parts.map_or(variable, |(name, _)| name))
         ))),
     }
-}
-
-fn check_account(SipAccount { number, password }: &SipAccount) -> Result<(), Problem> {
-    if !(1..=MAX_NUMBER_DIGITS).contains(&number.len()) || !number.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(invalid(format!(
-            "{} is not an account's number; use digits, such as 100",
-            quoted(number)
-        )));
-    }
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    if !(1..=MAX_PASSWORD_BYTES).contains(&password.0.len()) || !password.0.bytes().all(is_allowed) {
-        return Err(invalid(format!(
-            "the password of the account {number} must be 1 to {MAX_PASSWORD_BYTES} letters, digits and hyphens"
-        )));
-    }
-    Ok(())
 }

@@ -64,10 +64,17 @@ fn bad_values_are_refused(host: &Host) {
         (key("-----BEGIN OPENSSH PRIVATE KEY-----"), "is a private one"),
         (variable("HOME"), "'HOME' is not of the form NAME=value"),
         (variable("A=b\nc"), "'A' must be one line"),
-        (account("1]", "a"), "is not an account's number"),
-        (account("100", "a b"), "letters, digits and hyphens"),
+        (account("100", "Kx7-100-vQ"), "is no telephone system"),
     ] {
         host.refuses(make_with(1, Contents::Template("busybox".into()), setup), ProblemCode::Invalid, words);
+    }
+    let asterisk = || Contents::Template("asterisk".into());
+    for (contents, setup, words) in [
+        (asterisk(), account("1]", "Kx7-100-vQ"), "is no account number"),
+        (asterisk(), account("100", "Kx7 100 vQ"), "letters, digits and hyphens"),
+        (image(&host.scratch.0), account("100", "Kx7-100-vQ"), "only a template"),
+    ] {
+        host.refuses(make_with(1, contents, setup), ProblemCode::Invalid, words);
     }
     let machine = RunConfig { engine: EngineKind::Qemu, ..configured(host, 1, "10.9.0.53", "UTC") };
     for (definition, words) in [
