@@ -15,7 +15,7 @@ use log_format::event::{EngineKind, MissingPrerequisite, Problem, Template};
 
 pub(super) use self::archive::Archive;
 use self::debian::System;
-pub(super) use self::units::mask_units;
+pub(super) use self::units::{keep_addresses, mask_units};
 use super::programs;
 use super::root::{Access, Root};
 use crate::lxc::launch::{Launch, SIGTERM};

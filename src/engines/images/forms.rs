@@ -220,6 +220,7 @@ fn refuse_tag(source: &Source<'_>) -> Result<(), Problem> {
 /// Makes a root file system fit for a container, and returns how it is started.
 fn prepare_system(root: &Root) -> Result<Launch, Problem> {
     catalogue::mask_units(root)?;
+    catalogue::keep_addresses(root)?;
     Ok(Launch { command: vec![format!("/{INIT}")], ..Launch::default() })
 }
 

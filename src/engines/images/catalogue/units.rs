@@ -1,8 +1,9 @@
-//! The units of systemd that cannot work in a container.
+//! Adapts a system's systemd to a container: its units and its network.
 
 use std::path::Path;
 
 use log_format::event::Problem;
+use rustix::fs::OFlags;
 
 use crate::images::root::{Access, Root};
 use crate::problem::IoContext;
@@ -22,15 +23,41 @@ pub(super) const MASKED_UNITS: [&str; 8] = [
     "systemd-modules-load.service",
     "systemd-journald-audit.socket",
 ];
+/// systemd-networkd takes the first file that matches a card, so this one wins over the image's.
+const NETWORK_FILE: &str = "etc/systemd/network/00-palisade.network";
+const NETWORK_SETTINGS: &str = "\
+# Palisade sets the addresses and routes of these cards, so no other file here applies to them.
+# Add settings of your own to this file.
+[Match]
+Name=eth*
 
-/// Masks the units that fail in a container. A system without systemd is left as it is.
+[Network]
+KeepConfiguration=yes
+";
+
+/// Masks the units that fail in a container. A unit that the administrator of an image has
+/// written stays, and a system without systemd is left as it is.
 pub(in crate::images) fn mask_units(root: &Root) -> Result<(), Problem> {
-    let has = |path: &str| root.find(Path::new(path), rustix::fs::OFlags::empty()).is_ok();
-    if !has("usr/lib/systemd/systemd") && !has("lib/systemd/systemd") {
+    if !has_systemd_program(root, "systemd") {
         return Ok(());
     }
-    MASKED_UNITS.iter().try_for_each(|unit| {
-        root.link(&Path::new(UNIT_FOLDER).join(unit), Access::root(0o777), Path::new("/dev/null"))
-            .doing(format_args!("mask the unit {unit}"))
+    let paths = MASKED_UNITS.iter().map(|unit| Path::new(UNIT_FOLDER).join(unit));
+    paths.filter(|path| root.find(path, OFlags::NOFOLLOW).is_err()).try_for_each(|path| {
+        root.link(&path, Access::root(0o777), Path::new("/dev/null"))
+            .doing(format_args!("mask the unit /{}", path.display()))
     })
+}
+
+/// Makes systemd-networkd keep the addresses that the host sets. The images of Incus wait for DHCP
+/// otherwise, and so do all services that wait for the network.
+pub(in crate::images) fn keep_addresses(root: &Root) -> Result<(), Problem> {
+    if !has_systemd_program(root, "systemd-networkd") {
+        return Ok(());
+    }
+    root.write_text(NETWORK_FILE, Access::root(0o644), NETWORK_SETTINGS)
+}
+
+fn has_systemd_program(root: &Root, name: &str) -> bool {
+    let has = |folder: &str| root.find(&Path::new(folder).join(name), OFlags::empty()).is_ok();
+    has("usr/lib/systemd") || has("lib/systemd")
 }

@@ -55,6 +55,23 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
 }
 
 #[test]
+fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.prepare(SMALL_ROOT);
+    host.prepare(
+        "cd root; mkdir -p lib/systemd etc/systemd/system etc/systemd/network
+        touch lib/systemd/systemd lib/systemd/systemd-networkd; echo mine >etc/systemd/system/tmp.mount
+        printf '[Match]\\nName=eth0\\n[Network]\\nDHCP=true\\n' >etc/systemd/network/eth0.network",
+    );
+    host.ok(host.make_from(1, "root"));
+    let units = host.in_volume(1, "cat etc/systemd/system/tmp.mount; readlink etc/*/*/dev-mqueue.mount");
+    assert_eq!(units, "mine\n/dev/null\n");
+    let first = host.in_volume(1, "set -- etc/systemd/network/*.network; cat $1");
+    assert!(first.contains("KeepConfiguration=yes") && !first.contains("DHCP="), "{first}");
+}
+
+#[test]
 fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
