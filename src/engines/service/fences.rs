@@ -57,6 +57,11 @@ impl Fences {
         })
     }
 
+    /// The latest epoch of a server that this service has seen.
+    pub(super) fn epoch(&self, vps: VpsId) -> Result<Epoch, Problem> {
+        Ok(records::read::<Record>(&self.path(vps))?.unwrap_or_default().epoch)
+    }
+
     pub(super) fn is_wiped(&self, vps: VpsId) -> bool {
         records::read::<Record>(&self.path(vps)).ok().flatten().is_some_and(|record| record.is_wiped)
     }

@@ -69,6 +69,7 @@ impl Service {
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<(), Problem> {
         let (place, (pool, _)) = (self.places.of(file.vps), self.container_volume(file.vps)?);
         checked_path(&file.path)?;
+        let epoch = self.fences.epoch(file.vps)?;
         plan::check_target(&self.guest_files(&place)?, file)?;
         session.cancelling(|context| {
             let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
@@ -76,8 +77,13 @@ impl Service {
             let spool = Spool::receive(folder.path(), file, session.input())?;
             let _lock = self.locks.take(file.vps, LockKind::Volume, context)?;
             self.finish_interrupted_work(&place);
-            // The server may have been started, stopped, rolled back or wiped meanwhile.
+            // The server may have been started, stopped or wiped meanwhile.
             let files = self.guest_files(&place)?;
+            // A move or a rollback stops the server in a new epoch. It may have taken its last
+            // snapshot already, and would then remove the upload with this volume.
+            if self.fences.epoch(file.vps)? != epoch {
+                return Err(failed("the server was moved or rolled back during the copy; try again"));
+            }
             install::run(&place, &files, &Plan::new(&files, file, &spool)?, context)
         })
     }

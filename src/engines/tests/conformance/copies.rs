@@ -11,7 +11,7 @@ use log_format::event::StoreKind;
 use log_format::ids::PointId;
 use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
 
-use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, output_of, point, vps, wait_until};
 use crate::layout::Layer;
 use crate::session::script;
 
@@ -54,8 +54,9 @@ fn copy_in_both_directions(kind: StoreKind) {
 
     host.stop(1, 0);
     assert_eq!(host.session(download("/srv/link", false), b"").text(), "three");
+    an_upload_fails_once_a_move_has_stopped_its_server(&host);
     let late = host.open(upload("/late", false)).unwrap();
-    host.ok(EngineRequest::Wipe(fence(1)));
+    host.ok(EngineRequest::Wipe(fence_in(1, 2)));
     late.send(Frame::End);
     late.finish().assert_failed(Missing, "no volume");
     assert_eq!(host.download_from(1, "/srv/link", point(1)), b"one\n");
@@ -186,6 +187,14 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
     // On a fast machine the upload is complete before the kill.
     let is_complete = || fs::read_dir(folder.join("many")).is_ok_and(|files| files.count() == 1_000);
     wait_until("nothing is staged", || names().len() == earlier.len() + usize::from(is_complete()));
+}
+
+fn an_upload_fails_once_a_move_has_stopped_its_server(host: &Host) {
+    let session = host.open(upload("/overtaken", false)).unwrap();
+    host.ok(EngineRequest::Stop(fence_in(1, 2), 0));
+    session.send(Frame::End);
+    session.finish().assert_failed(EngineFailed, "was moved or rolled back");
+    host.refuses_session(download("/overtaken", false), Missing, "no file or folder");
 }
 
 impl Host {
