@@ -20,7 +20,7 @@ const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
 
 /// Counts the bytes that are written into a pool. A file system reports its free space only for
 /// data that has reached the disk, so a measurement alone would come too late.
-pub(super) struct Room {
+pub(crate) struct Room {
     folder: File,
     free_at_start: u64,
     written: u64,
@@ -29,7 +29,7 @@ pub(super) struct Room {
 }
 
 impl Room {
-    pub(super) fn around(root: &Root) -> Result<Self, Problem> {
+    pub(crate) fn around(root: &Root) -> Result<Self, Problem> {
         let folder = root.folder(Path::new("")).and_then(|top| File::open(records::path_of(&top)));
         let folder = folder.doing("measure the pool")?;
         let free_at_start = free_bytes(&folder).doing("measure the pool")?;
@@ -37,7 +37,7 @@ impl Room {
     }
 
     /// Counts bytes that are about to be written, and fails if the pool has no room for them.
-    pub(super) fn take(&mut self, bytes: u64) -> io::Result<()> {
+    pub(crate) fn take(&mut self, bytes: u64) -> io::Result<()> {
         self.written = self.written.saturating_add(bytes);
         if self.written < self.next_measurement {
             return Ok(());

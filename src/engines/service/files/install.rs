@@ -106,10 +106,9 @@ fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Pr
     }
     let space = rustix::fs::fstatvfs(&folder.handle).doing("measure a file system")?;
     let used = space.f_blocks.saturating_sub(space.f_bfree).saturating_mul(space.f_frsize);
-    let bytes = |(_, entry): (_, &Entry)| if let Entry::File { bytes, .. } = entry { *bytes } else { 0 };
+    let bytes = entries_of(spool, step).map(|(_, entry)| entry.bytes()).sum();
     // A file system that reports no size does not report its use either, so it counts as full.
-    if space.f_blocks == 0 || used.saturating_add(entries_of(spool, step).map(bytes).sum()) > MAX_MEMORY_BYTES
-    {
+    if space.f_blocks == 0 || used.saturating_add(bytes) > MAX_MEMORY_BYTES {
         let folder = quoted_path(&step.folder);
         let detail =
             format!("{folder} is in memory, which a copy may fill only up to 256 MiB; copy to /var/tmp");

@@ -14,8 +14,10 @@ use log_format::event::{Problem, ProblemCode};
 use tar::EntryType;
 
 use super::{MAX_DEPTH, MAX_PATH_BYTES, quoted_path};
+use crate::images::Room;
+use crate::images::root::Root;
 use crate::problem::{IoContext, failed, invalid};
-use crate::stores::SPARE_BYTES;
+use crate::stores::is_on_btrfs;
 
 /// The most entries of an archive, and the most bytes of their names and link targets together.
 const MAX_ENTRIES: usize = 100_000;
@@ -23,6 +25,8 @@ const MAX_NAME_BYTES: usize = 8 << 20;
 /// The most bytes of one entry's headers, which the tar reader keeps in memory. It also bounds the
 /// padding after the archive's end.
 const MAX_HEADER_BYTES: u64 = 1 << 20;
+/// The room that is counted for a file beside its contents: its inode and a partly filled block.
+const FILE_OVERHEAD_BYTES: u64 = 4 << 10;
 /// The mode of a file that is uploaded without an archive.
 const FILE_MODE: u32 = 0o644;
 /// The mode of a folder that an archive implies but does not list.
@@ -39,6 +43,7 @@ pub(super) struct Spool {
     /// folder is directly followed by all that it contains.
     pub(super) entries: BTreeMap<PathBuf, Entry>,
     name_bytes: usize,
+    room: Room,
     /// The buffer through which the contents of the files pass.
     piece: Vec<u8>,
 }
@@ -57,15 +62,32 @@ struct ArchiveInput<'a, R> {
     allowance: &'a Cell<u64>,
 }
 
+impl Entry {
+    /// The bytes of the entry's contents.
+    pub(super) const fn bytes(&self) -> u64 {
+        if let Self::File { bytes, .. } = self { *bytes } else { 0 }
+    }
+}
+
 impl Spool {
     pub(super) fn receive(folder: &Path, request: &GuestPath, input: impl Read) -> Result<Self, Problem> {
-        let (folder, piece) = (folder.to_owned(), vec![0; MAX_BODY]);
-        let mut spool = Self { folder, top_name: None, entries: BTreeMap::new(), name_bytes: 0, piece };
+        let mut spool = Self {
+            folder: folder.to_owned(),
+            top_name: None,
+            entries: BTreeMap::new(),
+            name_bytes: 0,
+            room: room_around(folder)?,
+            piece: vec![0; MAX_BODY],
+        };
         if request.is_archive {
             spool.receive_archive(input)?;
         } else {
             let file = spool.receive_file(input, FILE_MODE)?;
             spool.entries.insert(PathBuf::new(), file);
+        }
+        // Only on btrfs do the staged files share the blocks of the received ones.
+        if !is_on_btrfs(folder) {
+            take_room(&mut spool.room, spool.entries.values().map(Entry::bytes).sum())?;
         }
         Ok(spool)
     }
@@ -115,7 +137,8 @@ impl Spool {
             let file = self.entries.get(&original).filter(|entry| matches!(entry, Entry::File { .. }));
             file.cloned().ok_or_else(|| refusal("is a hard link to no earlier file of the archive"))?
         } else if matches!(kind, EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) {
-            check_room(&File::open(&self.folder).doing("open the upload's folder")?, entry.size())?;
+            // A file that can never fit is refused before its data is received.
+            take_room(&mut room_around(&self.folder)?, entry.size())?;
             allowance.set(u64::MAX);
             self.receive_file(entry, mode)?
         } else {
@@ -169,13 +192,14 @@ impl Spool {
     fn receive_file(&mut self, mut contents: impl Read, mode: u32) -> Result<Entry, Problem> {
         // The count of entries grows with each file, so it serves as the file's unique number.
         let (number, mut bytes) = (self.entries.len(), 0);
+        take_room(&mut self.room, FILE_OVERHEAD_BYTES)?;
         let mut file = File::create_new(self.folder.join(number.to_string())).doing("store the upload")?;
         loop {
             let count = contents.read(&mut self.piece).map_err(input_problem)?;
             let Some(piece @ [_, ..]) = self.piece.get(..count) else {
                 return Ok(Entry::File { number, bytes, mode });
             };
-            check_room(&file, count as u64)?;
+            take_room(&mut self.room, count as u64)?;
             file.write_all(piece).doing("store the upload")?;
             bytes += count as u64;
         }
@@ -196,14 +220,18 @@ fn is_usable_path(path: &Path) -> bool {
     (1..=MAX_PATH_BYTES).contains(&bytes.len()) && !bytes.contains(&0)
 }
 
-/// Fails if this many more bytes would fill the pool that holds `file`, which other servers need
-/// too.
-fn check_room(file: &File, bytes: u64) -> Result<(), Problem> {
-    let space = rustix::fs::fstatvfs(file).doing("measure the pool's free space")?;
-    if space.f_bavail.saturating_mul(space.f_frsize) < bytes.saturating_add(SPARE_BYTES) {
-        return Err(Problem::new(ProblemCode::NoSpace, "the copy does not fit into the server's pool"));
-    }
-    Ok(())
+fn room_around(folder: &Path) -> Result<Room, Problem> {
+    Room::around(&Root::open(folder)?)
+}
+
+/// Fails if this many more bytes would fill the pool, which other servers need too.
+fn take_room(room: &mut Room, bytes: u64) -> Result<(), Problem> {
+    room.take(bytes).map_err(crate::stores::failed("measure the pool's free space")).map_err(|problem| {
+        if problem.code == ProblemCode::NoSpace {
+            return Problem::new(ProblemCode::NoSpace, "the copy does not fit into the server's pool");
+        }
+        problem
+    })
 }
 
 fn input_problem(error: io::Error) -> Problem {

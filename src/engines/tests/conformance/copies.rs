@@ -50,6 +50,11 @@ fn copy_in_both_directions(kind: StoreKind) {
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     uploads_merge_like_cp(&host);
     failed_uploads_change_nothing(&host);
+    if kind == StoreKind::Btrfs {
+        an_upload_of_unknown_size_stops_before_the_pool_is_full(&host);
+    } else {
+        the_copies_of_hard_links_must_fit_into_the_pool(&host);
+    }
     the_next_service_removes_what_a_killed_upload_left(&mut host);
 
     host.stop(1, 0);
@@ -170,6 +175,22 @@ fn failed_uploads_change_nothing(host: &Host) {
     host.open(upload("/srv/link", false)).unwrap().send_data(b"interrupted");
     wait_until("the interrupted upload is removed", || temporary_drafts(host) == 0);
     assert_eq!(state(), before);
+}
+
+fn an_upload_of_unknown_size_stops_before_the_pool_is_full(host: &Host) {
+    let filler = host.volume(1).with_file_name("filler");
+    let fill = r#"sync -f "${0%/*}"; fallocate -l $(($(stat -fc '%a * %S' "${0%/*}") - (64 << 20))) "$0"
+        sync -f "$0""#;
+    output_of(Command::new("sh").args(["-ec", fill]).arg(&filler));
+    host.session(upload("/large", false), &vec![1; 96 << 20]).assert_failed(NoSpace, "does not fit");
+    fs::remove_file(&filler).unwrap();
+    output_of(Command::new("sync").arg("-f").arg(host.volume(1)));
+}
+
+fn the_copies_of_hard_links_must_fit_into_the_pool(host: &Host) {
+    let file = Layer::default().file("twins/0", vec![1; 16 << 20]);
+    let twins = (1..70).fold(file, |layer, number| layer.with(Link, &format!("twins/{number}"), "twins/0"));
+    host.session(upload("/srv", true), &twins.plain()).assert_failed(NoSpace, "does not fit");
 }
 
 fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
