@@ -36,7 +36,8 @@ impl Service {
         snapshot: (VpsId, PointId),
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
-        self.temporary_draft(pool, None, |store, id| store.draft(id, Some(snapshot), context))
+        // As with an image, the draft shares the snapshot's blocks. `draft` would copy them on ZFS.
+        self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, snapshot, context))
     }
 
     /// Calls `make` to make a draft with this id, or with a random one. The draft is wiped when the

@@ -69,6 +69,24 @@ fn copy_in_both_directions(kind: StoreKind) {
     host.refuses_session(from(point(1)), Missing, "no file or folder '/nothing'");
     host.refuses_session(from(point(2)), Missing, "no recovery point");
     assert_eq!(temporary_drafts(&host), 0);
+    if kind == StoreKind::Zfs {
+        a_snapshot_is_read_through_a_clone_that_does_not_keep_it(&host);
+    }
+}
+
+fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
+    let from = Some((POOL.to_owned(), point(1)));
+    let session = host.open(SessionRequest::Download(path("/bin", true), from)).unwrap();
+    let origins = host.run("zfs list -H -o origin");
+    assert!(origins.contains(&format!("@{}", point(1))), "{origins}");
+    // zfs-fuse refuses this while the clone is in use, and a host then asks again.
+    let drop_snapshot =
+        || EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) };
+    let _maybe_busy = host.order(drop_snapshot());
+    assert!(session.finish().bytes().len() > 1 << 20);
+    host.ok(drop_snapshot());
+    let datasets = host.run("zfs list -H -o name");
+    assert!(!datasets.contains(&vps(1).to_string()) && temporary_drafts(host) == 0, "{datasets}");
 }
 
 fn downloads_show_the_guests_own_files(host: &Host) {
