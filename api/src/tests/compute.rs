@@ -126,6 +126,32 @@ pub(super) async fn set_up(host: &Host) {
 }
 
 #[tokio::test]
+async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let (provider, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
+    let limits =
+        json!({ "disk_bytes": 1 << 30, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
+    provider.patch("/api/v1/vps/bank1", &limits).await.ok();
+    let wrong = provider.patch("/api/v1/vps/bank1", &json!({ "allowed_addresses": ["floating"] })).await;
+    assert!(wrong.json()["detail"].as_str().unwrap().contains("such as 192.0.2.50"));
+    let id = VpsId::parse(provider.get("/api/v1/vps/bank1").await.ok()["id"].as_str().unwrap()).unwrap();
+    report(&host, Report::Filtered(vec![(id, vec![Filtered::Address([10, 1, 0, 78].into())])]));
+    let shown = tenant.get("/api/v1/vps/bank1").await.ok();
+    assert_eq!([&shown["processes"], &shown["swap_bytes"]], [4_096, 0]);
+    assert_eq!(shown["allowed_addresses"], json!(["10.1.0.77", "10.1.9.0/24"]));
+    assert_eq!(shown["filtered"][0]["remedy"], "palisade vps set bank1 --allow-address 10.1.0.78");
+
+    provider.patch("/api/v1/partitions/bank", &json!({ "servers": 1, "cpus": 1.5 })).await.ok();
+    provider.patch("/api/v1/partitions/bank", &json!({ "cpus": null })).await.ok();
+    let shown = tenant.get("/api/v1/partitions/bank").await.ok();
+    assert_eq!([&shown["quota"]["servers"], &shown["used"]["disk_bytes"]], [1, 1 << 30]);
+    assert_eq!(shown["set"], json!(["servers"]));
+    let refused = tenant.post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" })).await;
+    assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "quota_exceeded"));
+}
+
+#[tokio::test]
 async fn a_tenant_sees_and_changes_only_the_servers_of_its_partition() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
@@ -139,7 +165,7 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_partition() {
         assert_eq!(tenant.post(&format!("/api/v1/{path}"), &json!({})).await.status, StatusCode::NOT_FOUND);
     }
     let taken = tenant.put("/api/v1/vps/bank1/mac", &json!({ "mac": "02:00:00:00:00:07" })).await;
-    assert!(taken.code() == "mac_in_use" && !taken.json().to_string().contains("pbx1"));
+    assert!(taken.code() == "forbidden" && !taken.json().to_string().contains("pbx1"));
     let image = json!({ "name": "bank2", "image": "/root", "root_password": "a long password" });
     assert_eq!(tenant.post("/api/v1/vps", &image).await.status, StatusCode::NOT_FOUND);
     assert_eq!(

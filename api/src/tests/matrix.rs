@@ -31,6 +31,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         _ if route.path.contains("/tokens") => ("AP", has_object),
         "users" => (by_method("APU", "AP"), has_object),
         "roles" => (by_method(ALL, "AP"), false),
+        "partitions" if is_read && has_object => (VIEW, false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
         "vps" if enters_a_server(route) => ("AP", false),
@@ -42,7 +43,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
             "move" | "failback" | "takeover" | "drill" | "{point}" => ("A", true),
             _ => ("AP", false),
         },
-        "networks" | "storage" | "schedules" | "links" | "datasets" | "images" => {
+        "networks" | "storage" | "capacity" | "schedules" | "links" | "datasets" | "images" => {
             (by_method(VIEW, "A"), true)
         }
         "license" => (by_method(VIEW, "A"), true),
@@ -105,6 +106,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         // These paths name nothing of the caller.
         let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}"];
         (is_foreign_token
+            || (is_outside && path == "/partitions/{partition}")
             || of_servers.iter().any(|name| path.contains(name))
             || (route.method == Method::DELETE && ["/networks/{name}", "/images/{image}"].contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
