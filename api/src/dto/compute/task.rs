@@ -23,7 +23,7 @@ pub struct VpsTask {
     pub id: String,
     #[cfg_attr(test, schemars(extend("enum" = [
         "make_pool", "create", "clone", "restore", "delete", "replicate", "backup", "move", "takeover",
-        "drill", "add_image", "snapshot", "rollback", "restart"
+        "drill", "add_image", "snapshot", "rollback", "restart", "grow_pool", "remove_pool"
     ])))]
     pub kind: String,
     /// The state of the task. The changes of a failed or cancelled task are rolled back.
