@@ -16,11 +16,13 @@ const LANGUAGES = ['en', 'de'];
 const TEXTS = {
   attacks: ['attack-log'],
   backups: ['compute', 'jobs', 'backups'],
+  compute: ['compute', 'attention'],
+  partitions: ['access', 'compute', 'partitions'],
   replication: ['compute', 'jobs'],
   storage: ['compute', 'storage'],
   vps: ['compute', 'vps'],
   users: ['access', 'users', 'tokens'],
-  ...Object.fromEntries(['audit', 'partitions', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]])),
+  ...Object.fromEntries(['audit', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]])),
 };
 /** Compressing smaller files saves no packet. */
 const WORTH_COMPRESSING_BYTES = 512;

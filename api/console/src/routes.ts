@@ -95,7 +95,7 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
     places: [
       { path: '/users', name: words.titles.users, Icon: UserRound, load: withWords(['access', 'users'], () => import('./pages/users/Users.svelte')), key: 'u', needs: 'user.read' },
       { path: '/roles', name: words.titles.roles, Icon: Award, load: withWords(['access', 'roles'], () => import('./pages/roles/Roles.svelte')), key: 'r' },
-      { path: '/partitions', name: words.titles.partitions, Icon: Grid, load: withWords(['access', 'partitions'], () => import('./pages/partitions/Partitions.svelte')), key: 'p' },
+      { path: '/partitions', name: words.titles.partitions, Icon: Grid, load: withWords(['access', 'compute', 'partitions'], () => import('./pages/partitions/Partitions.svelte')), key: 'p' },
       { path: '/account/tokens', name: words.titles.tokens, Icon: Terminal, load: withWords(['access', 'tokens'], () => import('./pages/tokens/Tokens.svelte')), key: 'k' },
       { path: '/settings/sessions', name: words.titles.sessions, Icon: KeyRound, load: withWords(['sessions'], () => import('./pages/Sessions.svelte')), key: 'i' },
       { path: '/audit', name: words.titles.audit, Icon: Book, load: withWords(['access', 'audit'], () => import('./pages/audit/Audit.svelte')), key: 'o', needs: 'audit.read' },

@@ -335,3 +335,141 @@ test('the accounts of a new telephone system stay in sight until they are confir
   await press(page, 'Done');
   await expect(accounts).toBeHidden();
 });
+
+test('a server gets a limit and an allowed address', async ({ watch }) => {
+  const page = await watch.open('/vps/pbx1?part=limits');
+  await press(page, 'Change the limits');
+  await dialog(page).getByLabel('Processes').fill('2048');
+  await submit(page, 'Save');
+  await press(page, 'Change the filter');
+  await dialog(page).getByLabel('Allowed addresses').fill('10.77.0.240/29');
+  await submit(page, 'Save');
+  await expect(page.getByRole('definition')).toContainText(['2,048', '10.77.0.240/29']);
+  expect(await read(page, '/vps/pbx1')).toMatchObject({ processes: 2048, allowed_addresses: ['10.77.0.240/29'] });
+  await checkLooks(page, 'limits');
+});
+
+test('a forged address leads from the dashboard to the button that allows it', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps/pbx1?part=terminal');
+  await runInTerminal(page, 'ip address add 10.77.0.250/32 dev eth0; ping -c 1 -W 1 -I 10.77.0.250 10.77.0.1; echo $((7 * 11))th', '77th');
+  await expect.poll(async () => (await read(page, '/vps/pbx1')).filtered).toContainEqual(expect.objectContaining({ value: '10.77.0.250' }));
+  await page.goto('/');
+  await loaded(page);
+  // Other needs may have pushed it into the folded part of the list.
+  const need = page.locator('li').filter({ hasText: 'The address filter drops packets of pbx1.' });
+  await page.goto((await need.locator('a').getAttribute('href')) ?? '');
+  const row = page.getByRole('row', { name: /^Packets from the address 10\.77\.0\.250/ });
+  await expect(row).toContainText('Dropped');
+  await checkLooks(page, 'filtered');
+  await row.getByRole('button').click();
+  await submit(page, 'Allow');
+  await expect(row).toBeHidden();
+  expect((await read(page, '/vps/pbx1')).allowed_addresses).toContain('10.77.0.250');
+});
+
+test('a customer sees the quotas, and is offered nothing that only the provider may do', EXTRA, async ({ watch }) => {
+  watch.expectError(/status of (401|409)/);
+  const page = await watch.open('/vps');
+  const ben = { email: 'ben@example.com', password: 'seven herons on a wire' };
+  await write(page, 'POST', '/partitions', { name: 'acme' });
+  await write(page, 'POST', '/users', { email: 'ana@example.com', role: 'administrator', password: ben.password });
+  await write(page, 'POST', '/users', { ...ben, role: 'partition-admin', partitions: ['acme'] });
+  await page.goto('/partitions');
+  await press(page, 'Quotas of acme');
+  await dialog(page).getByLabel('Servers').fill('1');
+  await checkLooks(page, 'quota-form');
+  await submit(page, 'Save');
+
+  await page.getByRole('link', { name: 'Servers', exact: true }).click();
+  await press(page, 'Create a server');
+  await dialog(page).getByLabel('Name').fill('shop');
+  await dialog(page).getByLabel('Partition', { exact: true }).selectOption('acme');
+  await dialog(page).getByLabel('Start it now').uncheck();
+  const fold = dialog(page).getByText('Limits and filter');
+  await fold.click();
+  await dialog(page).getByLabel('Bandwidth').fill('fast');
+  await fold.click();
+  await press(page, 'Create');
+  await expect(dialog(page).getByLabel('Bandwidth')).toBeFocused();
+  await dialog(page).getByLabel('Bandwidth').fill('100');
+  await submit(page, 'Create');
+  await expect(servers(page).filter({ hasText: 'shop' })).toContainText('Stopped');
+
+  const customer = await watch.open('/partitions', { storageState: { cookies: [], origins: [] } });
+  await customer.getByLabel('E-mail').fill(ben.email);
+  await customer.getByLabel('Password', { exact: true }).fill(ben.password);
+  await press(customer, 'Sign in');
+  await expect(customer.getByRole('definition').first()).toHaveText('1 of 1');
+  await expect(customer.getByRole('button', { name: 'Quotas of acme' })).toBeHidden();
+  await checkLooks(customer, 'quotas');
+  await customer.goto('/vps/shop?part=network');
+  await press(customer, 'Add an address');
+  await expect(dialog(customer)).toContainText('only the provider chooses one');
+  await expect(dialog(customer).getByRole('textbox')).toHaveCount(0);
+  await submit(customer, 'Add');
+  await expect(customer.getByRole('table', { name: 'Addresses of eth0' }).getByRole('rowheader')).toHaveCount(2);
+  await expect(customer.getByRole('button', { name: 'Change the MAC address' })).toBeHidden();
+  await customer.getByRole('link', { name: 'Limits and filter' }).click();
+  await press(customer, 'Change the limits');
+  await dialog(customer).getByLabel('Bandwidth').fill('');
+  await press(customer, 'Save');
+  await expect(dialog(customer).getByRole('alert')).toHaveText('Bandwidth: only the provider can allow more than 100 Mbit/s.');
+  await dialog(customer).getByLabel('Bandwidth').fill('50');
+  await submit(customer, 'Save');
+  await expect(customer.getByRole('button', { name: 'Change the filter' })).toBeHidden();
+  await press(customer, 'Clone shop');
+  await expect(dialog(customer)).toContainText('only the provider chooses one');
+  await press(customer, 'Clone');
+  await expect(dialog(customer).getByRole('alert')).toContainText('Over quota: the quota of acme for servers is 1');
+
+  await page.goto('/partitions');
+  await press(page, 'Quotas of acme');
+  await dialog(page).getByLabel('Servers').fill('');
+  await submit(page, 'Save');
+  await expect(page.getByRole('definition').filter({ hasText: '1 of 100' })).toBeVisible();
+});
+
+test('a network gets a VLAN, a range for its servers, and neighbours', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps');
+  for (const name of ['bank', 'clinic']) await write(page, 'POST', '/partitions', { name });
+  await page.goto('/storage');
+  await press(page, 'Add a network');
+  for (const [label, text] of Object.entries({ Name: 'VOICE', Range: '10.78.0.0/24', Bridge: 'br0', VLAN: '20', 'Addresses for servers': '10.78.0.20-10.78.0.99' })) {
+    await dialog(page).getByLabel(label, { exact: true }).fill(text);
+  }
+  await dialog(page).getByLabel('Partition').selectOption('bank');
+  await dialog(page).getByLabel('clinic', { exact: true }).check();
+  await checkLooks(page, 'network-form');
+  await submit(page, 'Add');
+  const row = page.getByRole('row', { name: /^VOICE/ });
+  await expect(row).toContainText(/open to clinic.*Gives 10\.78\.0\.20-10\.78\.0\.99.*VLAN 20/s);
+  await press(page, 'Edit VOICE');
+  await dialog(page).getByLabel('Addresses for servers').fill('');
+  await dialog(page).getByLabel('Its servers may reach the console').check();
+  await submit(page, 'Save');
+  await expect(row).toContainText(/open to clinic.*reaches the console/s);
+  await expect(row).not.toContainText('Gives');
+});
+
+test('a pool is grown and removed, and the overbooking decides what a host has left', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps');
+  await write(page, 'POST', '/storage/pools', { host: 'host2', name: 'spare', kind: 'btrfs', loop_bytes: 2 ** 28 });
+  await page.goto('/storage');
+  const pool = page.getByRole('table', { name: 'Pools of host2' }).getByRole('row', { name: /^spare/ });
+  await press(page, 'Grow spare on host2');
+  await dialog(page).getByLabel('New size').fill('512M');
+  await submit(page, 'Grow');
+  await expect(page.getByText('Grow pool spare: completed.')).toBeVisible();
+  await expect(pool).toContainText(/free of [3-5]\d\d[.\d]*\sMiB/);
+  await press(page, 'Remove spare on host2');
+  await submit(page, 'Remove');
+  await expect(pool).toBeHidden();
+
+  await press(page, 'Change the overbooking');
+  await dialog(page).getByLabel('Bookable memory').fill('100');
+  await submit(page, 'Save');
+  const cells = page.getByRole('table', { name: 'Memory of the hosts' }).getByRole('row', { name: /^host1/ }).getByRole('cell');
+  await expect(cells.first()).toHaveText(/\d\s[GT]iB/);
+  await expect(cells.nth(1)).toContainText(`of ${await cells.first().innerText()}`);
+  await checkLooks(page, 'capacity');
+});

@@ -77,3 +77,8 @@ export function may(privilege: Privilege): boolean {
   const { me } = sessions;
   return me !== null && !me.must_set_up_second_factor && me.privileges.includes(privilege);
 }
+
+/** Whether the user reaches the partition `system`. Any other user is a customer. */
+export function isProvider(): boolean {
+  return sessions.me?.partitions.includes('system') ?? false;
+}

@@ -4,10 +4,12 @@
   import { getAll } from '../../lib/all';
   import { Polled } from '../../state/polled.svelte';
   import type { Sending } from '../../state/sending.svelte';
+  import { isProvider } from '../../state/session.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
   import Select from '../../components/Select.svelte';
   import type { Network } from './dto';
+  import { linkOf, type Link } from './link';
   import Remark from './Remark.svelte';
 
   interface Props {
@@ -17,8 +19,8 @@
     partition: string;
     /** The networks of the server or its original, which it may use even if the user cannot list them. */
     usual?: string[];
-    /** Is set to the bridge of the chosen network; null if that is not known. */
-    bridge?: string | null;
+    /** Is set to the link of the chosen network; null if that is not known. */
+    link?: Link | null;
     /** Shown below the network. */
     hint?: string;
     /** Of the address. */
@@ -26,7 +28,7 @@
     sending: Sending;
   }
 
-  let { network = $bindable(), address = $bindable(), bridge = $bindable(), partition, usual = [], hint = '', label = words.compute.address, sending }: Props = $props();
+  let { network = $bindable(), address = $bindable(), link = $bindable(), partition, usual = [], hint = '', label = words.compute.address, sending }: Props = $props();
 
   const say = words.compute;
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
@@ -36,13 +38,18 @@
   const unlisted = $derived(all.value === null ? [] : usual.filter((name) => !known.some((one) => one.name === name)).map((name) => ({ name, range: null, next_free_address: null })));
   const offered = $derived([...known, ...unlisted]);
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
+  /** A customer can list only the networks that the partition owns. */
+  const mayChoose = $derived(isProvider() || known.some(({ name }) => name === network));
   let proposed = '';
 
   $effect(() => {
     if (all.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
   });
   $effect(() => {
-    bridge = known.find(({ name }) => name === network)?.bridge ?? null;
+    link = linkOf(network, known);
+  });
+  $effect(() => {
+    if (!mayChoose) address = '';
   });
   $effect(() => {
     const next = free;
@@ -57,7 +64,7 @@
   <Select label={say.network} {hint} bind:value={network}>
     {#each offered as { name, range } (name)}<option value={name}>{range === null ? name : `${name} - ${range}`}</option>{/each}
   </Select>
-  <Field name="address" {label} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />
+  {#if mayChoose}<Field name="address" {label} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />{:else}<p>{say.sharedNetwork}</p>{/if}
 {:else if all.value !== null}
   <Remark>{say.noNetwork} <a href="/storage">{words.titles.storage}</a></Remark>
 {/if}

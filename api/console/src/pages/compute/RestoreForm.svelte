@@ -5,11 +5,13 @@
   import * as api from '../../lib/api';
   import { fullTime } from '../../lib/format';
   import { Sending } from '../../state/sending.svelte';
+  import { isProvider } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { Point, Started } from './dto';
+  import { ownNetworks } from './own-networks';
   import Remark from './Remark.svelte';
   import { began, given } from './writes';
 
@@ -17,6 +19,8 @@
 
   const say = words.compute;
   const sending = new Sending();
+  const networks = ownNetworks();
+  $effect(() => networks.follow());
   let name = $state(untrack(() => (point.vps_exists ? `${point.vps.name.slice(0, 22)}-restored` : point.vps.name)));
   let address = $state('');
   let isolated = $state(false);
@@ -43,7 +47,9 @@
   {:else}
     <p>{say.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
     <Field name="name" autocapitalize="off" label={say.name} hint={say.nameHint} {sending} bind:value={name} />
-    <Field name="address" label={say.address} hint={say.restoreAddress} disabled={isolated} {sending} bind:value={address} />
+    {#if networks.ownsAny()}
+      <Field name="address" label={say.address} hint="{say.restoreAddress} {isProvider() ? '' : say.onlyOwnNetworks}" disabled={isolated} {sending} bind:value={address} />
+    {:else if !isolated}<p>{say.restoredAddress}</p>{/if}
     <Check label={say.isolated} bind:checked={isolated} />
   {/if}
 </DialogForm>

@@ -4,7 +4,7 @@ import { readSize, readWhole, size, speed, took, writeSize } from './units';
 test('sizes are read with their unit, and written so that they read the same', () => {
   expect(['512M', ' 1,5 gib', '2GB'].map(readSize)).toEqual([2 ** 29, 1.5 * 2 ** 30, 2 ** 31]);
   for (const text of ['', '512', '-1G', '1e3M', 'M', '5X']) expect(readSize(text), text).toBeNull();
-  for (const bytes of [2 ** 26, 1.5 * 2 ** 30, 2 ** 40, 20_000_001]) expect(readSize(writeSize(bytes))).toBe(bytes);
+  for (const bytes of [0, 2 ** 26, 1.5 * 2 ** 30, 2 ** 40, 20_000_001]) expect(readSize(writeSize(bytes))).toBe(bytes);
 });
 
 test('a rate under 25 Mbps is never shown as 25', () => {

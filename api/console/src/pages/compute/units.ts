@@ -24,8 +24,9 @@ export function took(ms: number): string {
   return ms < 1000 ? `${ms} ms` : duration(ms - (ms % 1000));
 }
 
-/** Bytes of `512M`, `1.5 GiB` or `1,5g`. A number without a unit is refused: nobody means bytes. */
+/** Bytes of `512M`, `1.5 GiB` or `1,5g`. Only 0 needs no unit: nobody means bytes. */
 export function readSize(text: string): number | null {
+  if (text.trim() === '0') return 0;
   const [, number, suffix] = /^(\d{1,7}(?:[.,]\d+)?)\s*([KMGT])(?:I?B)?$/.exec(text.trim().toUpperCase()) ?? [];
   if (number === undefined || suffix === undefined) return null;
   return Math.round(Number(number.replace(',', '.')) * 1024 ** (SUFFIXES.indexOf(suffix) + 1));
@@ -33,6 +34,7 @@ export function readSize(text: string): number | null {
 
 /** The text that {@link readSize} reads as these bytes. */
 export function writeSize(bytes: number): string {
+  if (bytes === 0) return '0';
   const power = [4, 3, 2].find((power) => bytes % 1024 ** power === 0) ?? 1;
   return `${bytes / 1024 ** power}${SUFFIXES[power - 1]}`;
 }

@@ -20,7 +20,7 @@
   const tasks = new Resource<Page<Task>>(() => '/tasks', { every: POLL_MS });
   const outbox = new Resource<Outbox>(() => '/outbox', { params: () => ({ per: 1 }), every: POLL_MS });
   const later = new Later(async () => {
-    await loadWords(['compute']);
+    await loadWords(['attention', 'compute']);
     return import('../compute/attention');
   });
   const copies = $derived(later.Component?.());

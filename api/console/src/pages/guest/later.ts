@@ -1,7 +1,7 @@
-import { loadWords } from '../../words';
+import { loadWords, type Part } from '../../words';
 import { Later } from '../dashboard/later.svelte';
 
-/** A component of this folder, which is fetched together with its texts. */
-export function laterWithTexts<Kind>(fetch: () => Promise<{ default: Kind }>): Later<Kind> {
-  return new Later(async () => (await Promise.all([fetch(), loadWords(['guest'])]))[0]);
+/** A component that is fetched together with its texts: by default, those of this folder. */
+export function laterWithTexts<Kind>(fetch: () => Promise<{ default: Kind }>, texts: Part = 'guest'): Later<Kind> {
+  return new Later(async () => (await Promise.all([fetch(), loadWords([texts])]))[0]);
 }

@@ -1,4 +1,4 @@
-<!-- The partitions that the user reaches. -->
+<!-- The partitions that the user reaches, with their use and quotas. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
@@ -15,7 +15,12 @@
   import Field from '../../components/Field.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
+  import Search from '../../components/Search.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Row from './Row.svelte';
 
+  /** Each row asks for its quotas, and a cluster can have 10,000 partitions. */
+  const PER = 20;
   const say = words.partitions;
   const shared = words.access;
   const list = new Resource<Page<Partition>>(() => '/partitions');
@@ -24,6 +29,10 @@
   let wanted = $state('');
 
   $effect(() => list.follow());
+
+  const search = $derived(route.params.get('q')?.trim().toLowerCase() ?? '');
+  const found = $derived((list.value?.items ?? []).filter(({ name }) => name.includes(search)));
+  const rows = $derived(found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
 
   const create = (name: string) => api.write('POST', '/partitions', { name });
   /** Forms take their partitions from the session. */
@@ -57,23 +66,17 @@
 <p class="dim">{say.note}</p>
 <Loading of={list} />
 {#if list.value !== null}
-  <table class="rows" aria-label={words.titles.partitions}>
-    <thead><tr><th>{shared.partition}</th><th>{words.titles.users}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
-    <tbody>
-      {#each list.value.items as { name, users } (name)}
-        <tr>
-          <th scope="row" class="wide"><strong>{name}</strong>{#if name === 'system'}<div class="dim small">{say.system}</div>{/if}</th>
-          <td>{#if may('user.read')}<a href="/users?partition={name}">{shared.users(users)}</a>{:else}{shared.users(users)}{/if}</td>
-          <td class="act">
-            {#if may('partition.edit') && name !== 'system'}
-              <Act kind="small" label={shared.removeNamed(name)} refused={users > 0 ? say.inUse : null} onclick={() => remove(name)}>{shared.remove}</Act>
-            {/if}
-            {#if may('user.read') && may('user.edit')}<a class="button small" href="/users?partition={name}&add=*" aria-label={say.inviteNamed(name)}>{say.invite}</a>{/if}
-          </td>
-        </tr>
-      {/each}
-    </tbody>
-  </table>
+  {#if list.value.total > PER || search !== ''}<div class="filters"><Search hint={shared.name} /></div>{/if}
+  {#if found.length === 0}
+    <p>{words.blocks.nothing} <a href="/partitions">{words.blocks.clear}</a></p>
+  {:else}
+    <table class="rows" aria-label={words.titles.partitions}>
+      <thead><tr><th>{shared.partition}</th><th>{words.titles.users}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      {#each rows as partition (partition.name)}<Row {partition} onremove={() => remove(partition.name)} />{/each}
+    </table>
+    <Turn name="page" total={found.length} per={PER} />
+    {#if may('vps.read')}<p class="dim small">{say.nominal}</p>{/if}
+  {/if}
 {/if}
 
 {#if adding}

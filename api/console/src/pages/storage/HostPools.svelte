@@ -1,13 +1,19 @@
 <!-- The pools of a host, and what it lacks to run servers. -->
 <script lang="ts">
   import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { attempt } from '../../state/attempt';
+  import { questions } from '../../state/questions.svelte';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Section from '../../components/Section.svelte';
-  import type { HostStorage } from '../compute/dto';
+  import type { HostStorage, Pool, Started } from '../compute/dto';
+  import Meter from '../compute/Meter.svelte';
   import Missing from '../compute/Missing.svelte';
   import Remark from '../compute/Remark.svelte';
   import { size } from '../compute/units';
+  import { began } from '../compute/writes';
+  import GrowForm from './GrowForm.svelte';
   import PoolForm from './PoolForm.svelte';
 
   const { row }: { row: HostStorage } = $props();
@@ -18,6 +24,18 @@
   const ready = $derived(abilities.filter(({ missing }) => missing === null).map(({ name }) => name));
   const lacking = $derived(abilities.filter(({ missing }) => missing !== null));
   let adding = $state(false);
+  let growing = $state.raw<Pool | null>(null);
+
+  /** Only a pool in a loop file can be grown here, and the engine service gives each such file this name. */
+  const isInFile = ({ location }: Pool) => location.endsWith('/pool.img');
+  const named = (verb: string, { name }: Pool) => say.poolOn(shared.named(verb, name), row.host.name);
+
+  async function remove(pool: Pool): Promise<void> {
+    const { name } = pool;
+    if (!(await questions.ask({ title: named(shared.remove, pool), text: say.removePoolMore, yes: shared.remove }))) return;
+    const started = await attempt(name, () => api.write<Started>('DELETE', `/storage/pools/${name}${api.query({ host: row.host.id })}`));
+    if (started !== null) began(name, 'remove_pool', started);
+  }
 </script>
 
 <Section title={say.poolsOf(row.host.name)} about={[shared.servers(row.servers), ...(ready.length > 0 ? [say.has(ready.join(', '))] : [])].join(' · ')}>
@@ -30,19 +48,27 @@
   {#if row.missing !== null}<Missing lack={row.missing} about={say.cannotRun} />{/if}
   {#if row.pools.length > 0}
     <table class="rows" aria-label={say.poolsOf(row.host.name)}>
-      <thead><tr><th>{shared.pool}</th><th>{say.kind}</th><th>{say.location}</th><th>{say.space}</th></tr></thead>
+      <thead><tr><th>{shared.pool}</th><th>{say.kind}</th><th>{say.location}</th><th>{say.space}</th>{#if may('storage.edit')}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}</tr></thead>
       <tbody>
-        {#each row.pools as { name, kind, location, total_bytes: total, free_bytes: free } (name)}
+        {#each row.pools as pool (pool.name)}
+          {@const { name, kind, location, total_bytes: total, free_bytes: free } = pool}
           <tr>
             <th scope="row" class="first"><strong>{name}</strong></th>
             <td>{kind}</td>
             <td class="mono wide location">{location}</td>
             <td class="figures wide space">
               {#if total !== null && free !== null}
-                <progress max={total} value={total - free} aria-label={say.used}></progress>
+                <Meter used={total - free} most={total} isTight={pool.nearly_full} label={say.used} />
                 {say.free(size(free), size(total))}
               {:else}<span class="dim">{shared.states.unknown}</span>{/if}
+              {#if pool.nearly_full}· <strong class="nowrap warn">{say.nearlyFull}</strong>{/if}
             </td>
+            {#if may('storage.edit')}
+              <td class="act wide">
+                {#if isInFile(pool)}<Act kind="small" label={named(say.grow, pool)} onclick={() => (growing = pool)}>{say.grow}</Act>{/if}
+                <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>{shared.remove}</Act>
+              </td>
+            {/if}
           </tr>
         {/each}
       </tbody>
@@ -59,20 +85,20 @@
 </Section>
 
 {#if adding}<PoolForm {row} onclose={() => (adding = false)} />{/if}
+{#if growing !== null}<GrowForm pool={growing} host={row.host} onclose={() => (growing = null)} />{/if}
 
 <style>
   .location {
-    width: 40%;
+    width: 30%;
     overflow-wrap: anywhere;
   }
 
   .space {
-    width: 32%;
+    width: 40%;
   }
 
-  progress {
-    width: 96px;
-    margin-inline-end: 8px;
+  .warn {
+    color: var(--warn-text);
   }
 
   summary {

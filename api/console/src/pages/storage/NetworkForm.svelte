@@ -9,7 +9,9 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import Remark from '../compute/Remark.svelte';
-  import { done, given } from '../compute/writes';
+  import { done, given, whole } from '../compute/writes';
+  import { changedPolicy, policyOf, strangersTo } from './policy';
+  import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
 
   const { onclose }: { onclose: () => void } = $props();
@@ -18,13 +20,29 @@
   const shared = words.compute;
   const sending = new Sending();
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', range: '', bridge: '', gateway: '', partition: 'system', decoys: false, dns: '', nat: false });
-  const canHaveNat = $derived(given(wish.bridge) === undefined);
+  const wish = $state({ name: '', range: '', bridge: '', vlan: '', gateway: '', partition: 'system', decoys: false, dns: '', nat: false });
+  let policy = $state(policyOf(null));
+  /** The hosts then make the bridge. Only such a bridge can have NAT, and only another one VLANs. */
+  const hasNoBridge = $derived(given(wish.bridge) === undefined);
+  const strangers = $derived(strangersTo(wish.partition, partitions));
+
+  function request() {
+    return {
+      ...wish,
+      name: wish.name.trim(),
+      bridge: given(wish.bridge),
+      vlan: hasNoBridge || given(wish.vlan) === undefined ? undefined : whole('vlan', wish.vlan, 1, 4094),
+      gateway: given(wish.gateway),
+      dns: addressesIn(wish.dns),
+      nat: hasNoBridge && wish.nat,
+      ...changedPolicy(policyOf(null), { ...policy, open_to: policy.open_to.filter((name) => strangers.includes(name)) }),
+    };
+  }
 
   async function send(): Promise<void> {
-    const body = { ...wish, name: wish.name.trim(), bridge: given(wish.bridge), gateway: given(wish.gateway), dns: addressesIn(wish.dns), nat: canHaveNat && wish.nat };
-    if ((await sending.run(() => api.write('POST', '/networks', body))) === null) return;
-    done(body.name, shared.added(body.name));
+    const name = wish.name.trim();
+    if ((await sending.run(() => api.write('POST', '/networks', request()))) === null) return;
+    done(name, shared.added(name));
     onclose();
   }
 </script>
@@ -33,11 +51,13 @@
   <Field name="name" placeholder="LAN" label={shared.name} {sending} bind:value={wish.name} />
   <Field name="range" placeholder="10.1.0.0/24" label={say.range} {sending} bind:value={wish.range} />
   <Field name="bridge" autocapitalize="off" label={say.bridge} hint={say.bridgeHint} {sending} bind:value={wish.bridge} />
+  {#if !hasNoBridge}<Field name="vlan" inputmode="numeric" label="VLAN" hint={say.vlanHint} {sending} bind:value={wish.vlan} />{/if}
   <Field name="gateway" label={say.gateway} hint={say.gatewayHint} {sending} bind:value={wish.gateway} />
-  <Services {canHaveNat} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
+  <Services canHaveNat={hasNoBridge} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
   {#if partitions.length > 1}
     <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
   {/if}
+  <PolicyFields {strangers} {sending} bind:policy />
   <Check label={say.decoysOn} bind:checked={wish.decoys} />
   {#if wish.decoys}<Remark>{say.decoysMore}</Remark>{/if}
 </DialogForm>

@@ -48,14 +48,21 @@
           {@const { name, decoys, servers } = network}
           {@const toggles = decoys ? say.decoysOff : say.decoysOn}
           <tr>
-            <th scope="row" class="wide"><strong>{name}</strong><div class="dim small">{network.partition}</div></th>
+            <th scope="row" class="wide">
+              <strong>{name}</strong>
+              <div class="dim small">{network.partition}</div>
+              {#if network.open_to.length > 0}<div class="dim small">{say.isOpenTo(network.open_to.join(', '))}</div>{/if}
+              {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
+            </th>
             <td>
               <span class="mono">{network.range}</span>
               <div class="dim small">{say.gateway} {network.gateway}{network.nat ? ' · NAT' : ''}</div>
+              {#if network.give !== null}<div class="dim small">{say.gives(network.give)}</div>{/if}
               {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
             </td>
             <td data-label={say.bridge}>
               {network.bridge}
+              {#if network.vlan !== null}<div class="dim small">VLAN {network.vlan}</div>{/if}
               {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
               {#if network.bridge_missing.length > 0}<div class="small warn">{say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}</div>{/if}
             </td>

@@ -1,4 +1,4 @@
-<!-- What servers need: networks, images, and pools on the hosts. -->
+<!-- What servers need: networks, images, and memory and pools on the hosts. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
@@ -10,6 +10,7 @@
   import type { HostStorage } from '../compute/dto';
   import HostPools from './HostPools.svelte';
   import Images from './Images.svelte';
+  import Memory from './Memory.svelte';
   import Networks from './Networks.svelte';
 
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
@@ -21,6 +22,7 @@
 <Networks />
 <Images hosts={storage.value?.items ?? []} />
 {#if may('host.read')}
+  <Memory />
   <Loading of={storage} />
   {#each storage.value?.items ?? [] as row (row.host.id)}<HostPools {row} />{/each}
 {/if}

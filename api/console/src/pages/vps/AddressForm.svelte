@@ -8,6 +8,7 @@
   import Field from '../../components/Field.svelte';
   import Card from '../compute/Card.svelte';
   import type { Vps, VpsAddress } from '../compute/dto';
+  import type { Link } from '../compute/link';
   import Remark from '../compute/Remark.svelte';
   import { done, given, refuse } from '../compute/writes';
   import { pathOf } from './asked.svelte';
@@ -20,10 +21,10 @@
   const shared = words.compute;
   const sending = new Sending();
   const wish = $state(untrack(() => ({ network: old?.network ?? vps.network ?? '', address: '', mac: '' })));
-  let bridge = $state<string | null>(null);
+  let link = $state.raw<Link | null>(null);
 
-  const { card, removed } = $derived(placement(vps.nics, wish.network, bridge, old?.address ?? null));
-  const isNewCard = $derived(card === null && bridge !== null);
+  const { card, removed } = $derived(placement(vps.nics, wish.network, link, old?.address ?? null));
+  const isNewCard = $derived(card === null && link !== null);
   const isFull = $derived(isNewCard && vps.nics.length >= MAX_CARDS);
   const hasMac = $derived(isNewCard && !isFull && old === null);
   const hint = $derived(card !== null ? say.onCard(card.name) : isFull ? say.cardsFull(MAX_CARDS) : isNewCard ? say.onNewCard : '');
@@ -58,7 +59,7 @@
   onsubmit={send}
   {onclose}
 >
-  <Card partition={vps.partition} usual={networksOf(vps)} {hint} label={old === null ? shared.address : say.newAddress} {sending} bind:network={wish.network} bind:address={wish.address} bind:bridge />
+  <Card partition={vps.partition} usual={networksOf(vps)} {hint} label={old === null ? shared.address : say.newAddress} {sending} bind:network={wish.network} bind:address={wish.address} bind:link />
   {#if hasMac}<Field name="mac" class="field mono" autocapitalize="off" label={say.mac} hint={say.anyMac} {sending} bind:value={wish.mac} />{/if}
   <p>{say.addressApplies[vps.engine]}</p>
   {#if old !== null}<Remark>{say.phonesLose(old.address)} {removed === null ? '' : say.cardGoes(removed.name, removed.mac)}</Remark>{/if}

@@ -45,7 +45,7 @@
 <DialogForm title={shared.named(onlyName ? say.rename : shared.edit, vps.name)} submit={shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
   <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
   {#if !onlyName}
-    <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {say.atNextStart}" {sending} bind:value={wish.memory} />
+    <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {vps.engine === 'qemu' ? say.atNextStart : say.memoryAtOnce}" {sending} bind:value={wish.memory} />
     <Field name="cpus" inputmode="decimal" label={say.cpus} hint="{say.cpusHint[vps.engine]} {vps.engine === 'qemu' ? say.atNextStart : say.atOnce}" {sending} bind:value={wish.cpus} />
     <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
     {#if vps.engine === 'lxc'}<ZoneField hint="{say.timeZoneHint} {say.atOnce}" {sending} bind:value={wish.zone} />{/if}

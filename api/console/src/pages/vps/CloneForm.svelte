@@ -13,6 +13,7 @@
   import Select from '../../components/Select.svelte';
   import Card from '../compute/Card.svelte';
   import type { Job, Started, Vps } from '../compute/dto';
+  import { isOnLink, type Link } from '../compute/link';
   import { began, given } from '../compute/writes';
   import { addressesOf } from './cards';
   import Exclusion from './Exclusion.svelte';
@@ -28,13 +29,13 @@
 
   const wish = $state(untrack(() => ({ name: `${vps.name.slice(0, 25)}-clone`, network: vps.network ?? '', address: '', replicate: '', start: true })));
   let exclusion = $state<Vps['exclude_from_backup']>('never');
-  let bridge = $state<string | null>(null);
+  let link = $state.raw<Link | null>(null);
 
   const replications = $derived((jobs.value?.items ?? []).filter(({ kind }) => kind === 'replication'));
   const anyway = $derived(replications.filter((job) => job.selection === 'all' || job.partition === vps.partition).map(({ name }) => name));
   const hint = $derived(anyway.length > 0 ? say.includedAnyway(anyway.join(', ')) : jobs.value !== null && replications.length === 0 ? say.noJob : '');
   const first = $derived(vps.nics[0]);
-  const leavesBridge = $derived(first !== undefined && first.addresses.length > 1 && bridge !== null && bridge !== first.bridge);
+  const leavesLink = $derived(first !== undefined && first.addresses.length > 1 && link !== null && !isOnLink(first, link));
 
   async function send(): Promise<void> {
     const body = { name: wish.name.trim(), network: given(wish.network), address: given(wish.address), replicate: given(wish.replicate), exclude_from_backup: exclusion, start: wish.start };
@@ -48,8 +49,8 @@
 <DialogForm title={shared.named(say.clone, vps.name)} submit={say.clone} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
   <p>{say.basedOn} <strong>{vps.name}</strong></p>
   <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
-  <Card partition={vps.partition} usual={vps.network === null ? [] : [vps.network]} {sending} bind:network={wish.network} bind:address={wish.address} bind:bridge />
-  {#if addressesOf(vps).length > 1}<p>{leavesBridge ? say.cloneElsewhere : say.cloneAddresses}</p>{/if}
+  <Card partition={vps.partition} usual={vps.network === null ? [] : [vps.network]} {sending} bind:network={wish.network} bind:address={wish.address} bind:link />
+  {#if addressesOf(vps).length > 1}<p>{leavesLink ? say.cloneElsewhere : say.cloneAddresses}</p>{/if}
   {#if mayInclude}
     <Select label={say.include} {hint} bind:value={wish.replicate}>
       <option value="">{anyway.length > 0 ? say.noFurtherJob : say.notIncluded}</option>

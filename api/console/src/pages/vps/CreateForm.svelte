@@ -16,6 +16,7 @@
   import type { Created, HostStorage, Image, Templates } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
   import { began, bytes, given, refuse } from '../compute/writes';
+  import { laterWithTexts } from '../guest/later';
   import { forms } from './asked.svelte';
   import { readCpus } from './cpus';
   import ZoneField from './ZoneField.svelte';
@@ -37,6 +38,10 @@
   const partitions = sessions.me?.partitions ?? [];
   const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
+  const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
+  let limits = $state<{ request: () => object }>();
+  let isUnfolded = $state(false);
+  $effect(() => (isUnfolded ? void later.load() : undefined));
 
   const template = $derived(templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source));
   const offered = $derived((images.value ?? []).filter((image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition)));
@@ -53,6 +58,7 @@
       memory_bytes: bytes('memory', wish.memory),
       // An older cluster refuses this member, even as 0.
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', say.notCpus[kind](wish.cpus))) || undefined,
+      ...limits?.request(),
       partition: given(partition),
       host: given(wish.host),
       network: given(wish.network),
@@ -102,6 +108,19 @@
     <ZoneField hint={say.timeZoneHint} {sending} bind:value={wish.zone} />
     <Lines name="env" label={say.variables} hint={say.variablesHint} {sending} bind:value={wish.env} />
   {/if}
+  <details bind:open={isUnfolded}>
+    <summary>{say.parts.limits}</summary>
+    {#if later.Component !== null}<later.Component engine={kind} memory={wish.memory} {sending} onrefused={() => (isUnfolded = true)} bind:this={limits} />{/if}
+  </details>
   <Check label={say.startNow} bind:checked={wish.start} />
   {#if lack}<Missing {lack} about={say.notReady} />{/if}
 </DialogForm>
+
+<style>
+  summary {
+    width: fit-content;
+    padding-block: 4px;
+    color: var(--accent);
+    cursor: pointer;
+  }
+</style>

@@ -7,6 +7,7 @@
   import Section from '../../components/Section.svelte';
   import type { Nic, Vps, VpsAddress } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
+  import { ownNetworks } from '../compute/own-networks';
   import Remark from '../compute/Remark.svelte';
   import { forms, removeAddress } from './asked.svelte';
   import { addressesOf, MAX_ADDRESSES } from './cards';
@@ -16,6 +17,9 @@
 
   const say = words.vps;
   const shared = words.compute;
+  const networks = ownNetworks();
+  $effect(() => networks.follow());
+
   const count = $derived(addressesOf(vps).length);
   const refused = $derived(isHeld(vps) ? say.busy : null);
   const ask = (old: VpsAddress | null) => () => (forms.open = { form: 'address', vps, old });
@@ -47,7 +51,7 @@
     {@const running = place === 0 ? vps.running_mac : null}
     <Section title={say.card(card.name)}>
       {#snippet actions()}
-        {#if place === 0 && may('vps.edit')}<Act kind="small" onclick={() => (forms.open = { form: 'mac', vps })}>{say.changeMac}</Act>{/if}
+        {#if place === 0 && may('vps.edit') && networks.owns(vps.network)}<Act kind="small" onclick={() => (forms.open = { form: 'mac', vps })}>{say.changeMac}</Act>{/if}
       {/snippet}
       <div class="facts"><Facts facts={[[say.mac, card.mac], [say.runningMac, running], [say.bridge, card.bridge]]} /></div>
       {#if running !== null && running !== card.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}

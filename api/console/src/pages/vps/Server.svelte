@@ -10,7 +10,6 @@
   import Tabs from '../../components/Tabs.svelte';
   import type { VpsWithUsage } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import Tasks from '../compute/Tasks.svelte';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import Actions from './Actions.svelte';
@@ -33,13 +32,16 @@
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
   const snapshots = laterWithTexts(() => import('../guest/Snapshots.svelte'));
   const network = new Later(() => import('./Network.svelte'));
+  const limits = laterWithTexts(() => import('../limits/Limits.svelte'), 'limits');
   const recovery = new Later(() => import('./Recovery.svelte'));
   const attacks = new Later(() => import('./Attacks.svelte'));
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = { terminal, output, snapshots, network, recovery, attacks };
+  const tasks = new Later(() => import('../compute/Tasks.svelte'));
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = { terminal, output, snapshots, network, limits, recovery, attacks, tasks };
   /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
   let entered = $state<string | null>(null);
 
   $effect(() => void fetchedLater[part]?.load());
+  $effect(() => (vps?.task ? void tasks.load() : undefined));
   $effect(() => {
     if (part === 'terminal') entered = vps?.id ?? null;
     else if (entered !== typed) entered = null;
@@ -63,10 +65,12 @@
     <Remark><strong>{what(vps.name)}</strong> {why}</Remark>
   {/if}
   {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
+  {#if part === 'overview' && vps.filtered.length > 0}<Remark>{say.filtered} <a href="{route.path}?part=limits">{say.parts.limits}</a></Remark>{/if}
   {#if part === 'overview'}<Overview {vps} />
   {:else if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
   {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
+  {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}
   {:else if part === 'storage'}
     <Facts facts={[[words.compute.host, vps.host.name], ...storageFacts(vps)]} />
     <p class="dim more">{say.storageMore}</p>
@@ -74,7 +78,9 @@
   {:else if part === 'attacks'}{#if attacks.Component !== null}<attacks.Component {vps} />{/if}
   {/if}
   {#if mayEnter && entered === typed && terminal.Component !== null}<terminal.Component {vps} isShown={part === 'terminal'} />{/if}
-  {#if part === 'tasks'}<Tasks vps={vps.id} per={25} />{:else if vps.task !== null}<Tasks vps={vps.id} per={3} />{/if}
+  {#if tasks.Component !== null}
+    {#if part === 'tasks'}<tasks.Component vps={vps.id} per={25} />{:else if vps.task !== null}<tasks.Component vps={vps.id} per={3} />{/if}
+  {/if}
 {:else if server.problem !== null}
   <p><a href="/vps">{say.toList}</a></p>
 {/if}

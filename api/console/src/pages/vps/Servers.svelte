@@ -11,6 +11,7 @@
   import Loading from '../../components/Loading.svelte';
   import Search from '../../components/Search.svelte';
   import type { Templates, Vps } from '../compute/dto';
+  import { filterMark } from '../compute/filter-mark';
   import Missing from '../compute/Missing.svelte';
   import Nothing from '../compute/Nothing.svelte';
   import Tasks from '../compute/Tasks.svelte';
@@ -34,7 +35,7 @@
 
   const all = $derived(order(servers.value ?? []));
   const search = $derived(route.params.get('q') ?? '');
-  const found = $derived(all.filter((vps) => matches(vps, shared.states[vps.state], search)));
+  const found = $derived(all.filter((vps) => matches(vps, `${shared.states[vps.state]} ${filterMark(vps)}`, search)));
   const rows = $derived(found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
   const hasPartitions = $derived((sessions.me?.partitions.length ?? 0) > 1);
 </script>
@@ -61,6 +62,7 @@
       <tbody>
         {#each rows as vps (vps.id)}
           {@const { shown, more } = addressesInRow(vps, search)}
+          {@const mark = filterMark(vps)}
           <tr>
             <th scope="row" class="wide name">
               <a href="/vps/{vps.id}"><strong>{vps.name}</strong></a>
@@ -74,6 +76,7 @@
                 {#if more > 0}<a href="/vps/{vps.id}?part=network">{say.moreAddresses(more)}</a> ·{/if}
                 {vps.nics.length > 1 ? say.cards(vps.nics.length) : (vps.mac ?? say.isolated)}
               </div>
+              {#if mark !== ''}<a class="small mark" href="/vps/{vps.id}?part=limits">{mark}</a>{/if}
             </td>
             <td data-label={say.point}><Age recovery={vps.recovery} /></td>
             <td class="act wide"><div class="buttons"><Actions {vps} inRow /></div></td>
@@ -91,6 +94,12 @@
 <style>
   .name {
     overflow-wrap: anywhere;
+  }
+
+  .mark {
+    display: inline-block;
+    padding-block: 4px;
+    color: var(--warn-text);
   }
 
   .buttons {

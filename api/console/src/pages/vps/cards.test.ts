@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Nic } from '../compute/dto';
+import { linkOf } from '../compute/link';
 import { addressesOf, cardOfOnly, networksOf, placement } from './cards';
 
 const nics: Nic[] = [
@@ -8,7 +9,7 @@ const nics: Nic[] = [
 ];
 
 function placed(network: string, bridge: string | null, old: string | null = null): string {
-  const { card, removed } = placement(nics, network, bridge, old);
+  const { card, removed } = placement(nics, network, bridge === null ? null : { bridge, apart: [] }, old);
   return `${card?.name ?? 'new'}${removed === null ? '' : ` without ${removed.name}`}`;
 }
 
@@ -28,4 +29,10 @@ test('a new address goes onto the card on its bridge, or onto a new card', () =>
 test('a changed address keeps its card where it can', () => {
   expect([placed('WAN', 'br1', '192.0.2.5'), placed('DMZ', 'br2', '192.0.2.5')]).toEqual(['eth1', 'eth1']);
   expect([placed('LAN', 'br0', '192.0.2.5'), placed('DMZ', 'br2', 'fd00::5')]).toEqual(['eth0 without eth1', 'new']);
+});
+
+test('a network in another VLAN of the same bridge needs a new card', () => {
+  const known = [{ name: 'WAN', bridge: 'br1', vlan: null }, { name: 'WAN6', bridge: 'br1', vlan: null }, { name: 'VOICE', bridge: 'br1', vlan: 20 }];
+  expect(['WAN6', 'VOICE'].map((network) => placement(nics, network, linkOf(network, known), null).card?.name)).toEqual(['eth1', undefined]);
+  expect(linkOf('unlisted', known)).toBeNull();
 });

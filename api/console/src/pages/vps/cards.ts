@@ -1,6 +1,7 @@
 /** The network cards of a server, and what a change of an address does to them. Pure. */
 
 import type { Nic, Vps } from '../compute/dto';
+import { isOnLink, type Link } from '../compute/link';
 
 export const MAX_CARDS = 8;
 export const MAX_ADDRESSES = 32;
@@ -20,11 +21,11 @@ export interface Placement {
   removed: Nic | null;
 }
 
-/** Where the host puts an address of this network, in place of `old` if there is one. The bridge is null if the user cannot list the network. */
-export function placement(nics: Nic[], network: string, bridge: string | null, old: string | null): Placement {
-  const onBridge = nics.find((card) => (bridge !== null && card.bridge === bridge) || card.addresses.some((own) => own.network === network));
+/** Where the host puts an address of this network, in place of `old` if there is one. The link is null if the user cannot list the network. */
+export function placement(nics: Nic[], network: string, link: Link | null, old: string | null): Placement {
+  const onLink = nics.find((card) => (link !== null && isOnLink(card, link)) || card.addresses.some((own) => own.network === network));
   const emptied = cardOfOnly(nics, old) ?? null;
-  // A card follows its only address to a new bridge, so that it keeps its MAC address.
-  const card = onBridge ?? emptied;
+  // A card follows its only address to a new link, so that it keeps its MAC address.
+  const card = onLink ?? emptied;
   return { card, removed: emptied === card ? null : emptied };
 }

@@ -30,7 +30,7 @@ export function addressesInRow(vps: Vps, search: string): { shown: string[]; mor
   return { shown, more: all.length - shown.length };
 }
 
-const PARTS = ['overview', 'terminal', 'output', 'snapshots', 'network', 'storage', 'recovery', 'attacks', 'tasks'] as const;
+const PARTS = ['overview', 'terminal', 'output', 'snapshots', 'network', 'limits', 'storage', 'recovery', 'attacks', 'tasks'] as const;
 
 /** The tabs of a server's page that this user gets. */
 export function partsOf({ mayEnter, seesAttacks }: { mayEnter: boolean; seesAttacks: boolean }): (typeof PARTS)[number][] {

@@ -356,6 +356,7 @@ export const common: typeof english = {
       outcome_unknown: 'Der Host kann nicht sagen, ob das wirksam wurde. Ein neuer Versuch ist ungefährlich.',
       busy: 'Dieser Host ist ausgelastet. Es wurde nichts geändert; versuchen Sie es wieder.',
     },
+    leads: { quota_exceeded: 'Das Kontingent reicht nicht: ', no_capacity: 'Der Host hat nicht genug Platz: ' },
   },
 
   time: {

@@ -36,6 +36,7 @@ export const compute: Words['compute'] = {
   addresses: (n) => (n === 1 ? 'IP-Adresse' : 'IP-Adressen'),
   nextFree: (address) => `Die nächste freie ist ${address}.`,
   anyFree: 'Leer: die nächste freie, falls es eine gibt.',
+  sharedNetwork: 'Der Server erhält die nächste freie Adresse: In diesem Netz wählt nur der Anbieter eine aus.',
   noNetwork: 'Es gibt noch kein Netz, Telefone erreichen diesen Server also nicht. Legen Sie zuerst eines an:',
 
   states: {
@@ -66,10 +67,11 @@ export const compute: Words['compute'] = {
   automatic: 'automatisch',
   cleaning: 'Räumt auf.',
   began: (task) => `${task}: begonnen.`,
-  kinds: { make_pool: 'Neuer Pool', create: 'Neuer Server', clone: 'Klon', restore: 'Wiederherstellung', delete: 'Löschung', replicate: 'Replikation', backup: 'Sicherung', move: 'Umzug', takeover: 'Übernahme', drill: 'Probe', add_image: 'Neues Image', snapshot: 'Snapshot', rollback: 'Zurücksetzen', restart: 'Neustart' },
+  kinds: { make_pool: 'Neuer Pool', grow_pool: 'Vergrößerung des Pools', remove_pool: 'Entfernung des Pools', create: 'Neuer Server', clone: 'Klon', restore: 'Wiederherstellung', delete: 'Löschung', replicate: 'Replikation', backup: 'Sicherung', move: 'Umzug', takeover: 'Übernahme', drill: 'Probe', add_image: 'Neues Image', snapshot: 'Snapshot', rollback: 'Zurücksetzen', restart: 'Neustart' },
   step: (n, of, name) => `Schritt ${n} von ${of}: ${name}`,
   steps: {
     make_pool: 'Pool anlegen',
+    change_pool: 'Pool ändern',
     snapshot: 'Snapshot erstellen',
     send: 'übertragen',
     stop: 'stoppen',
@@ -119,6 +121,8 @@ export const compute: Words['compute'] = {
   restore: 'Wiederherstellen',
   restoreAbout: (time, host) => `Startet auf ${host} einen neuen Server mit dem Stand von ${time}. Kein anderer Server ändert sich.`,
   restoreAddress: 'Leer: seine alte Adresse, wenn sie frei ist, sonst die nächste freie. Hatte er mehrere, ist dies die erste; die übrigen folgen immer dieser Regel.',
+  onlyOwnNetworks: 'Wählen können Sie nur in Ihren eigenen Netzen.',
+  restoredAddress: 'Er erhält seine alte Adresse, wenn sie frei ist, sonst die nächste freie.',
   isolated: 'Ohne Netz, um seine Dateien anzusehen',
   restoreAs: 'Wiederherstellen als',
   asNew: 'Neuer Server',
@@ -131,22 +135,7 @@ export const compute: Words['compute'] = {
   removeCopyMore: (time) => `Der Stand von ${time} lässt sich danach nicht mehr wiederherstellen.`,
   copyRemoved: 'Die Kopie ist entfernt.',
 
-  needs: {
-    seeJob: 'Zum Auftrag',
-    seeServers: (n) => (n === 1 ? 'Zum Server' : 'Zu den Servern'),
-    failed: (names) => `Ausgefallen: ${names}.`,
-    failedMore: 'Die Seite eines Servers nennt den Grund.',
-    late: (names) => `Wiederherstellungspunkt überfällig: ${names}.`,
-    lateMore: 'Bei einer Übernahme ginge mehr verloren, als der Zyklus des Auftrags erlaubt.',
-    run: (job) => `Der letzte Lauf von ${job} hatte Fehler.`,
-    runMore: 'Mindestens ein Server hat keine neue Kopie, oder seine Kopie bestand die Prüfung nicht.',
-    link: (job) => `Die Leitung von ${job} ist langsam.`,
-    linkMore: 'Sie schafft weniger als 25 Mbps; Kopien werden vielleicht nicht rechtzeitig fertig.',
-    cycle: (job) => `Der Zyklus von ${job} ist zu kurz.`,
-    cycleMore: 'Läufe fallen aus, weil der vorige noch arbeitet.',
-    empty: (job) => `${job} hat keinen Server zu kopieren.`,
-    emptyMore: 'Nehmen Sie einen Server in den Auftrag auf, oder entfernen Sie den Auftrag.',
-  },
+  filterMarks: { filtered: 'Pakete gefiltert', observed: 'Filter beobachtet nur' },
   exposures: {
     no_job: { what: (names) => `Kein Auftrag kopiert noch ${names}.`, why: 'Nehmen Sie den Server in einen Auftrag auf, oder schließen Sie ihn dauerhaft von Sicherungen aus.' },
     on_target: { what: (names) => `Nicht repliziert: ${names}.`, why: 'Der Server läuft auf dem Ziel seines Auftrags. Verschieben Sie ihn, oder legen Sie einen Auftrag zu einem anderen Host an.' },

@@ -129,6 +129,7 @@ export const health: Words['health'] = {
     member_list: 'Liste der Hosts',
     selftest: 'Täglicher Selbsttest',
     sensor_policy: 'Einstellungen des Sensors',
+    vps_isolation: 'Adressfilter der Server',
     mail: 'Versand von E-Mails',
     webhook: 'Versand an den Webhook',
   },

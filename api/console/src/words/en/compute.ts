@@ -37,6 +37,7 @@ export const compute = {
   addresses: (n: number): string => (n === 1 ? 'IP address' : 'IP addresses'),
   nextFree: (address: string) => `The next free one is ${address}.`,
   anyFree: 'Empty: the next free one, if there is any.',
+  sharedNetwork: 'The server gets the next free address: in this network, only the provider chooses one.',
   noNetwork: 'There is no network yet, so phones cannot reach this server. Add one first:',
 
   states: {
@@ -67,10 +68,11 @@ export const compute = {
   automatic: 'automatic',
   cleaning: 'Cleaning up.',
   began: (task: string) => `${task}: started.`,
-  kinds: { make_pool: 'Add pool', create: 'Create', clone: 'Clone', restore: 'Restore', delete: 'Delete', replicate: 'Replicate', backup: 'Back up', move: 'Move', takeover: 'Take over', drill: 'Test', add_image: 'Add image', snapshot: 'Snapshot', rollback: 'Roll back', restart: 'Restart' },
+  kinds: { make_pool: 'Add pool', grow_pool: 'Grow pool', remove_pool: 'Remove pool', create: 'Create', clone: 'Clone', restore: 'Restore', delete: 'Delete', replicate: 'Replicate', backup: 'Back up', move: 'Move', takeover: 'Take over', drill: 'Test', add_image: 'Add image', snapshot: 'Snapshot', rollback: 'Roll back', restart: 'Restart' },
   step: (n: number, of: number, name: string) => `Step ${n} of ${of}: ${name}`,
   steps: {
     make_pool: 'making the pool',
+    change_pool: 'changing the pool',
     snapshot: 'taking a snapshot',
     send: 'sending',
     stop: 'stopping',
@@ -120,6 +122,8 @@ export const compute = {
   restore: 'Restore',
   restoreAbout: (time: string, host: string) => `Starts a new server on ${host} with the state of ${time}. No other server changes.`,
   restoreAddress: 'Empty: its old address if that is free, otherwise the next free one. If it had several, this is the first; the others always follow that rule.',
+  onlyOwnNetworks: 'You can choose one only in your own networks.',
+  restoredAddress: 'It gets its old address if that is free, otherwise the next free one.',
   isolated: 'Without a network, to look at its files',
   restoreAs: 'Restore as',
   asNew: 'A new server',
@@ -132,22 +136,7 @@ export const compute = {
   removeCopyMore: (time: string) => `The state of ${time} cannot be restored afterwards.`,
   copyRemoved: 'The copy is removed.',
 
-  needs: {
-    seeJob: 'See the job',
-    seeServers: (n: number): string => (n === 1 ? 'See the server' : 'See the servers'),
-    failed: (names: string) => `Failed to run: ${names}.`,
-    failedMore: 'The page of a server says why.',
-    late: (names: string) => `Late recovery point: ${names}.`,
-    lateMore: 'A takeover would lose more than the job’s cycle allows.',
-    run: (job: string) => `The last run of ${job} had errors.`,
-    runMore: 'At least one server has no new copy, or its copy failed the check.',
-    link: (job: string) => `The link of ${job} is slow.`,
-    linkMore: 'It carries less than 25 Mbps, so copies may not finish in time.',
-    cycle: (job: string) => `The cycle of ${job} is too short.`,
-    cycleMore: 'Runs are skipped because the previous one is still in progress.',
-    empty: (job: string) => `${job} has no server to copy.`,
-    emptyMore: 'Add a server to the job, or remove the job.',
-  },
+  filterMarks: { filtered: 'packets filtered', observed: 'filter only observes' },
   exposures: {
     no_job: { what: (names: string) => `No job copies ${names} any more.`, why: 'Add the server to a job, or exclude it from backups for good.' },
     on_target: { what: (names: string) => `Not replicated: ${names}.`, why: 'The server runs on the target of its job. Move it, or add a job to another host.' },

@@ -128,6 +128,7 @@ export const health = {
     member_list: 'List of hosts',
     selftest: 'Daily self-test',
     sensor_policy: 'Settings of the sensor',
+    vps_isolation: 'Address filters of the servers',
     mail: 'Delivery of mail',
     webhook: 'Delivery to the webhook',
   } as Record<string, string | undefined>,

@@ -2,6 +2,7 @@
 
 import type { access } from './access';
 import type { attackLog } from './attack-log';
+import type { attention } from './attention';
 import type { audit } from './audit';
 import type { backups } from './backups';
 import type { common } from './common';
@@ -16,6 +17,7 @@ import type { health } from './health';
 import type { hosts } from './hosts';
 import type { ip } from './ip';
 import type { jobs } from './jobs';
+import type { limits } from './limits';
 import type { lists } from './lists';
 import type { notifications } from './notifications';
 import type { partitions } from './partitions';
@@ -56,6 +58,8 @@ export type Words = typeof common & {
   compute: typeof compute;
   vps: typeof vps;
   guest: typeof guest;
+  limits: typeof limits;
+  attention: typeof attention;
   storage: typeof storage;
   jobs: typeof jobs;
   backups: typeof backups;

@@ -1,0 +1,13 @@
+/** What the list of servers says of a server's address filter. Pure. */
+
+import { words } from '../../words';
+import type { Vps } from './dto';
+
+/** A server without a card sends nothing, so its filter does not matter. */
+export const isOnlyObserved = ({ address_filter: filter, nics }: Vps): boolean => filter === 'observe' && nics.length > 0;
+
+/** Empty if the filter needs nothing. The dashboard finds the servers by a search for these words. */
+export function filterMark(vps: Vps): string {
+  const { filtered, observed } = words.compute.filterMarks;
+  return [vps.filtered.length > 0 && filtered, isOnlyObserved(vps) && observed].filter(Boolean).join(' · ');
+}

@@ -1,0 +1,17 @@
+/** The bridge and the VLAN of a network: one card serves all networks that share both. Pure. */
+
+import type { Network, Nic } from './dto';
+
+export interface Link {
+  bridge: string;
+  /** The networks that are in another VLAN. */
+  apart: string[];
+}
+
+/** Null if the network is not among those that the user can list. */
+export function linkOf(network: string, known: readonly Pick<Network, 'name' | 'bridge' | 'vlan'>[]): Link | null {
+  const own = known.find(({ name }) => name === network);
+  return own === undefined ? null : { bridge: own.bridge, apart: known.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
+}
+
+export const isOnLink = (card: Nic, { bridge, apart }: Link): boolean => card.bridge === bridge && !card.addresses.some(({ network }) => apart.includes(network));

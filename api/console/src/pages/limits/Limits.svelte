@@ -1,0 +1,37 @@
+<!-- What keeps a server from harming its neighbours: its limits and its address filter. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Vps } from '../compute/dto';
+  import Filter from './Filter.svelte';
+  import { limitsOf, shownLimit } from './limits';
+  import LimitsForm from './LimitsForm.svelte';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.limits;
+  let editing = $state(false);
+</script>
+
+<div class="limits">
+  <Section title={say.limits}>
+    {#snippet actions()}{#if may('vps.edit')}<Act kind="small" onclick={() => (editing = true)}>{say.changeLimits}</Act>{/if}{/snippet}
+    <div class="facts"><Facts facts={limitsOf(vps.engine).map((limit) => [say.names[limit], shownLimit(limit, vps[limit])])} /></div>
+  </Section>
+  <Filter {vps} />
+</div>
+
+{#if editing}<LimitsForm {vps} onclose={() => (editing = false)} />{/if}
+
+<style>
+  .limits {
+    max-width: 860px;
+  }
+
+  .facts {
+    margin-top: -12px;
+  }
+</style>

@@ -1,0 +1,35 @@
+<!-- Changes the limits of a server. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import { isProvider } from '../../state/session.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import type { Vps } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { done, refuse } from '../compute/writes';
+  import LimitFields from './LimitFields.svelte';
+  import { changedLimits, typedLimits } from './limits';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const say = words.limits;
+  const sending = new Sending();
+  /** The server as the form found it, so that another user's change of another limit stays. */
+  const had = untrack(() => vps);
+  let typed = $state(typedLimits(had));
+
+  const changes = () => changedLimits(typed, { engine: had.engine, memoryBytes: had.memory_bytes, had, mayLoosen: isProvider() }, refuse);
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PATCH', `/vps/${had.id}`, changes()))) === null) return;
+    done(had.name, words.compute.saved(had.name));
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.limitsOf(had.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <LimitFields engine={had.engine} {sending} bind:typed />
+  {#if !isProvider()}<Remark>{say.onlyProvider}</Remark>{/if}
+</DialogForm>

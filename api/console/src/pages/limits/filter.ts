@@ -1,0 +1,43 @@
+/** The address filter of a server: what a user may choose, and what allows a filtered packet. Pure. */
+
+import type { Filtered, Network, Vps } from '../compute/dto';
+import { isInRange } from './range';
+
+export type Mode = Vps['address_filter'];
+
+/** A customer can only turn the filter on. */
+export const modesFor = (present: Mode, isProvider: boolean): Mode[] => (['on', 'observe', 'off'] as const).filter((mode) => isProvider || mode === 'on' || mode === present);
+
+export type Remedy =
+  | { is: 'allow'; address: string }
+  | { is: 'filter_off' }
+  | { is: 'reach_console' | 'open'; network: string };
+
+export interface Rights {
+  isProvider: boolean;
+  editsServers: boolean;
+  editsNetworks: boolean;
+  /** The networks that the user can list: for a customer, those that the partition owns. */
+  networks: readonly Pick<Network, 'name' | 'range'>[];
+}
+
+/** The change that lets such packets pass; null if there is none that this user may make. */
+export function remedyFor({ kind, value }: Pick<Filtered, 'kind' | 'value'>, vps: Pick<Vps, 'network'>, rights: Rights): Remedy | null {
+  const { isProvider, editsServers, editsNetworks, networks } = rights;
+  const around = networks.find(({ range }) => value !== null && isInRange(value, range));
+  switch (kind) {
+    case 'address':
+    case 'mac':
+      return editsServers && value !== null && (isProvider || around !== undefined) ? { is: 'allow', address: value } : null;
+    case 'dhcp_answer':
+    case 'router_advertisement':
+    case 'other_protocol':
+      return editsServers && isProvider ? { is: 'filter_off' } : null;
+    case 'console_port':
+      return editsNetworks && vps.network !== null ? { is: 'reach_console', network: vps.network } : null;
+    case 'closed_network':
+      return editsNetworks && around !== undefined ? { is: 'open', network: around.name } : null;
+    case 'peer_port':
+      return null;
+  }
+}

@@ -1,0 +1,46 @@
+<!-- Sets the quotas of a partition. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Quotas } from '../compute/dto';
+  import { done, refuse } from '../compute/writes';
+  import { AMOUNTS, changedQuotas, isSet, isSize, shownAmount, typedQuotas, type Amount } from './quotas';
+
+  const { quotas, onclose }: { quotas: Quotas; onclose: () => void } = $props();
+
+  const say = words.partitions;
+  const sending = new Sending();
+  const had = untrack(() => quotas);
+  const typed = $state(typedQuotas(had));
+
+  /** The API tells a default only while it applies. */
+  const placeholder = (amount: Amount) => (had.quota === null || isSet(had, amount) ? say.default : `${say.default}: ${shownAmount(amount, had.quota[amount])}`);
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PATCH', `/partitions/${had.name}`, changedQuotas(typed, had, refuse)))) === null) return;
+    done(had.name, words.compute.saved(had.name));
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.quotasOf(had.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{say.quotasMore}</p>
+  <div class="fields">
+    {#each AMOUNTS as amount (amount)}
+      <Field name={amount} inputmode={isSize(amount) ? 'text' : 'decimal'} label={say.amounts[amount]} placeholder={placeholder(amount)} hint={say.uses(shownAmount(amount, had.used[amount]))} {sending} bind:value={typed[amount]} />
+    {/each}
+  </div>
+  <p class="dim small">{say.nominal} {say.nominalMore}</p>
+</DialogForm>
+
+<style>
+  .fields {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(170px, 1fr));
+    gap: 12px;
+  }
+</style>

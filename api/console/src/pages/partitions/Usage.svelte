@@ -1,0 +1,40 @@
+<!-- What a partition uses, beside its quotas. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Quotas } from '../compute/dto';
+  import Meter from '../compute/Meter.svelte';
+  import { AMOUNTS, shownAmount } from './quotas';
+
+  const { quotas }: { quotas: Quotas } = $props();
+
+  const say = words.partitions;
+</script>
+
+<dl>
+  {#each AMOUNTS as amount (amount)}
+    {@const [used, most] = [quotas.used[amount], quotas.quota?.[amount]]}
+    <div>
+      <dt class="dim small">{say.amounts[amount]}</dt>
+      <dd class="figures">
+        {#if most === undefined}{shownAmount(amount, used)}
+        {:else}
+          <div class:warn={used >= most}>{words.compute.of(shownAmount(amount, used), shownAmount(amount, most))}</div>
+          <Meter {used} {most} isTight={used >= most} label={say.amounts[amount]} />
+        {/if}
+      </dd>
+    </div>
+  {/each}
+</dl>
+
+<style>
+  dl {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(140px, 1fr));
+    gap: 8px 12px;
+  }
+
+  .warn {
+    color: var(--warn-text);
+    font-weight: 600;
+  }
+</style>

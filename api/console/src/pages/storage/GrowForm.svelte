@@ -1,0 +1,35 @@
+<!-- A larger size for a pool in a loop file. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { HostStorage, Pool, Started } from '../compute/dto';
+  import { size } from '../compute/units';
+  import { began, bytes, refuse } from '../compute/writes';
+
+  const { pool, host, onclose }: { pool: Pool; host: HostStorage['host']; onclose: () => void } = $props();
+
+  const say = words.storage;
+  const sending = new Sending();
+  let typed = $state('');
+
+  function request() {
+    const [wanted, total] = [bytes('to', typed), pool.total_bytes];
+    if (total !== null && wanted <= total) refuse('to', say.notLarger(typed, size(total)));
+    return { host: host.id, loop_bytes: wanted };
+  }
+
+  async function send(): Promise<void> {
+    const started = await sending.run(() => api.write<Started>('PATCH', `/storage/pools/${pool.name}`, request()));
+    if (started === null) return;
+    began(pool.name, 'grow_pool', started);
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.poolOn(words.compute.named(say.grow, pool.name), host.name)} submit={say.grow} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{pool.total_bytes === null ? '' : say.holds(size(pool.total_bytes))} {say.growMore}</p>
+  <Field name="to" label={say.newSize} hint={say.newSizeHint} {sending} bind:value={typed} />
+</DialogForm>

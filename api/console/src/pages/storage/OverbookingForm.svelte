@@ -1,0 +1,27 @@
+<!-- How far the memory of a host may be overbooked. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import { done, whole } from '../compute/writes';
+
+  const { percent, onclose }: { percent: number; onclose: () => void } = $props();
+
+  const say = words.storage;
+  const sending = new Sending();
+  let typed = $state(untrack(() => String(percent)));
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PUT', '/capacity', { memory_percent: whole('memory_percent', typed, 10, 100_000) }))) === null) return;
+    done(say.changeOverbooking, say.overbookingSaved);
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.changeOverbooking} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <Field name="memory_percent" inputmode="numeric" label={say.percent} hint={say.percentHint} {sending} bind:value={typed} />
+  <p>{say.overbookingMore}</p>
+</DialogForm>

@@ -1,0 +1,30 @@
+/** The addresses that a network gives, and what its servers reach, as a form has them. Pure. */
+
+import type { Network } from '../compute/dto';
+
+export interface Policy {
+  /** Empty for all of the range. */
+  give: string;
+  open_to: string[];
+  reaches_console: boolean;
+}
+
+/** The defaults for a new network. */
+export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
+  return { give: network?.give ?? '', open_to: [...(network?.open_to ?? [])], reaches_console: network?.reaches_console ?? false };
+}
+
+/** Only what differs, so that another user's change of the rest stays. An older cluster also refuses these members. */
+export function changedPolicy(had: Policy, wish: Policy): Partial<Policy> {
+  const give = wish.give.trim();
+  return {
+    ...(give !== had.give && { give }),
+    ...(wish.open_to.toSorted().join() !== had.open_to.toSorted().join() && { open_to: wish.open_to }),
+    ...(wish.reaches_console !== had.reaches_console && { reaches_console: wish.reaches_console }),
+  };
+}
+
+/** The partitions to which a network can be opened. All reach a network of `system`, and `system` reaches all. */
+export function strangersTo(owner: string, partitions: readonly string[]): string[] {
+  return owner === 'system' ? [] : [...new Set(partitions)].filter((name) => name !== owner && name !== 'system');
+}

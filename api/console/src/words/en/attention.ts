@@ -1,0 +1,27 @@
+/** What servers, their copies and pools need from the administrator, in English. */
+
+export const attention = {
+  seeJob: 'See the job',
+  seeServers: (n: number): string => (n === 1 ? 'See the server' : 'See the servers'),
+  failed: (names: string) => `Failed to run: ${names}.`,
+  failedMore: 'The page of a server says why.',
+  late: (names: string) => `Late recovery point: ${names}.`,
+  lateMore: 'A takeover would lose more than the job’s cycle allows.',
+  run: (job: string) => `The last run of ${job} had errors.`,
+  runMore: 'At least one server has no new copy, or its copy failed the check.',
+  link: (job: string) => `The link of ${job} is slow.`,
+  linkMore: 'It carries less than 25 Mbps, so copies may not finish in time.',
+  cycle: (job: string) => `The cycle of ${job} is too short.`,
+  cycleMore: 'Runs are skipped because the previous one is still in progress.',
+  empty: (job: string) => `${job} has no server to copy.`,
+  emptyMore: 'Add a server to the job, or remove the job.',
+  pool: (pool: string, host: string) => `The pool ${pool} of ${host} is nearly full.`,
+  poolMore: 'Its servers may soon be unable to write. Grow it, move a server, or remove snapshots.',
+  seePools: 'See the pools',
+  dropped: (names: string) => `The address filter drops packets of ${names}.`,
+  droppedMore: 'Allow them if they are meant. If not, the server may have been broken into.',
+  wouldDrop: (names: string) => `The address filter would drop packets of ${names}.`,
+  wouldDropMore: 'Allow those that are meant before you turn it on.',
+  observed: (names: string) => `Forged addresses are only observed: ${names}.`,
+  observedMore: 'Until its filter is on, a server can send with the addresses of its neighbours.',
+};

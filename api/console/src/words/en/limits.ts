@@ -1,0 +1,63 @@
+/** The limits and the address filter of a server, in English. */
+
+type OfValue = (value: string) => string;
+type Remedy = { button: string; effect: (subject: string, partition: string) => string };
+
+export const limits = {
+  limits: 'Limits',
+  limitsOf: (name: string) => `Limits of ${name}`,
+  changeLimits: 'Change the limits',
+  names: { disk_bytes: 'Disk', processes: 'Processes', swap_bytes: 'Swap', io_mbps: 'Disk I/O', bandwidth_mbps: 'Bandwidth' },
+  units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbit/s' },
+  hints: {
+    disk_bytes: 'Such as 10G. Empty: what its pool can spare. In a partition with a quota for disks it needs a limit, at first 10G.',
+    processes: 'Threads count too. Empty: 4096.',
+    swap_bytes: 'Such as 512M, or 0. Empty: half of its memory.',
+    io_mbps: 'For reading, and for writing. Empty: no limit.',
+    bandwidth_mbps: 'For each card and direction. Empty: no limit.',
+  },
+  none: 'No limit',
+  poolsRoom: 'What the pool can spare',
+  onlyProvider: 'You choose the disk yourself. You can lower the other limits, but only the provider can raise them.',
+  onlyLower: (name: string, most: string) => `${name}: only the provider can allow more than ${most}.`,
+
+  filter: 'Address filter',
+  filterOf: (name: string) => `Address filter of ${name}`,
+  changeFilter: 'Change the filter',
+  modes: { on: 'On', observe: 'Only observes', off: 'Off' },
+  modesMore: {
+    on: 'The server sends only with its own and its allowed addresses. Other packets are dropped.',
+    observe: 'Packets with a foreign address are listed, but they pass.',
+    off: 'The server can send with any address, even with that of a neighbour.',
+  },
+  staysOn: 'Once it is on, only the provider can change it.',
+  willDrop: 'The filter has met packets that it will then drop. Allow those that are meant first.',
+  allowed: 'Allowed addresses',
+  allowedHint: 'Further addresses, ranges or MAC addresses with which it may send, such as a floating address. One on each line.',
+  allowedOwnHint: 'One on each line. You can remove any, and add addresses or ranges of your own networks.',
+
+  met: 'Filtered in the last hour',
+  nothingMet: 'No packet is reported.',
+  packets: 'Packets',
+  outcome: 'Result',
+  dropped: 'Dropped',
+  wouldDrop: 'Would be dropped',
+  kinds: {
+    mac: (mac) => `Frames from the MAC address ${mac}`,
+    address: (address) => `Packets from the address ${address}`,
+    dhcp_answer: () => 'Answers of a DHCP server',
+    router_advertisement: () => 'Router advertisements',
+    other_protocol: () => 'Frames with a VLAN tag or another protocol than IP',
+    peer_port: (port) => `Packets for the hosts’ own port ${port}`,
+    console_port: (port) => `Packets for the console at port ${port}`,
+    closed_network: (address) => `Packets for ${address}, in a closed network`,
+  } as Record<'mac' | 'address' | 'dhcp_answer' | 'router_advertisement' | 'other_protocol' | 'peer_port' | 'console_port' | 'closed_network', OfValue>,
+  never: 'Never allowed',
+  askProvider: 'Only the provider can allow them',
+  remedies: {
+    allow: { button: 'Allow', effect: (address) => `The server can then send as ${address}, and receive the packets for it. Allow it only if no other machine depends on this address.` },
+    filter_off: { button: 'Turn the filter off', effect: (name) => `${name} can then send with any address, and receive the packets of its neighbours.` },
+    reach_console: { button: 'Allow access', effect: (network) => `All servers of the network ${network} can then reach the console and the API of the hosts.` },
+    open: { button: 'Open the network', effect: (network, partition) => `All servers of the partition ${partition} can then reach the network ${network}.` },
+  } as Record<'allow' | 'filter_off' | 'reach_console' | 'open', Remedy>,
+};
