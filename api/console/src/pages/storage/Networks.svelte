@@ -12,8 +12,8 @@
   import type { Network } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { act } from '../compute/writes';
+  import ChangeNetworkForm from './ChangeNetworkForm.svelte';
   import NetworkForm from './NetworkForm.svelte';
-  import ServicesForm from './ServicesForm.svelte';
 
   const say = words.storage;
   const shared = words.compute;
@@ -84,7 +84,7 @@
 </Section>
 
 {#if adding}<NetworkForm onclose={() => (adding = false)} />{/if}
-{#if editing !== null}<ServicesForm network={editing} onclose={() => (editing = null)} />{/if}
+{#if editing !== null}<ChangeNetworkForm network={editing} onclose={() => (editing = null)} />{/if}
 
 <style>
   .warn {
