@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, RwLock};
 
 use ipnet::IpNet;
+use log_format::ids::UserId;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
@@ -13,7 +14,7 @@ use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
-use crate::rate_limit::{Ration, Rations};
+use crate::rate_limit::{Act, Ration, Rations};
 use crate::request::RequestIds;
 use crate::searches::Searches;
 use crate::sign_ins::SignIns;
@@ -126,15 +127,15 @@ impl App {
         lock(&self.notes)
     }
 
-    /// Takes one of a ration, if one is left.
-    pub(crate) fn take(&self, ration: Ration) -> bool {
-        lock(&self.rations).take(ration, self.clock())
+    /// Takes one of the rations of a user and of a customer's partitions, if one is left.
+    pub(crate) fn take(&self, act: Act, user: UserId, partitions: &[String]) -> bool {
+        lock(&self.rations).take_for(act, Some(user), partitions, self.clock())
     }
 
     /// Counts a connection that found no place, and logs that once a minute.
     pub(crate) fn count_refused(&self, remote: SocketAddr) {
         let total = self.refused_connections.fetch_add(1, Ordering::Relaxed).saturating_add(1);
-        if self.take(Ration::ConnectionWarnings) {
+        if lock(&self.rations).take(Ration::ConnectionWarnings, self.clock()) {
             tracing::warn!(%remote, total, "too many connections to the console; new ones are refused");
         }
     }

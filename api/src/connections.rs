@@ -1,4 +1,4 @@
-//! Limits connections by source and event streams by session, so that no client can take them all.
+//! Limits connections by source and streams by owner, so that no client can take them all.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -26,13 +26,13 @@ impl Neighbourhood {
 
 /// The places that each owner has taken. Owners without a place are not kept.
 #[derive(Debug)]
-pub(crate) struct Places<K: Ord> {
+pub struct Places<K: Ord> {
     taken: Arc<Mutex<BTreeMap<K, usize>>>,
 }
 
 /// One place, free again when dropped.
 #[derive(Debug)]
-pub(crate) struct Place<K: Ord> {
+pub struct Place<K: Ord> {
     taken: Arc<Mutex<BTreeMap<K, usize>>>,
     owner: K,
 }
@@ -45,7 +45,7 @@ impl<K: Ord> Default for Places<K> {
 
 impl<K: Ord + Clone> Places<K> {
     /// Takes a place; `None` if the owner has `most` already.
-    pub(crate) fn take(&self, owner: K, most: usize) -> Option<Place<K>> {
+    pub fn take(&self, owner: K, most: usize) -> Option<Place<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let count = taken.get(&owner).copied().unwrap_or_default();
         if most <= count {
@@ -53,6 +53,17 @@ impl<K: Ord + Clone> Places<K> {
         }
         taken.insert(owner.clone(), count + 1);
         Some(Place { taken: Arc::clone(&self.taken), owner })
+    }
+
+    /// Takes one of `all` places for the one of `owners` that has the fewest. An owner gets up to
+    /// `most`, and only while it has fewer than are free: so the busy ones leave some to others.
+    pub fn take_share(&self, owners: &[K], most: usize, all: usize) -> Option<Place<K>> {
+        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = all.saturating_sub(taken.values().sum());
+        let counted = owners.iter().map(|owner| (taken.get(owner).copied().unwrap_or_default(), owner));
+        let (count, owner) = counted.min().filter(|(count, _)| *count < most.min(free))?;
+        taken.insert(owner.clone(), count + 1);
+        Some(Place { taken: Arc::clone(&self.taken), owner: owner.clone() })
     }
 }
 

@@ -49,6 +49,7 @@ mod write;
 pub use app::Config;
 pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
+pub use connections::{Place, Places};
 pub use console::has_console;
 pub use dto::compute;
 pub use limits::Limits;

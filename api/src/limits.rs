@@ -34,8 +34,12 @@ pub struct Limits {
     pub stalled_write_time: Duration,
     /// After a request to stop, open requests have this long to end.
     pub drain_time: Duration,
-    /// Event streams at once on this host.
+    /// Streams at once on this host of the provider, and as many of its command line.
     pub streams: usize,
+    /// Streams at once on this host of all customers.
+    pub customer_streams: usize,
+    /// Streams at once on this host of one customer's partition.
+    pub streams_per_partition: usize,
     /// Event streams at once of one session.
     pub streams_per_session: usize,
     /// Messages that wait for a slow reader of an event stream; beyond it the client is
@@ -67,6 +71,8 @@ impl Default for Limits {
             stalled_write_time: Duration::from_secs(15),
             drain_time: Duration::from_secs(5),
             streams: 200,
+            customer_streams: 400,
+            streams_per_partition: 64,
             streams_per_session: 8,
             stream_messages: 256,
             heartbeat: Duration::from_secs(15),

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
-use projections::decide::CommandBody;
+use projections::decide::{CommandBody, customer_partitions};
 use tokio::time::Instant;
 
-use crate::rate_limit::{Ration, Rations};
+use crate::rate_limit::{Act, Ration, Rations};
 
 /// Notes that wait.
 const MOST_WAITING: usize = 4_096;
@@ -59,12 +59,12 @@ impl Notes {
     }
 
     fn take_ration(&mut self, note: &RequestNoted, now: Instant) -> bool {
-        let ration = match (&note.requested, note.caller.user.as_ref().map(|user| user.id)) {
-            (Some(_), user) => Ration::Refusals(user),
-            (None, Some(_)) => Ration::Guessers,
-            (None, None) => Ration::Strangers,
-        };
-        self.rations.take(ration, now)
+        let user = note.caller.user.as_ref();
+        if note.requested.is_none() {
+            return self.rations.take(user.map_or(Ration::Strangers, |_| Ration::Guessers), now);
+        }
+        let partitions = user.map(|user| customer_partitions(&user.partitions)).unwrap_or_default();
+        self.rations.take_for(Act::Refusal, user.map(|user| user.id), partitions, now)
     }
 }
 

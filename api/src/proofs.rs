@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use log_format::event::{Factor, HostRole, PasswordLink, Sealed, TotpFailed};
 use log_format::ids::{LogIndex, SecretId, UserId};
-use projections::decide::{Caller, CommandBody, Refused, Rejection, User};
+use projections::decide::{Caller, CommandBody, Refused, Rejection, User, customer_partitions};
 
 use crate::app::App;
 use crate::auth::{self, password, totp};
 use crate::authorize::cut_off;
 use crate::error::{ApiError, Code};
-use crate::rate_limit::Ration;
+use crate::rate_limit::Act;
 use crate::write::IdempotentWrite;
 
 /// Refuses at a host that cannot check users: it has no keys, or may lack their latest changes.
@@ -74,7 +74,7 @@ pub(crate) async fn ask_again(
 
 /// Ends the back-off after a right password or link.
 pub(crate) fn pardon(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
-    if app.take(Ration::Pardons(user.id)) {
+    if app.take(Act::Pardon, user.id, customer_partitions(&user.profile.partitions)) {
         app.auth.forgive(from, account);
     }
 }

@@ -6,52 +6,110 @@ use std::time::Duration;
 use log_format::ids::UserId;
 use tokio::time::Instant;
 
-/// What is rationed at a host.
+/// What one act costs its partition while the ration of all customers is used up. That slows the
+/// busy partitions down, and a quiet one still has enough.
+const CROWDED_COST: u32 = 30;
+
+/// What is rationed for each user, for each customer's partition, and for all customers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Act {
+    /// A record of a refused request.
+    Refusal,
+    /// A change, an export or an access to a server, each of which stays in the log for ever.
+    Record,
+    /// A right password or link that ends a back-off. Without a limit, one customer could take all
+    /// attempts that the host allows.
+    Pardon,
+}
+
+/// What is rationed at a host.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Ration {
     /// Records of the refused requests of all strangers.
     Strangers,
     /// The same for strangers who name a user, by a sign-in or an old token.
     Guessers,
-    /// The same for a caller with a credential.
-    Refusals(Option<UserId>),
-    /// A user's changes and exports, each of which stays in the log for ever.
-    Records(UserId),
-    /// Right passwords and links that end a back-off. Without a limit, one user could take all
-    /// attempts that the host allows.
-    Pardons(UserId),
     /// Lines in the host's log about refused connections.
     ConnectionWarnings,
+    /// The acts of a user; `None`: of the host's own administrators.
+    User(Act, Option<UserId>),
+    /// The acts of all users of a customer's partition.
+    Partition(Act, String),
+    /// The acts of all customers.
+    Customers(Act),
 }
 
 impl Ration {
-    /// How many at once, and the seconds for each further one.
-    const fn size(self) -> (u32, u64) {
-        match self {
-            Self::Strangers | Self::Guessers => (20, 60),
-            Self::Refusals(_) => (20, 1),
-            Self::Records(_) => (1_000, 1),
-            Self::Pardons(_) => (60, 1),
-            Self::ConnectionWarnings => (1, 60),
-        }
+    /// How many at once, and the time for each further one.
+    const fn size(&self) -> (u32, Duration) {
+        let (at_once, millis) = match self {
+            Self::Strangers | Self::Guessers => (20, 60_000),
+            Self::ConnectionWarnings => (1, 60_000),
+            Self::User(Act::Refusal, _) => (20, 1_000),
+            Self::Partition(Act::Refusal, _) => (100, 500),
+            Self::Customers(Act::Refusal) => (500, 100),
+            Self::User(Act::Record, _) => (1_000, 1_000),
+            Self::Partition(Act::Record, _) => (5_000, 250),
+            Self::Customers(Act::Record) => (20_000, 20),
+            Self::User(Act::Pardon, _) => (60, 1_000),
+            Self::Partition(Act::Pardon, _) => (300, 1_000),
+            Self::Customers(Act::Pardon) => (1_000, 500),
+        };
+        (at_once, Duration::from_millis(millis))
     }
 }
 
-/// When each ration in use is whole again: three for each user at most.
+/// When each ration in use is whole again: three for each user and each partition at most.
 #[derive(Debug, Default)]
 pub(crate) struct Rations(BTreeMap<Ration, Instant>);
 
 impl Rations {
     /// Takes one, if one is left.
     pub(crate) fn take(&mut self, ration: Ration, now: Instant) -> bool {
-        self.0.retain(|_, whole_at| now < *whole_at);
-        let ((at_once, seconds), whole_at) = (ration.size(), self.0.entry(ration).or_insert(now));
-        let every = Duration::from_secs(seconds);
-        let is_left = *whole_at + every <= now + every * at_once;
-        if is_left {
-            *whole_at += every;
+        self.forget_whole(now);
+        self.spend(ration, 1, now)
+    }
+
+    /// Takes one for a user's act, if it is left. Of a customer's `partitions` the one with the
+    /// most left pays too; the provider has none. A refusal costs nothing.
+    pub(crate) fn take_for(
+        &mut self,
+        act: Act,
+        user: Option<UserId>,
+        partitions: &[String],
+        now: Instant,
+    ) -> bool {
+        self.forget_whole(now);
+        let (own, all) = (Ration::User(act, user), Ration::Customers(act));
+        if self.whole_after(&own, 1, now).is_none() {
+            return false;
         }
-        is_left
+        let payers = partitions.iter().map(|name| Ration::Partition(act, name.clone()));
+        if let Some(payer) = payers.min_by_key(|ration| self.0.get(ration).copied()) {
+            let cost = if self.whole_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
+            if !self.spend(payer, cost, now) {
+                return false;
+            }
+            self.spend(all, 1, now);
+        }
+        self.spend(own, 1, now)
+    }
+
+    fn forget_whole(&mut self, now: Instant) {
+        self.0.retain(|_, whole_at| now < *whole_at);
+    }
+
+    fn spend(&mut self, ration: Ration, cost: u32, now: Instant) -> bool {
+        let Some(whole_at) = self.whole_after(&ration, cost, now) else { return false };
+        self.0.insert(ration, whole_at);
+        true
+    }
+
+    /// When a ration would be whole again after this cost; `None` if less is left.
+    fn whole_after(&self, ration: &Ration, cost: u32, now: Instant) -> Option<Instant> {
+        let (at_once, every) = ration.size();
+        let whole_at = self.0.get(ration).copied().unwrap_or(now) + every * cost;
+        (whole_at <= now + every * at_once).then_some(whole_at)
     }
 }
 
@@ -59,14 +117,36 @@ impl Rations {
 mod tests {
     use super::*;
 
+    /// The changes that a user can make at once.
+    fn changes(rations: &mut Rations, user: u8, partitions: &[&str], now: Instant) -> usize {
+        let partitions: Vec<String> = partitions.iter().map(|name| (*name).to_owned()).collect();
+        let user = Some(UserId::new([user; 16]));
+        (0..2_000).take_while(|_| rations.take_for(Act::Record, user, &partitions, now)).count()
+    }
+
     #[test]
     fn a_user_uses_up_no_ration_of_another() {
         let (mut rations, now) = (Rations::default(), Instant::now());
-        let [ana, ben] = [1, 2].map(|id| Ration::Records(UserId::new([id; 16])));
-        let mut taken = |ration, at| (0..2_000).filter(|_| rations.take(ration, at)).count();
-        assert_eq!(
-            [taken(ana, now), taken(ben, now), taken(ana, now + Duration::from_secs(3))],
-            [1_000, 1_000, 3]
-        );
+        let mut taken = |user, at| changes(&mut rations, user, &[], at);
+        assert_eq!([taken(1, now), taken(2, now), taken(1, now + Duration::from_secs(3))], [1_000, 1_000, 3]);
+    }
+
+    #[test]
+    fn more_users_and_more_partitions_give_no_more_changes() {
+        let (mut rations, now) = (Rations::default(), Instant::now());
+        let mut taken = |user, partitions: &[&str]| changes(&mut rations, user, partitions, now);
+        assert_eq!((0..20).map(|user| taken(user, &["bank"])).sum::<usize>(), 5_000);
+        assert_eq!(taken(20, &["bank", "shop"]), 1_000);
+        assert_eq!((21..40).map(|user| taken(user, &["shop"])).sum::<usize>(), 4_000);
+        assert_eq!(taken(40, &["bank", "shop"]), 0);
+    }
+
+    #[test]
+    fn many_busy_customers_slow_each_other_and_leave_the_others_their_changes() {
+        let (mut rations, now) = (Rations::default(), Instant::now());
+        let mut taken = |user, partitions: &[&str]| changes(&mut rations, user, partitions, now);
+        let busy: usize = (0..50).map(|user| taken(user, &[&format!("loud-{}", user / 5)])).sum();
+        assert_eq!(busy, 20_000 + 6 * 166);
+        assert_eq!([taken(50, &["quiet"]), taken(51, &[])], [166, 1_000]);
     }
 }

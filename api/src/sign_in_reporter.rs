@@ -1,5 +1,6 @@
 //! Keeps this host's sessions and the cluster's log in agreement.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use log_format::event::{AccountEvent, Actor, Kind, SessionEnd, SessionsEnded};
@@ -74,8 +75,8 @@ impl SignInReporter {
             .filter(|open| open.host == host)
             .map(|open| open.session)
             .collect();
-        let live = app.auth.live(now);
-        sessions.retain(|id| live.iter().all(|live| live.session != *id));
+        let live: BTreeSet<_> = app.auth.live(now).into_iter().map(|live| live.session).collect();
+        sessions.retain(|id| !live.contains(id));
         let takes_notes = Kind::RequestNoted.level() <= app.ports.reads.views().level();
         let mut sign_ins = app.sign_ins();
         if sign_ins.next(now).is_none() && !sessions.is_empty() {

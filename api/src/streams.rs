@@ -1,31 +1,98 @@
-//! The event streams that are open at this host: bounded in all, and for each owner.
+//! The streams that are open at this host: events, exports, commands and copies of files. The
+//! command line, the provider and the customers each have places of their own.
 
 use std::sync::Arc;
 
-use log_format::ids::CredentialId;
+use log_format::ids::{CredentialId, UserId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::connections::{Place, Places};
 use crate::limits::Limits;
 
-/// Keeps a stream counted, for the host and for its user or credential.
-pub(crate) type StreamPlace = (OwnedSemaphorePermit, Place<CredentialId>);
+/// The caller for which a stream counts.
+#[derive(Debug)]
+pub(crate) enum StreamOwner {
+    /// This host's command line.
+    CommandLine,
+    /// A session that a one-time password opened.
+    OneTimeSession(CredentialId),
+    /// A user, with the partitions of a customer; none for the provider.
+    User(UserId, Vec<String>),
+}
+
+/// Keeps a stream counted until it is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct StreamPlace {
+    _of_host: Option<OwnedSemaphorePermit>,
+    _of_partition: Option<Place<String>>,
+    _of_owner: Option<Place<CredentialId>>,
+}
 
 /// The open streams.
 #[derive(Debug)]
 pub(crate) struct Streams {
-    free: Arc<Semaphore>,
+    limits: Limits,
+    of_command_line: Arc<Semaphore>,
+    of_provider: Arc<Semaphore>,
+    by_partition: Places<String>,
     by_owner: Places<CredentialId>,
 }
 
 impl Streams {
     /// None is open.
     pub(crate) fn new(limits: &Limits) -> Self {
-        Self { free: Arc::new(Semaphore::new(limits.streams)), by_owner: Places::default() }
+        let [of_command_line, of_provider] = [(); 2].map(|()| Arc::new(Semaphore::new(limits.streams)));
+        let (by_partition, by_owner) = Default::default();
+        Self { limits: *limits, of_command_line, of_provider, by_partition, by_owner }
     }
 
-    /// Takes a place; `None` if the host is full, or the owner has `most` streams.
-    pub(crate) fn open(&self, owner: CredentialId, most: usize) -> Option<StreamPlace> {
-        Some((Arc::clone(&self.free).try_acquire_owned().ok()?, self.by_owner.take(owner, most)?))
+    /// Takes a place; `None` if the owner, its partitions or the host have none left.
+    pub(crate) fn open(&self, owner: StreamOwner) -> Option<StreamPlace> {
+        let Limits { streams_per_session, streams_per_partition, customer_streams, .. } = self.limits;
+        let one_of = |places: &Arc<Semaphore>| Arc::clone(places).try_acquire_owned().ok();
+        let (id, most, partitions) = match owner {
+            StreamOwner::CommandLine => {
+                let _of_host = Some(one_of(&self.of_command_line)?);
+                return Some(StreamPlace { _of_host, ..StreamPlace::default() });
+            }
+            StreamOwner::OneTimeSession(session) => (session, streams_per_session, Vec::new()),
+            // More sessions and tokens give a user no more of the host's places.
+            StreamOwner::User(user, partitions) => {
+                (CredentialId::new(user.get()), 2 * streams_per_session, partitions)
+            }
+        };
+        let _of_owner = Some(self.by_owner.take(id, most)?);
+        if partitions.is_empty() {
+            let _of_host = Some(one_of(&self.of_provider)?);
+            return Some(StreamPlace { _of_host, _of_partition: None, _of_owner });
+        }
+        let share = self.by_partition.take_share(&partitions, streams_per_partition, customer_streams)?;
+        Some(StreamPlace { _of_host: None, _of_partition: Some(share), _of_owner })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn customers_leave_streams_for_each_other_the_provider_and_the_command_line() {
+        let (streams, mut held) = (Streams::new(&Limits::default()), Vec::new());
+        let mut fill = |users: std::ops::Range<u8>, partitions: &[&str]| {
+            let before = held.len();
+            for user in users {
+                let names = || partitions.iter().map(|name| (*name).to_owned()).collect();
+                let owner = || StreamOwner::User(UserId::new([user; 16]), names());
+                held.extend(std::iter::from_fn(|| streams.open(owner())));
+            }
+            held.len() - before
+        };
+        assert_eq!(fill(0..10, &["bank"]), 64);
+        assert_eq!(fill(10..11, &["bank", "shop"]), 16, "as many as a user of one partition");
+        let others: Vec<usize> =
+            (2..16).map(|number| fill(10 * number..10 * number + 10, &[&number.to_string()])).collect();
+        assert_eq!(others, [64, 64, 64, 64, 32, 16, 8, 4, 2, 1, 1, 0, 0, 0]);
+        assert_eq!(fill(200..220, &[]), 200);
+        assert!(streams.open(StreamOwner::CommandLine).is_some());
     }
 }

@@ -2,6 +2,7 @@
 //! the transfers to and from other hosts.
 
 pub(crate) mod bridges;
+mod customer_sessions;
 pub(crate) mod host;
 mod images;
 pub(crate) mod isolation;

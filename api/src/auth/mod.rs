@@ -151,7 +151,7 @@ impl Auth {
             ));
         }
         lock(&self.one_time_back_off).forgive(arrival.address, None);
-        let opened = self.open(CredentialKind::Session, ADMINISTRATOR, arrival)?;
+        let opened = self.open(CredentialKind::Session, ADMINISTRATOR, &[], arrival)?;
         self.used_from(&opened.key, Some(arrival.address));
         Ok(opened)
     }
@@ -168,11 +168,12 @@ impl Auth {
         lock(&self.back_off).forgive(from, account);
     }
 
-    /// Opens a session.
+    /// Opens a session. `partitions` are those of a customer, and none for the provider.
     pub(crate) fn open(
         &self,
         kind: CredentialKind,
         name: &str,
+        partitions: &[String],
         arrival: Arrival,
     ) -> Result<Opened, NoRandomness> {
         let (Arrival { address, host, at }, now) = (arrival, Instant::now());
@@ -181,7 +182,7 @@ impl Auth {
         let (id, session) =
             (random_text(&self.random)?, LoginSession::new(kind, record, random_text(&self.random)?, now));
         let key = SessionKey::of(&id);
-        lock(&self.sessions).open(key.clone(), session.clone(), now);
+        lock(&self.sessions).open(key.clone(), session.clone(), partitions, now);
         Ok(Opened { cookie: self.cookie.set(&id), key, session })
     }
 

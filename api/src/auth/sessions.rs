@@ -1,5 +1,6 @@
 //! Login sessions: in memory only, bounded in number, age and idle time.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
@@ -19,6 +20,10 @@ pub(crate) const LONGEST_IDLE: Duration = Duration::from_secs(60 * 60);
 
 /// Sessions of one user at a host, so that no user displaces those of the others.
 const MOST_OF_USER: usize = 16;
+/// Sessions of the provider at a host, with those of one-time passwords.
+const MOST_OF_PROVIDER: usize = 256;
+/// Sessions of all customers at a host.
+const MOST_OF_CUSTOMERS: usize = MAX_SESSIONS - MOST_OF_PROVIDER;
 
 /// The key of a session: the hash of the id in its cookie. Only the browser has the id itself.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +55,8 @@ pub(crate) struct LoginSession {
     used: Instant,
     /// The address from which it was used last.
     source: Option<IpAddr>,
+    /// The customer's partition for which it counts; `None`: it is the provider's.
+    partition: Option<String>,
 }
 
 impl LoginSession {
@@ -60,7 +67,7 @@ impl LoginSession {
         csrf_token: String,
         now: Instant,
     ) -> Self {
-        Self { kind, record, csrf_token, began: now, used: now, source: None }
+        Self { kind, record, csrf_token, began: now, used: now, source: None, partition: None }
     }
 
     /// How long it lasts from `now` on if it is used.
@@ -86,19 +93,53 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// Adds a session. If there are too many, the one unused for longest ends.
-    pub(crate) fn open(&mut self, key: SessionKey, session: LoginSession, now: Instant) {
+    /// Adds a session, which counts for the least busy of a customer's `partitions`. Another
+    /// session ends if there are too many.
+    pub(crate) fn open(
+        &mut self,
+        key: SessionKey,
+        mut session: LoginSession,
+        partitions: &[String],
+        now: Instant,
+    ) {
         self.by_key.retain(|_, session| session.is_live(now));
-        let is_own = |other: &LoginSession| {
-            other.kind == CredentialKind::UserSession && other.record.by == session.record.by
-        };
-        let has_most = MOST_OF_USER <= self.by_key.values().filter(|other| is_own(other)).count();
-        if has_most || MAX_SESSIONS <= self.by_key.len() {
-            let candidates = self.by_key.iter().filter(|(_, other)| !has_most || is_own(other));
-            let stalest = candidates.min_by_key(|(_, session)| session.used).map(|(key, _)| key.clone());
-            stalest.map(|key| self.by_key.remove(&key));
+        let counts = self.counts();
+        session.partition = partitions.iter().min_by_key(|name| counts.get(&Some(name.as_str()))).cloned();
+        if let Some(displaced) = self.displaced_by(&session) {
+            self.by_key.remove(&displaced);
         }
         self.by_key.insert(key, session);
+    }
+
+    /// The number of sessions of each partition, and of the provider.
+    fn counts(&self) -> BTreeMap<Option<&str>, usize> {
+        let mut counts = BTreeMap::new();
+        for session in self.by_key.values() {
+            *counts.entry(session.partition.as_deref()).or_default() += 1;
+        }
+        counts
+    }
+
+    /// The session that must end for a new one: that unused for longest, of the same user or else
+    /// of the partition with the most. Provider and customers never displace each other.
+    fn displaced_by(&self, new: &LoginSession) -> Option<SessionKey> {
+        let of_user = self.by_key.iter().filter(|(_, other)| {
+            other.kind == CredentialKind::UserSession && other.record.by == new.record.by
+        });
+        if MOST_OF_USER <= of_user.clone().count() {
+            return of_user.min_by_key(|(_, other)| other.used).map(|(key, _)| key.clone());
+        }
+        let is_customer = new.partition.is_some();
+        let rivals = self.by_key.iter().filter(|(_, other)| other.partition.is_some() == is_customer);
+        let most = if is_customer { MOST_OF_CUSTOMERS } else { MOST_OF_PROVIDER };
+        if rivals.clone().count() < most {
+            return None;
+        }
+        let mut counts = self.counts();
+        *counts.entry(new.partition.as_deref()).or_default() += 1;
+        let displaced = rivals
+            .max_by_key(|(_, other)| (counts.get(&other.partition.as_deref()).copied(), Reverse(other.used)));
+        displaced.map(|(key, _)| key.clone())
     }
 
     /// Finds a live session and counts this as its use.
@@ -157,7 +198,7 @@ mod tests {
     fn a_session_has_a_source_as_long_as_it_lives() {
         let (mut sessions, start) = (Sessions::default(), Instant::now());
         let key = SessionKey::of("id");
-        sessions.open(key.clone(), session(start), start);
+        sessions.open(key.clone(), session(start), &[], start);
         assert_eq!(sessions.sources(start), BTreeSet::new(), "the session was not used yet");
         let (one, two) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
         sessions.used_from(&key, Some(one));
@@ -170,7 +211,7 @@ mod tests {
     fn a_session_ends_after_an_hour_without_use() {
         let (mut sessions, start) = (Sessions::default(), Instant::now());
         let key = SessionKey::of("id");
-        sessions.open(key.clone(), session(start), start);
+        sessions.open(key.clone(), session(start), &[], start);
         let used = start + LONGEST_IDLE - Duration::from_secs(1);
         assert!(sessions.touch(&key, used).is_some());
         assert!(sessions.touch(&key, used + LONGEST_IDLE - Duration::from_secs(1)).is_some());
@@ -181,7 +222,7 @@ mod tests {
     fn a_session_ends_after_twelve_hours_of_use() {
         let (mut sessions, start) = (Sessions::default(), Instant::now());
         let key = SessionKey::of("id");
-        sessions.open(key.clone(), session(start), start);
+        sessions.open(key.clone(), session(start), &[], start);
         let step = Duration::from_secs(30 * 60);
         for half_hours in 1..24 {
             assert!(sessions.touch(&key, start + step * half_hours).is_some(), "{half_hours} half hours");
@@ -193,13 +234,30 @@ mod tests {
     fn the_session_unused_for_longest_makes_room() {
         let (mut sessions, start) = (Sessions::default(), Instant::now());
         let key = |number: u32| SessionKey::of(&number.to_string());
-        for number in 0..=u32::try_from(MAX_SESSIONS).unwrap() {
+        for number in 0..=u32::try_from(MOST_OF_PROVIDER).unwrap() {
             let now = start + Duration::from_secs(u64::from(number));
-            sessions.open(key(number), session(now), now);
+            sessions.open(key(number), session(now), &[], now);
         }
-        assert_eq!(sessions.by_key.len(), MAX_SESSIONS);
+        assert_eq!(sessions.by_key.len(), MOST_OF_PROVIDER);
         let now = start + Duration::from_secs(300);
         assert!(!sessions.is_live(&key(0), now));
         assert!(sessions.is_live(&key(1), now));
+    }
+
+    #[test]
+    fn customers_displace_neither_the_provider_nor_a_quieter_customer() {
+        let (mut sessions, start, mut opened) = (Sessions::default(), Instant::now(), 0);
+        let mut open = |partitions: &[String]| {
+            opened += 1;
+            let (key, now) = (SessionKey::of(&opened.to_string()), start + Duration::from_millis(opened));
+            sessions.open(key.clone(), session(now), partitions, now);
+            key
+        };
+        let oldest = [open(&[]), open(&["quiet".to_owned()])];
+        for number in 0..MAX_SESSIONS {
+            open(&[format!("loud-{}", number % 50), "loud-0".to_owned()]);
+        }
+        assert!(oldest.iter().all(|key| sessions.is_live(key, start)));
+        assert_eq!(sessions.by_key.len(), MOST_OF_CUSTOMERS + 1);
     }
 }

@@ -44,10 +44,12 @@ pub trait Engines: Send + Sync + 'static {
     /// Measures the link from one host to another. Errors are for people.
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;
 
-    /// Opens a session with the engine service of a host.
+    /// Opens a session with the engine service of a host. At a server's own host, the provider's
+    /// sessions take none of the customer's places.
     fn open_session(
         &self,
         host: HostId,
         request: SessionRequest,
+        is_provider: bool,
     ) -> BoxFuture<'_, Result<GuestSession, Problem>>;
 }

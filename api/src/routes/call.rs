@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use log_format::event::{Actor, CredentialKind, HttpRequest};
-use log_format::ids::{CredentialId, LogIndex};
+use log_format::event::{Actor, CredentialKind, HttpRequest, Privilege};
+use log_format::ids::LogIndex;
 use projections::decide::{Caller, CommandBody, Rights};
 use serde::de::DeserializeOwned;
 
@@ -12,8 +12,9 @@ use crate::app::App;
 use crate::auth;
 use crate::authorize::{Principal, VerifiedCredential, cut_off};
 use crate::error::{ApiError, Code};
+use crate::rate_limit::Act;
 use crate::request::Request;
-use crate::streams::StreamPlace;
+use crate::streams::{StreamOwner, StreamPlace};
 use crate::write::IdempotentWrite;
 
 /// The values of a path's braces, by the names in the braces.
@@ -71,17 +72,28 @@ impl Call {
 
     /// Takes one of the caller's places for streams.
     pub(super) fn stream_place(&self) -> Result<StreamPlace, ApiError> {
-        let (credential, limits) = (self.caller()?.pass.credential, &self.app.limits);
-        let (owner, most) = match self.rights()?.user {
-            // More sessions and tokens give a user no more of the host's places.
-            Some(user) => (CredentialId::new(user.get()), 2 * limits.streams_per_session),
-            None if credential.kind == CredentialKind::LocalToken => (credential.id, limits.streams),
-            None => (credential.id, limits.streams_per_session),
+        let (credential, rights) = (self.caller()?.pass.credential, self.rights()?);
+        let owner = match rights.user {
+            Some(user) => StreamOwner::User(user, rights.customer_partitions()),
+            None if credential.kind == CredentialKind::LocalToken => StreamOwner::CommandLine,
+            None => StreamOwner::OneTimeSession(credential.id),
         };
-        self.app.streams.open(owner, most).ok_or_else(|| {
+        self.app.streams.open(owner).ok_or_else(|| {
             ApiError::new(Code::TooManyStreams, "close another tab, or wait until a stream ends")
-                .retry_after(limits.heartbeat)
+                .retry_after(self.app.limits.heartbeat)
         })
+    }
+
+    /// Takes one of the caller's ration for what stays in the log. A user who may block addresses
+    /// is trusted with the size of the log.
+    pub(super) fn take_record(&self) -> Result<(), ApiError> {
+        let rights = self.rights()?;
+        let rationed = rights.user.filter(|_| !rights.has(Privilege::SipBlock));
+        if rationed.is_none_or(|user| self.app.take(Act::Record, user, &rights.customer_partitions())) {
+            return Ok(());
+        }
+        let advice = "too many changes and exports of this user or partition; send one a second";
+        Err(ApiError::new(Code::TooManyAttempts, advice).retry_soon())
     }
 
     /// The caller as events name it.

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use http::header::AUTHORIZATION;
-use log_format::event::{
-    CallerIdentified, ChangeRequested, HttpRequest, Privilege, RequestNoted, Text, TokenUse,
-};
+use log_format::event::{CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse};
 use projections::decide::User;
 use warp::reply::Response;
 
@@ -17,7 +15,6 @@ use crate::app::App;
 use crate::auth::{self, api_token};
 use crate::authorize::{Permission, Principal, authenticate, permit, refused_token};
 use crate::error::{ApiError, Code};
-use crate::rate_limit::Ration;
 use crate::request::Request;
 
 /// Bytes that are kept of the name of a token's client.
@@ -99,13 +96,8 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     if is_write {
         call.rights()?.need_to_write()?;
     }
-    // A user who may block addresses is trusted with the size of the log.
-    let rights = call.rights()?;
-    let is_rationed =
-        route.audit != Audit::Nothing && route.path != session::PATH && !rights.has(Privilege::SipBlock);
-    if is_rationed && rights.user.is_some_and(|user| !call.app.take(Ration::Records(user))) {
-        return Err(ApiError::new(Code::TooManyAttempts, "too many changes and exports; send one a second")
-            .retry_soon());
+    if route.audit != Audit::Nothing && route.path != session::PATH {
+        call.take_record()?;
     }
     Ok(call)
 }

@@ -7,7 +7,7 @@ use http::header::{HeaderValue, SET_COOKIE};
 use log_format::event::{
     CallerIdentified, Credential, CredentialKind, RequestNoted, SessionEnd, Text, UserSignedIn,
 };
-use projections::decide::{CommandBody, Refused, User};
+use projections::decide::{CommandBody, Refused, User, customer_partitions};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -73,8 +73,9 @@ async fn as_user(
     // The leader limits wrong codes.
     proofs::pardon(app, &user, arrival.address, Some(&account));
     let factor = proofs::check_factor(app, &user, code).await?;
+    let partitions = customer_partitions(&user.profile.partitions);
     // Opened first: a session that the log has and this host lacks is reported as expired.
-    let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, arrival)?;
+    let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, partitions, arrival)?;
     let signed = UserSignedIn { user: user.person(), began: opened.session.record.clone(), password, factor };
     let reported = proofs::report(app, CommandBody::account(signed)).await;
     reported.inspect_err(|_| app.auth.close(|id| id == opened.session.record.session))?;

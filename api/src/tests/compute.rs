@@ -29,6 +29,7 @@ impl Engines for Figures {
         &self,
         _: HostId,
         request: SessionRequest,
+        _: bool,
     ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
         let ((input, mut inputs), (outputs, output)) = (mpsc::channel(1), mpsc::channel(4));
         tokio::spawn(async move {

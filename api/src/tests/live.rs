@@ -244,7 +244,8 @@ async fn streams_are_limited_for_each_session_and_host() {
     let answer = one.get("/api/v1/events").await;
     assert_eq!((answer.status, answer.code().as_str()), (StatusCode::TOO_MANY_REQUESTS, "too_many_streams"));
     let _third = Reader::open(&other, FACTS).await;
-    assert_eq!(host.local().get("/api/v1/events").await.code(), "too_many_streams", "the host has three");
+    assert_eq!(other.get("/api/v1/events").await.code(), "too_many_streams", "the host has three");
+    let _of_command_line = Reader::open(&host.local(), FACTS).await;
     drop(second);
     // A place is free as soon as the server has noticed that its reader is gone.
     while one.open(Method::GET, "/api/v1/events", "").await.status() != StatusCode::OK {

@@ -30,6 +30,7 @@ mod past;
 mod people;
 mod preview;
 mod projections;
+mod rations;
 mod reads;
 mod reference;
 mod selftest;

@@ -46,12 +46,15 @@ impl Answer {
 impl Host {
     /// A host of the newest level with the partitions `bank` and `shop`.
     pub(super) async fn with_partitions() -> Self {
-        let host = Self::start();
-        host.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        Self::start().add_partitions().await
+    }
+
+    pub(super) async fn add_partitions(self) -> Self {
+        self.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         for name in ["bank", "shop"] {
-            host.local().post("/api/v1/partitions", &json!({ "name": name })).await.ok();
+            self.local().post("/api/v1/partitions", &json!({ "name": name })).await.ok();
         }
-        host
+        self
     }
 
     /// Adds a user and signs in.
@@ -70,6 +73,16 @@ impl Host {
     pub(super) fn session_of(&self, answer: &Answer) -> Client {
         let client = self.client().with("x-csrf-token", answer.ok()["csrf_token"].as_str().unwrap());
         client.with("cookie", answer.header("set-cookie").split(';').next().unwrap())
+    }
+
+    /// A client with a token that the command line made for a user, who need not sign in.
+    pub(super) async fn token_of(&self, email: &str) -> Client {
+        let created = self
+            .local()
+            .post(&format!("/api/v1/users/{email}/tokens"), &json!({ "name": "script" }))
+            .await
+            .ok();
+        self.client().with("authorization", &format!("Bearer {}", created["token"].as_str().unwrap()))
     }
 
     /// A client with a new token of this user.

@@ -23,6 +23,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::customer_sessions::CustomerSessions;
 use super::released::ConfirmedLeaseReleases;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
@@ -60,6 +61,7 @@ pub(crate) struct EngineHost {
     /// The ports on which this host listens for its peers, and for console and API.
     pub(super) own_ports: (u16, u16),
     incoming_transfers: Semaphore,
+    pub(super) customer_sessions: CustomerSessions,
     /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<JobId, Progress>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
@@ -77,6 +79,7 @@ impl EngineHost {
             lease_seconds: config.lease_seconds,
             own_ports: (config.cluster.listen.port(), config.console.listen.port()),
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
+            customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
             reporting_bridges: tokio::sync::Mutex::default(),
@@ -359,8 +362,9 @@ impl Engines for EngineHost {
         &self,
         host: HostId,
         request: SessionRequest,
+        is_provider: bool,
     ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
-        self.open_session_at(host, request).boxed()
+        self.open_session_for(host, request, is_provider).boxed()
     }
 
     fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {

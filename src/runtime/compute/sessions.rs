@@ -18,13 +18,14 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engines::session::{read_frame, write_frame};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::HostId;
-use projections::decide::Rejection;
+use projections::decide::{Rejection, SYSTEM};
 use socket2::{SockRef, Socket, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
+use super::customer_sessions::SessionPlace;
 use super::host::{EngineHost, SESSION_STREAM_BYTE};
 
 /// The most frames that wait in each direction. A full queue makes their sender wait.
@@ -39,10 +40,20 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const RESET_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl EngineHost {
+    /// Opens a session for the cluster's own work.
     pub(super) async fn open_session_at(
         &self,
         host: HostId,
         request: SessionRequest,
+    ) -> Result<GuestSession, Problem> {
+        self.open_session_for(host, request, true).await
+    }
+
+    pub(super) async fn open_session_for(
+        &self,
+        host: HostId,
+        request: SessionRequest,
+        is_provider: bool,
     ) -> Result<GuestSession, Problem> {
         let lost = |why: &str| {
             Problem::new(ProblemCode::TargetUnreachable, format!("host {} {why}", self.host_name(host)))
@@ -50,11 +61,12 @@ impl EngineHost {
         let opening = async {
             let interrupted = lost("has lost the session; its engine service or the connection has ended");
             if host == self.local_host_id() {
-                return Ok(connect_channels(self.client.open_session(request).await?, interrupted));
+                let place = if is_provider { None } else { self.customer_place(&request)? };
+                return Ok(connect_channels(self.client.open_session(request).await?, interrupted, place));
             }
             let mut stream = self.open_stream_to(host).await?;
             match ask_for_session(&mut stream, &request).await {
-                Ok(Frame::End) => Ok(connect_channels(stream, interrupted)),
+                Ok(Frame::End) => Ok(connect_channels(stream, interrupted, None)),
                 Ok(Frame::Failed(problem)) => Err(problem),
                 Ok(_) | Err(_) => Err(interrupted),
             }
@@ -76,7 +88,7 @@ impl EngineHost {
         };
         let Frame::Data(json) = timeout(OPEN_TIMEOUT, reading).await?? else { return Ok(()) };
         match self.open_for_peer(from, serde_json::from_slice(&json)?).await {
-            Ok(service) => {
+            Ok((service, _place)) => {
                 write_frame(&mut stream, Frame::End).await?;
                 relay(stream, service, &socket).await
             }
@@ -84,7 +96,11 @@ impl EngineHost {
         }
     }
 
-    async fn open_for_peer(&self, from: HostId, request: SessionRequest) -> Result<UnixStream, Problem> {
+    async fn open_for_peer(
+        &self,
+        from: HostId,
+        request: SessionRequest,
+    ) -> Result<(UnixStream, Option<SessionPlace>), Problem> {
         if self.is_sensor_only(from) {
             return Err(Problem::new(ProblemCode::Invalid, Rejection::SensorOnly { host: from }));
         }
@@ -94,7 +110,21 @@ impl EngineHost {
                 "only the engine service's own host may ask for that",
             ));
         }
-        self.client.open_session(request).await
+        // The request does not name its caller, so it counts for the server's partition.
+        let place = self.customer_place(&request)?;
+        Ok((self.client.open_session(request).await?, place))
+    }
+
+    /// Takes a place for a session, if it enters a customer's server or one of its backups.
+    fn customer_place(&self, request: &SessionRequest) -> Result<Option<SessionPlace>, Problem> {
+        let Some(vps) = request.vps() else { return Ok(None) };
+        let partition = {
+            let views = self.host.views();
+            let saved = || views.compute.points_of(vps).first().map(|point| &point.profile);
+            let profile = views.compute.vps(vps).map(|server| &server.profile).or_else(saved);
+            profile.map(|profile| profile.partition.clone()).filter(|partition| partition != SYSTEM)
+        };
+        partition.map(|partition| self.customer_sessions.admit(vps, partition)).transpose()
     }
 }
 
@@ -121,11 +151,13 @@ fn keep_alive(socket: &Socket) -> io::Result<()> {
 fn connect_channels(
     connection: impl AsyncRead + AsyncWrite + Send + 'static,
     interrupted: Problem,
+    place: Option<SessionPlace>,
 ) -> GuestSession {
     let ((input, mut inputs), (outputs, output)) =
         (mpsc::channel(QUEUED_FRAMES), mpsc::channel(QUEUED_FRAMES));
     let (mut reader, mut writer) = tokio::io::split(connection);
     tokio::spawn(async move {
+        let _place = place;
         let sending = async move {
             while let Some(frame) = inputs.recv().await
                 && write_frame(&mut writer, frame).await.is_ok()

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::session::SessionRequest;
 use log_format::event::{GuestAccess, Privilege, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, Refused};
+use projections::decide::{CommandBody, ComputeCommand, Refused, SYSTEM};
 
 use crate::app::{App, stopped};
 use crate::auth;
@@ -64,6 +64,9 @@ impl ServerAccess {
     ) -> Result<Self, ApiError> {
         // Some of these routes use GET, which a page of another site can make a browser send.
         auth::check_origin(&call.request.headers, call.app.auth.cookie())?;
+        if call.request.method.is_safe() {
+            call.take_record()?; // Other methods have paid as changes.
+        }
         // A request with a repeated Idempotency-Key must not open a second session without an audit
         // record of its own.
         call.hide_body()?;
@@ -86,7 +89,8 @@ impl ServerAccess {
     ) -> Result<GuestSession, ApiError> {
         let command = CommandBody::compute(ComputeCommand::Enter(self.vps, access));
         self.write.submit(&self.app.ports, command).await?;
-        self.app.ports.engines.open_session(self.host, request).await.map_err(api_error)
+        let is_provider = self.pass.rights(&self.app).is_some_and(|rights| rights.reaches(SYSTEM));
+        self.app.ports.engines.open_session(self.host, request, is_provider).await.map_err(api_error)
     }
 
     /// Waits until the session must end, and returns the reason.

@@ -103,6 +103,16 @@ impl Rights {
         self.partitions.is_none()
     }
 
+    /// The partitions whose rations the caller uses; none for the provider.
+    pub fn customer_partitions(&self) -> Vec<String> {
+        match self.partitions.as_ref().filter(|own| !own.contains(SYSTEM)) {
+            None => Vec::new(),
+            // Tokens whose owners have lost their partitions share one ration.
+            Some(own) if own.is_empty() => vec![String::new()],
+            Some(own) => own.iter().cloned().collect(),
+        }
+    }
+
     /// Whether the caller reaches a partition.
     pub fn reaches(&self, partition: &str) -> bool {
         self.partitions.as_ref().is_none_or(|own| own.contains(partition))
@@ -194,6 +204,12 @@ impl Rights {
             )))
         })
     }
+}
+
+/// The partitions whose rations a user of these partitions uses. The provider, who is in [`SYSTEM`]
+/// or in all partitions, uses none.
+pub fn customer_partitions(partitions: &[String]) -> &[String] {
+    if partitions.iter().any(|name| name == SYSTEM) { &[] } else { partitions }
 }
 
 pub(in crate::decide) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {

@@ -13,8 +13,8 @@ use crate::decide::cluster::hosts::is_member_itself;
 use crate::decide::{Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum open sessions of one host: far more than it has administrators.
-pub const MAX_SESSIONS: usize = 256;
+/// Maximum open sessions of one host, those of the provider and of all customers together.
+pub const MAX_SESSIONS: usize = 1_024;
 /// Sessions that are remembered of one host. Ended ones stay, so that a host which is behind cannot
 /// use them.
 const REMEMBERED: usize = 2 * MAX_SESSIONS;

@@ -1,0 +1,59 @@
+//! Shares the engine service's sessions among the customers' servers of this host. The service
+//! takes 64, and 16 in one server; the rest stays for the provider.
+
+use api::{Place, Places};
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::VpsId;
+
+/// The most sessions in all servers of customers. One partition gets half of what others leave.
+const MAX_IN_ALL_SERVERS: usize = 56;
+/// The most sessions in one server of a customer.
+const MAX_PER_SERVER: usize = 14;
+
+/// The open commands, shells, logs and copies in customers' servers.
+#[derive(Default)]
+pub(super) struct CustomerSessions {
+    by_server: Places<VpsId>,
+    by_partition: Places<String>,
+}
+
+/// Keeps a session counted until it is dropped.
+pub(super) struct SessionPlace {
+    _of_server: Place<VpsId>,
+    _of_partition: Place<String>,
+}
+
+impl CustomerSessions {
+    pub(super) fn admit(&self, vps: VpsId, partition: String) -> Result<SessionPlace, Problem> {
+        let too_many = |place: &str| {
+            let detail = format!(
+                "too many commands, shells, logs and copies are open in {place}; end one and try again"
+            );
+            Problem::new(ProblemCode::EngineFailed, detail)
+        };
+        let _of_server = self.by_server.take(vps, MAX_PER_SERVER).ok_or_else(|| too_many("this server"))?;
+        let share = self.by_partition.take_share(&[partition], usize::MAX, MAX_IN_ALL_SERVERS);
+        Ok(SessionPlace {
+            _of_server,
+            _of_partition: share.ok_or_else(|| too_many("the servers of this host"))?,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn customers_leave_sessions_in_each_server_and_on_the_host() {
+        let (sessions, mut held) = (CustomerSessions::default(), Vec::new());
+        let mut fill = |server: u8, partition: &str| {
+            let before = held.len();
+            let admit = || sessions.admit(VpsId::new([server; 16]), partition.to_owned()).ok();
+            held.extend(std::iter::from_fn(admit));
+            held.len() - before
+        };
+        assert_eq!([fill(1, "bank"), fill(2, "bank"), fill(3, "bank"), fill(4, "shop")], [14, 14, 0, 14]);
+        assert_eq!((5..50).map(|server| fill(server, &server.to_string())).sum::<usize>(), 14);
+    }
+}
