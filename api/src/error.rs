@@ -187,6 +187,9 @@ impl ApiError {
             ("link_void", _) => Self::new(Code::LinkVoid, detail),
             ("session_ended" | "token_ended", _) => Self::new(Code::Unauthenticated, detail),
             ("disk_low", _) => Self::new(Code::DiskLow, detail),
+            ("too_many_attempts", _) => {
+                return Self::new(Code::TooManyAttempts, detail).retry_after(Duration::from_secs(3_600));
+            }
             (_, Some(field)) => Self::new(Code::InvalidField, detail).with("field", field),
             (_, None) => {
                 let mut refused = Self::new(Code::Refused, detail);

@@ -27,3 +27,25 @@ async fn more_users_give_a_customer_no_more_streams() {
         [200, 200, 429, 200, 200, 200]
     );
 }
+
+#[tokio::test]
+async fn a_customer_mails_a_stranger_five_times_and_the_provider_is_not_held_up() {
+    let host = Host::with_partitions().await;
+    let ana = host.user("ana@a.net", "partition-admin", &["bank"]).await;
+    host.user("ben@a.net", "viewer", &["bank"]).await;
+    super::mail::set_up(&host.local()).await;
+    let mails_until_refused = async |email: &str| {
+        for count in 0..100 {
+            let answer = ana.post(&format!("/api/v1/users/{email}/login-mail"), &json!({})).await;
+            if answer.status != 200 {
+                assert_eq!(answer.code(), "too_many_attempts");
+                return count;
+            }
+        }
+        100
+    };
+    assert_eq!(mails_until_refused("ben@a.net").await, 30);
+    ana.put("/api/v1/users/ben@a.net", &json!({ "email": "stranger@b.net" })).await.ok();
+    assert_eq!(mails_until_refused("stranger@b.net").await, 4, "the change of address was the first");
+    host.local().post("/api/v1/users/stranger@b.net/login-mail", &json!({})).await.ok();
+}

@@ -60,7 +60,9 @@ pub use command::{
 };
 pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
-pub use mail::{Calendar, Channel, Claim, Day, MAX_WAITING, Mail, Message, Outbox, Queue, check_address};
+pub use mail::{
+    Calendar, Channel, Claim, Day, MAX_WAITING, Mail, Message, Outbox, Queue, check_address, is_account_mail,
+};
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;
 pub use rejection::{Refusal, Rejection};
@@ -101,6 +103,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     let mut events = command.decide(model, now)?;
     model.log_time.fit(&mut events, &command.body, now);
     mail::queue_messages(model, &command.body, &mut events, now.log);
+    mail::ration_account_mail(model, rights.as_ref(), &mut events, now.log)?;
     if let Some(rights) = rights {
         access::rights::name_caller(model, command, &rights, &mut events);
     }

@@ -109,14 +109,14 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 19;
+    pub(crate) const STATE_VERSION: u32 = 20;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let at = envelope.accepted_at;
         self.chapters.note_entry(at);
         for Recorded { observed_at, salt: _, event } in &envelope.events {
-            self.mail.evolve(event, index, at);
+            self.mail.evolve(event, &self.accounts, index, at);
             self.standing.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
             match event {

@@ -105,7 +105,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 18;
+    pub(crate) const STATE_VERSION: u32 = 19;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -134,7 +134,7 @@ impl ReadModels {
     fn evolve_event(&mut self, position: Position, envelope: &Envelope, recorded: &Recorded) {
         let (index, at) = (position.index, envelope.accepted_at);
         let Recorded { observed_at, salt: _, event } = recorded;
-        self.mail.evolve(event, index, at);
+        self.mail.evolve(event, &self.accounts, index, at);
         self.standing.evolve(event, index, at);
         self.compute.evolve(event, envelope.command, at);
         match event {

@@ -25,6 +25,8 @@ const MAX_WRONG_CODES: u8 = 8;
 pub struct Accounts {
     pub(super) users: BTreeMap<UserId, User>,
     by_email: BTreeMap<String, UserId>,
+    /// The number of users of each partition that has any.
+    members: BTreeMap<String, usize>,
     /// Without the built-in ones.
     pub(super) roles: BTreeMap<String, Role>,
     /// Without [`SYSTEM`]; each with the time at which it was added.
@@ -50,6 +52,8 @@ pub struct User {
     pub created_at: Timestamp,
     /// When the user last signed in, and from where.
     pub signed_in: Option<(Timestamp, IpAddr)>,
+    /// Whether the user has signed in with the present e-mail address.
+    pub(in crate::decide) has_used_address: bool,
     /// Expired ones too, until a new one needs the place.
     pub(super) tokens: BTreeSet<ApiTokenId>,
 }
@@ -168,6 +172,11 @@ impl Accounts {
         name == SYSTEM || self.partitions.contains_key(name)
     }
 
+    /// The number of users that name a partition.
+    pub fn member_count(&self, partition: &str) -> usize {
+        self.members.get(partition).copied().unwrap_or_default()
+    }
+
     /// When a partition was added. Earlier audit records with its name belong to a removed one.
     pub fn partition_since(&self, name: &str) -> Timestamp {
         self.partitions.get(name).copied().unwrap_or_default()
@@ -204,13 +213,16 @@ impl Accounts {
             AccountEvent::RoleDefined(new) => _ = self.roles.insert(new.role.name.clone(), new.role),
             AccountEvent::RoleRemoved(removed) => _ = self.roles.remove(&removed.role.name),
             AccountEvent::UserCreated(UserCreated { user: id, profile, password, link }) => {
+                self.move_member(&[], &profile.partitions);
                 self.by_email.insert(profile.email.clone(), id);
                 self.users
                     .insert(id, User { id, profile, password, link, created_at: at, ..User::default() });
             }
             AccountEvent::UserChanged(changed) => self.set_profile(changed.user, *changed.after),
             AccountEvent::UserRemoved(removed) => {
-                self.users.remove(&removed.user.id);
+                if let Some(user) = self.users.remove(&removed.user.id) {
+                    self.move_member(&user.profile.partitions, &[]);
+                }
                 self.by_email.remove(&removed.user.email);
             }
             AccountEvent::PasswordLinkIssued(new) => {
@@ -231,6 +243,7 @@ impl Accounts {
             }),
             AccountEvent::UserSignedIn(signed) => self.change(&signed.user, |user| {
                 user.signed_in = Some((at, signed.began.address));
+                user.has_used_address = true;
                 user.spend(signed.factor);
             }),
             AccountEvent::ApiTokenCreated(created) => self.add_token(created, at),
@@ -257,7 +270,21 @@ impl Accounts {
         }
         self.by_email.remove(&user.profile.email);
         self.by_email.insert(profile.email.clone(), id);
-        user.profile = profile;
+        user.has_used_address &= user.profile.email == profile.email;
+        let joined = profile.partitions.clone();
+        let left = std::mem::replace(&mut user.profile, profile).partitions;
+        self.move_member(&left, &joined);
+    }
+
+    fn move_member(&mut self, left: &[String], joined: &[String]) {
+        for name in left {
+            if let Some(count @ 2..) = self.members.remove(name) {
+                self.members.insert(name.clone(), count - 1);
+            }
+        }
+        for name in joined {
+            *self.members.entry(name.clone()).or_default() += 1;
+        }
     }
 
     fn add_token(&mut self, created: ApiTokenCreated, created_at: Timestamp) {

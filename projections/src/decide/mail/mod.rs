@@ -4,6 +4,7 @@
 mod calendar;
 mod causes;
 mod outbox;
+mod rations;
 mod rules;
 mod settings;
 mod state;
@@ -13,6 +14,8 @@ mod tests;
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;
 pub use outbox::{Channel, Claim, MAX_WAITING, Message, Outbox, Queue};
+pub use rations::is_account_mail;
+pub(in crate::decide) use rations::ration_account_mail;
 pub(in crate::decide) use rules::decide;
 pub use settings::check_address;
 pub use state::Mail;

@@ -11,11 +11,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{Addressees, Attempt, FailureScope, MessageFailed, MessagesQueued, Text, Topic};
-use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId};
+use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The most messages that wait in one queue. With one more, the oldest counts as failed.
+use crate::decide::{User, customer_partitions};
+
+/// The most messages that wait in one queue. With one more, the oldest counts as failed:
+/// a customer's before the provider's.
 pub const MAX_WAITING: usize = 10_000;
 /// The most failed messages that are kept for a retry.
 const MAX_FAILED: usize = 1_000;
@@ -71,6 +74,10 @@ pub struct Message {
     pub topic: Topic,
     /// The e-mail address; `None`: the webhook.
     pub to: Option<String>,
+    /// The user whose account the mail is about.
+    pub user: Option<UserId>,
+    /// Whether that user was a customer's when the mail was queued.
+    pub is_for_customer: bool,
     /// The log entry that queued the message. It also holds the event that caused it.
     pub index: LogIndex,
     /// When the message was queued.
@@ -156,14 +163,21 @@ impl Queue {
     fn give_up(&mut self, number: MessageNumber, reason: &Text, at: Timestamp) {
         if let Some(message) = self.waiting.remove(&number) {
             let failed = Message { claim: None, due: at, error: Some(reason.clone()), ..message };
-            push_bounded(&mut self.failed, failed, MAX_FAILED);
+            self.failed.push_back(failed);
+            if MAX_FAILED < self.failed.len() {
+                let oldest = self.failed.iter().position(|message| message.is_for_customer);
+                self.failed.remove(oldest.unwrap_or(0));
+            }
         }
     }
 
     fn add(&mut self, message: Message, at: Timestamp) {
         self.waiting.insert(message.number, message);
-        if let Some(oldest) = self.waiting.keys().next().copied().filter(|_| MAX_WAITING < self.waiting.len())
-        {
+        if self.waiting.len() <= MAX_WAITING {
+            return;
+        }
+        let oldest = self.waiting().find(|message| message.is_for_customer).or(self.waiting().next());
+        if let Some(oldest) = oldest.map(|message| message.number) {
             self.give_up(oldest, &Text::new(b"the outbox was full"), at);
         }
     }
@@ -220,7 +234,8 @@ impl Outbox {
         self.mail.waiting.get(&number).or_else(|| self.webhook.waiting.get(&number))
     }
 
-    /// The message to try now: the mail that is due longest, or the webhook's oldest message.
+    /// The message to try now: the mail that is due longest, or the webhook's oldest message. New
+    /// mails of the provider go first; one that has failed could hold up all others.
     pub fn next(
         &self,
         channel: Channel,
@@ -230,7 +245,10 @@ impl Outbox {
         let queue = Some(self.queue(channel)).filter(|queue| queue.paused_until <= now)?;
         let is_ready = |message: &&Message| message.due <= now && message.is_free(&is_active, now);
         match channel {
-            Channel::Mail => queue.waiting().filter(is_ready).min_by_key(|message| message.due),
+            Channel::Mail => queue
+                .waiting()
+                .filter(is_ready)
+                .min_by_key(|message| (message.is_for_customer || 0 < message.attempts, message.due)),
             Channel::Webhook => queue.waiting().next().filter(is_ready),
         }
     }
@@ -249,6 +267,7 @@ impl Outbox {
     pub(super) fn add(
         &mut self,
         MessagesQueued { topics, to }: &MessagesQueued,
+        user: Option<&User>,
         index: LogIndex,
         at: Timestamp,
     ) {
@@ -263,6 +282,9 @@ impl Outbox {
                     number: self.last,
                     topic: topic.clone(),
                     to: to.cloned(),
+                    user: user.map(|user| user.id),
+                    is_for_customer: user
+                        .is_some_and(|user| !customer_partitions(&user.profile.partitions).is_empty()),
                     index,
                     queued_at: at,
                     attempts: 0,

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    Abuse, AccountEvent, ApiTokenId, Event, Kind, MailChoice, MailEvent, MailServer, MembershipEvent,
-    Notifications, SettingChange, SettingsEvent, Topic,
+    Abuse, AccountEvent, Addressees, ApiTokenId, Event, Kind, MailChoice, MailEvent, MailServer,
+    MembershipEvent, Notifications, SettingChange, SettingsEvent, Topic,
 };
 use log_format::ids::{HostId, LogIndex, SecretId, UserId};
 use log_format::time::Timestamp;
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::calendar::{Calendar, Day};
 use super::outbox::{Channel, Outbox};
+use super::rations::{CustomerMails, account_of};
 use crate::decide::{Accounts, ApiToken, User};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -55,6 +56,7 @@ pub struct Mail {
     /// For each host, the last failure of its firewall that was queued for the webhook.
     pub(super) failing: BTreeMap<HostId, LogIndex>,
     outbox_since: Option<LogIndex>,
+    pub(super) customer_mails: CustomerMails,
 }
 
 impl Mail {
@@ -80,9 +82,12 @@ impl Mail {
 
     /// The mails that are due by the clock alone: daily summaries and warnings of expiring tokens.
     pub fn due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
-        let tokens = accounts.users().flat_map(|user| accounts.tokens_of(user, now));
+        let warnings = accounts.users().flat_map(|user| {
+            let due = accounts.tokens_of(user, now).filter_map(move |token| self.warning_due(token, now));
+            due.filter(move |_| self.check_ration(accounts, user, &user.profile.email, now).is_ok())
+        });
         let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
-        summary.into_iter().chain(tokens.filter_map(|token| self.warning_due(token, now))).collect()
+        summary.into_iter().chain(warnings).collect()
     }
 
     /// Whether this failure of a host's firewall has not been queued for the webhook yet.
@@ -143,9 +148,9 @@ impl Mail {
 
     /// Applies any event. Some that are not about mail matter too: a change of the webhook, a new
     /// chapter, a removed user and a raised level.
-    pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
+    pub(crate) fn evolve(&mut self, event: &Event, accounts: &Accounts, index: LogIndex, at: Timestamp) {
         if let Event::Mail(event) = event {
-            self.evolve_mail_event(event, index, at);
+            self.evolve_mail_event(event, accounts, index, at);
         } else if let Event::Settings(SettingsEvent::Changed(changed)) = event {
             for change in &changed.changes {
                 let SettingChange::Webhook(url) = change else { continue };
@@ -168,7 +173,7 @@ impl Mail {
         }
     }
 
-    fn evolve_mail_event(&mut self, event: &MailEvent, index: LogIndex, at: Timestamp) {
+    fn evolve_mail_event(&mut self, event: &MailEvent, accounts: &Accounts, index: LogIndex, at: Timestamp) {
         match event {
             MailEvent::ServerSet(set) => {
                 self.server.clone_from(&set.after);
@@ -179,7 +184,11 @@ impl Mail {
             MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
             MailEvent::Queued(queued) => {
                 queued.topics.iter().for_each(|topic| self.record_queued_topic(topic, at));
-                self.outbox.add(queued, index, at);
+                let user = account_of(queued, accounts);
+                if let (Some(user), Addressees::Mail(addresses)) = (user, &queued.to) {
+                    addresses.iter().for_each(|address| self.customer_mails.count(user, address, at));
+                }
+                self.outbox.add(queued, user, index, at);
             }
             MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
             MailEvent::Sent(sent) => self.outbox.finish(sent.attempt.message, at),

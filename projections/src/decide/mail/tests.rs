@@ -8,7 +8,9 @@ use log_format::ids::*;
 use log_format::time::Timestamp;
 
 use super::*;
-use crate::decide::{Caller, Command, CommandBody, Decision, Expiry, HOUSEKEEPING, ListItem, Model, decide};
+use crate::decide::{
+    Caller, Command, CommandBody, Decision, Expiry, HOUSEKEEPING, ListItem, Model, Rejection, decide,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -173,7 +175,12 @@ fn a_failed_mail_is_forgotten_after_a_week() {
     assert!(world.claim(1, 1) && world.fail(attempt(1, 1), FailureScope::Final));
     let cut = Event::from(ChapterCut { chapter: ChapterNumber::new(1), last: LogIndex::new(1) });
     for (days, kept) in [(6, 1), (8, 0)] {
-        world.model.mail.evolve(&cut, LogIndex::new(99), world.now.after(days * 24 * HOUR));
+        world.model.mail.evolve(
+            &cut,
+            &world.model.accounts,
+            LogIndex::new(99),
+            world.now.after(days * 24 * HOUR),
+        );
         assert_eq!(world.model.mail.outbox.queue(Channel::Mail).failed().len(), kept);
     }
 }
@@ -244,6 +251,58 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
     }
 }
 
+#[test]
+fn an_address_that_has_never_signed_in_gets_five_mails_a_day() {
+    let mut world = World::new();
+    let user = world.customer("bank", 1);
+    assert_eq!(world.invite(&user), 5);
+    let before = Box::new(world.model.accounts.user(user.id).unwrap().profile.clone());
+    let after = Box::new(Profile { status: UserStatus::Suspended, ..*before.clone() });
+    let suspended = UserChanged { user: user.id, before: before.clone(), after: after.clone() };
+    assert!(world.run(1, CommandBody::account(suspended)), "a change needs no mail");
+    world.run(1, CommandBody::account(UserChanged { user: user.id, before: after, after: before }));
+    assert_eq!(world.mails().count(), 5);
+    world.now = world.now.after(24 * HOUR);
+    assert_eq!(world.invite(&user), 5);
+}
+
+#[test]
+fn new_addresses_give_a_partition_no_more_mails() {
+    let (mut world, mut sent) = (World::new(), 0);
+    for number in 0..50 {
+        let user = world.customer("bank", number);
+        sent += world.invite(&user);
+        world.run(1, CommandBody::account(UserRemoved { user }));
+    }
+    let neighbour = world.customer("shop", 50);
+    assert_eq!([sent, world.invite(&neighbour)], [103, 5]);
+}
+
+#[test]
+fn many_customers_leave_half_of_the_outbox_and_the_first_turn_to_the_provider() {
+    let mut world = World::new();
+    for number in 0..1_100 {
+        let user = world.customer(&format!("loud-{}", number / 20), number);
+        world.invite(&user);
+    }
+    assert!((4_900..=MAX_WAITING / 2).contains(&world.mails().count()), "{}", world.mails().count());
+    world.attack(1, Sanction::Block);
+    let next = world.model.mail.outbox.next(Channel::Mail, |_| true, world.now.after(SECOND));
+    assert_eq!(next.unwrap().to.as_deref(), Some("noc@example.net"));
+}
+
+#[test]
+fn a_full_outbox_gives_up_a_customers_mail_first() {
+    let mut world = World::new();
+    world.attack(1, Sanction::Block);
+    let user = world.customer("bank", 1);
+    world.invite(&user);
+    let topic = Topic::ReplicationRecovered { server: Text::default(), target: Text::default() };
+    (5..MAX_WAITING).for_each(|_| world.queue(&topic));
+    let failed = world.model.mail.outbox.queue(Channel::Mail).failed();
+    assert_eq!(failed.map(|message| message.user).collect::<Vec<_>>(), [Some(user.id)]);
+}
+
 const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 10));
 
 fn source(number: u32) -> IpAddr {
@@ -291,18 +350,42 @@ impl World {
 
     /// Decides and folds a command of a host. Returns whether it had events.
     fn run(&mut self, host: u64, body: CommandBody) -> bool {
+        self.try_run(host, body).unwrap()
+    }
+
+    /// Adds a user, and the partition if it is new.
+    fn customer(&mut self, partition: &str, number: u128) -> Person {
+        let partition = partition.to_owned();
+        if !self.model.accounts.has_partition(&partition) {
+            self.run(1, CommandBody::account(PartitionCreated { partition: partition.clone() }));
+        }
+        let (email, role) = (format!("{number}@example.net"), "viewer".to_owned());
+        let profile = Profile { email, role, partitions: vec![partition], ..Profile::default() };
+        let person = profile.person(UserId::new(number.to_be_bytes()));
+        self.run(
+            1,
+            CommandBody::account(UserCreated { user: person.id, profile, password: None, link: None }),
+        );
+        person
+    }
+
+    /// Asks for log-in details until that is refused. Returns how many were queued.
+    fn invite(&mut self, user: &Person) -> usize {
+        let order = || CommandBody::mail(LoginMailOrdered { user: user.clone(), link: None });
+        (0..100).take_while(|_| self.try_run(1, order()).is_ok()).count()
+    }
+
+    fn try_run(&mut self, host: u64, body: CommandBody) -> Result<bool, Rejection> {
         let origin = Origin {
             host: HostId::new(host),
             incarnation: Incarnation::new(1),
             sequence: OriginSequence::new(0),
         };
         let command = Command { id: HOUSEKEEPING, origin, observed_at: self.now, by: Caller::SYSTEM, body };
-        let Decision::Events(events) = decide(&self.model, &command, self.now).unwrap() else {
-            panic!("it is new")
-        };
+        let Decision::Events(events) = decide(&self.model, &command, self.now)? else { panic!("it is new") };
         let envelope = command.envelope(events, self.model.next_accepted_at(self.now), &mut Salt::default);
         self.model.evolve(self.model.applied().next(), &envelope);
-        !envelope.events.is_empty()
+        Ok(!envelope.events.is_empty())
     }
 
     fn notify(&mut self, change: impl FnOnce(&mut Notifications)) {

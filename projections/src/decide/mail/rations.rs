@@ -1,0 +1,137 @@
+//! Rations the mails that customers cause about their accounts. A customer chooses their address
+//! and some of their text, and they share the outbox and the mail server with the provider's.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{Addressees, Event, MailEvent, MessagesQueued, Topic};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::outbox::{Channel, MAX_WAITING};
+use super::state::Mail;
+use crate::decide::{Accounts, Model, Refused, Rights, SYSTEM, User, customer_partitions, quoted};
+
+/// The most mails a day to an address with which no user has signed in.
+const MAX_TO_UNUSED_ADDRESS: usize = 5;
+/// The most mails a day to an address with which its user has signed in.
+const MAX_TO_USED_ADDRESS: usize = 30;
+/// The mails a day of a partition: so many, and [`MAILS_PER_USER`] for each of its users. Used
+/// addresses may take as many again, so that a flood of invitations hides no security change.
+const MAILS_PER_PARTITION: usize = 100;
+const MAILS_PER_USER: usize = 3;
+/// Customers cause no mail while so many wait. The rest of the queue is the provider's.
+const MAX_WAITING_FOR_CUSTOMERS: usize = MAX_WAITING / 2;
+/// The most addresses that are counted in a day: two for each user of a full cluster.
+const MAX_ADDRESSES: usize = 40_000;
+
+/// The mails that were queued for customers' users on one day of UTC.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct CustomerMails {
+    day: u64,
+    by_address: BTreeMap<String, usize>,
+    by_partition: BTreeMap<String, usize>,
+}
+
+impl CustomerMails {
+    /// Counts a mail about a user's account, unless the user is the provider's.
+    pub(super) fn count(&mut self, user: &User, address: &str, at: Timestamp) {
+        if self.day != day_of(at) {
+            *self = Self { day: day_of(at), ..Self::default() };
+        }
+        let Some((_, partition)) = self.least_used_partition(user) else { return };
+        *self.by_partition.entry(partition.clone()).or_default() += 1;
+        if self.can_count(address) {
+            *self.by_address.entry(address.to_owned()).or_default() += 1;
+        }
+    }
+
+    /// The one of a customer's partitions that pays for a mail, with its count.
+    fn least_used_partition<'a>(&self, user: &'a User) -> Option<(usize, &'a String)> {
+        let partitions = customer_partitions(&user.profile.partitions).iter();
+        partitions.map(|name| (self.by_partition.get(name).copied().unwrap_or_default(), name)).min()
+    }
+
+    fn can_count(&self, address: &str) -> bool {
+        self.by_address.len() < MAX_ADDRESSES || self.by_address.contains_key(address)
+    }
+}
+
+impl Mail {
+    /// Refuses a mail about a customer's account for which no ration is left.
+    pub(super) fn check_ration(
+        &self,
+        accounts: &Accounts,
+        user: &User,
+        address: &str,
+        now: Timestamp,
+    ) -> Result<(), Refused> {
+        let none = CustomerMails::default();
+        let today = if self.customer_mails.day == day_of(now) { &self.customer_mails } else { &none };
+        let Some((count, partition)) = today.least_used_partition(user) else { return Ok(()) };
+        let of_partition = MAILS_PER_PARTITION + MAILS_PER_USER * accounts.member_count(partition);
+        let (of_address, of_partition) = if user.has_used_address && user.profile.email == address {
+            (MAX_TO_USED_ADDRESS, 2 * of_partition)
+        } else {
+            (MAX_TO_UNUSED_ADDRESS, of_partition)
+        };
+        let waiting = self.outbox.queue(Channel::Mail).waiting().len();
+        // A busy partition stops sooner, and so leaves room for the quiet ones.
+        let is_crowded = MAX_WAITING_FOR_CUSTOMERS <= waiting + count.min(waiting);
+        let reason = if today.by_address.get(address).is_some_and(|sent| of_address <= *sent) {
+            format!("{} has had its {of_address} mails of today; try again tomorrow", quoted(address))
+        } else if of_partition <= count {
+            format!("the partition {partition} has had its {of_partition} mails of today; try again tomorrow")
+        } else if is_crowded || !today.can_count(address) {
+            "customers have caused too many mails; try again later".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(Refused::Conflict("too_many_attempts", reason))
+    }
+}
+
+/// Whether a topic is about the account of its addressee.
+pub const fn is_account_mail(topic: &Topic) -> bool {
+    matches!(
+        topic,
+        Topic::Login { .. } | Topic::Security { .. } | Topic::TokenCreated { .. } | Topic::TokenEnds { .. }
+    )
+}
+
+/// The user whose account these mails are about. After a change of address they go to two
+/// addresses, of which the user has one.
+pub(super) fn account_of<'a>(queued: &MessagesQueued, accounts: &'a Accounts) -> Option<&'a User> {
+    let Addressees::Mail(addresses) = &queued.to else { return None };
+    let addresses = queued.topics.iter().any(is_account_mail).then_some(addresses)?;
+    addresses.iter().find_map(|address| accounts.user_by_email(address))
+}
+
+/// Removes the mail beyond a ration from a decision, whose last event queues it. The change itself
+/// stays: a suspension must work while the mail server is down. Only a request for log-in details,
+/// which has no other effect, is refused. The provider's requests are not rationed.
+pub(in crate::decide) fn ration_account_mail(
+    model: &Model,
+    caller: Option<&Rights>,
+    events: &mut Vec<Event>,
+    now: Timestamp,
+) -> Result<(), Refused> {
+    let Some(Event::Mail(event)) = events.last_mut() else { return Ok(()) };
+    let MailEvent::Queued(queued) = &mut **event else { return Ok(()) };
+    let is_provider = caller.is_some_and(|rights| rights.reaches(SYSTEM));
+    let Some(user) = account_of(queued, &model.accounts).filter(|_| !is_provider) else { return Ok(()) };
+    let Addressees::Mail(addresses) = &mut queued.to else { return Ok(()) };
+    let check = |address: &String| model.mail.check_ration(&model.accounts, user, address, now);
+    if matches!(queued.topics.first(), Some(Topic::Login { .. })) {
+        return addresses.iter().try_for_each(check);
+    }
+    addresses.retain(|address| check(address).is_ok());
+    if addresses.is_empty() {
+        events.pop();
+    }
+    Ok(())
+}
+
+const fn day_of(at: Timestamp) -> u64 {
+    Duration::from_nanos(at.nanos()).as_secs() / 86_400
+}
