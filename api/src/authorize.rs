@@ -16,6 +16,9 @@ use crate::request::{Request, is_proxied};
 const NEW_TOKEN_WAIT: Duration = Duration::from_secs(2);
 /// After this long without a leader, a host may have missed the end of a credential.
 const STALE_AFTER: Duration = Duration::from_secs(5);
+/// The routes that show people or servers, although their permission does not say so.
+const PERSONAL_PATHS: [&str; 6] =
+    ["/access", "/me/tokens", "/partitions", "/roles", "/schedules", "/sessions"];
 
 /// What a caller needs for a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -129,7 +132,7 @@ pub(crate) async fn authenticate(
 }
 
 /// Checks that a caller has a route's permission.
-pub(crate) fn permit(app: &App, permission: Permission, caller: &Principal) -> Result<(), ApiError> {
+pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), ApiError> {
     let privilege = match permission {
         Permission::UseHostShell if caller.pass.credential.kind != CredentialKind::LocalToken => {
             return Err(ApiError::new(Code::LocalOnly, "run the palisade command on the host itself"));
@@ -146,14 +149,21 @@ pub(crate) fn permit(app: &App, permission: Permission, caller: &Principal) -> R
         ));
     }
     caller.rights.need(privilege)?;
-    let is_personal = [
-        Privilege::UserRead,
-        Privilege::TokenAdmin,
-        Privilege::AuditRead,
-        Privilege::AuditExport,
-        Privilege::LogRead,
-    ]
-    .contains(&privilege);
+    Ok(())
+}
+
+/// Refuses a token at a host that may have missed its end, if the route shows people or servers.
+pub(crate) fn check_freshness(
+    app: &App,
+    permission: Permission,
+    path: &str,
+    caller: &Principal,
+) -> Result<(), ApiError> {
+    use Privilege::{AuditExport, AuditRead, LogRead, TokenAdmin, UserRead, VpsRead};
+    let is_personal = matches!(
+        permission,
+        Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | VpsRead)
+    ) || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
     if is_personal && caller.rights.token.is_some() && STALE_AFTER <= app.ports.reads.cluster().staleness {
         return Err(cut_off());
     }

@@ -44,6 +44,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod visibility;
 mod write;
 
 pub use app::Config;

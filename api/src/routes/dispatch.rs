@@ -13,7 +13,7 @@ use super::route::{Audit, Route};
 use super::{session, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
-use crate::authorize::{Permission, Principal, authenticate, permit, refused_token};
+use crate::authorize::{Permission, Principal, authenticate, check_freshness, permit, refused_token};
 use crate::error::{ApiError, Code};
 use crate::request::Request;
 
@@ -92,7 +92,8 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
         call.app.ports.reads.confirm().await;
         call.check_path()?;
     }
-    permit(&call.app, route.permission, call.caller()?)?;
+    permit(route.permission, call.caller()?)?;
+    check_freshness(&call.app, route.permission, route.path, call.caller()?)?;
     if is_write {
         call.rights()?.need_to_write()?;
     }

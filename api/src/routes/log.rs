@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use http::StatusCode;
 use http::header::HeaderValue;
 use ipnet::IpNet;
-use log_format::event::{Event, Kind, Privilege};
+use log_format::event::{Kind, Privilege};
 use log_format::ids::{CommandId, HostId, LogIndex};
 use projections::read::EntryFilter;
 use serde::{Deserialize, Serialize};
@@ -20,6 +20,7 @@ use crate::dto::list_entry::read_network;
 use crate::dto::page;
 use crate::error::ApiError;
 use crate::ports::{EntriesFound, EntryQuery};
+use crate::visibility::Viewer;
 
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/log", |call| Box::pin(list(call))).may(Privilege::LogRead)];
@@ -66,23 +67,18 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let now = reads.now().to_string();
     let query = EntryQuery { since, until, at, order, most: page.take, filter: filter.clone() };
     let EntriesFound { mut entries, next, as_of } = reads.entries(query).await.map_err(past::problem)?;
-    if only_matching {
-        for (_, envelope) in &mut entries {
-            envelope.events.retain(|recorded| filter.fits_event(&recorded.event));
-        }
-    }
-    let rights = call.rights()?;
-    // Events about people concern every partition.
-    if !(rights.reaches_all() && rights.has(Privilege::AuditRead)) {
-        entries.retain_mut(|(_, envelope)| {
-            envelope
-                .events
-                .retain(|recorded| !matches!(recorded.event, Event::Access(_) | Event::Account(_)));
-            !envelope.events.is_empty()
-        });
-    }
     let items = {
         let views = reads.views();
+        let viewer = Viewer { rights: call.rights()?, views: &views };
+        entries.retain_mut(|(_, envelope)| {
+            let was_empty = envelope.events.is_empty();
+            viewer.hide_events(envelope);
+            let is_shown = filter.fits(envelope) && (was_empty || !envelope.events.is_empty());
+            if only_matching {
+                envelope.events.retain(|recorded| filter.fits_event(&recorded.event));
+            }
+            is_shown
+        });
         entries.iter().map(|(index, envelope)| Entry::new(*index, envelope, &views.hosts)).collect()
     };
     let entries = Entries { items, next: next.map(LogIndex::get), as_of: as_of.get(), now };

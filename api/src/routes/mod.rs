@@ -208,7 +208,7 @@ fn seal(headers: &mut HeaderMap) {
 
 async fn show_metrics(app: &App, mut request: Request) -> Result<Response, ApiError> {
     if let Some(caller) = authenticate(app, Permission::ReadMetrics, &mut request).await? {
-        permit(app, Permission::ReadMetrics, &caller)?;
+        permit(Permission::ReadMetrics, &caller)?;
     }
     Ok(metrics::show(app))
 }

@@ -16,6 +16,7 @@ use super::users::present;
 use super::{mail, respond};
 use crate::dto::page;
 use crate::error::{ApiError, Code};
+use crate::visibility::Viewer;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/outbox", |call| Box::pin(list(call))).may(Privilege::LogRead),
@@ -47,11 +48,12 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let Query { page, per } = call.query()?;
-    let (page, now) = (page::parse(page, per)?, context.now());
+    let (page, rights, now) = (page::parse(page, per)?, call.rights()?, context.now());
     context.json(&context.view(|views| {
         let queue = |channel| views.mail.outbox.queue(channel);
         let of = |channel| messages(queue(channel)).map(move |(state, message)| (channel, state, message));
         let mut all: Vec<_> = Channel::ALL.into_iter().flat_map(of).collect();
+        all.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
         all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
         let rows = all.iter().skip(page.skip).take(page.take);
         let items: Value = rows.map(|(channel, state, message)| row(views, *channel, *state, message)).collect();
@@ -90,8 +92,14 @@ fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) ->
 
 async fn letter(call: Call) -> Result<Response, ApiError> {
     let (ports, typed) = (call.app.ports.clone(), call.path_value("message").to_owned());
-    let found = messages(ports.reads.views().mail.outbox.queue(Channel::Mail))
-        .find_map(|(_, message)| (typed.parse() == Ok(message.number.get())).then(|| message.clone()));
+    let found = {
+        let views = ports.reads.views();
+        let viewer = Viewer { rights: call.rights()?, views: &views };
+        let mut mails = messages(views.mail.outbox.queue(Channel::Mail)).map(|(_, message)| message);
+        mails
+            .find(|message| typed.parse() == Ok(message.number.get()) && viewer.sees_message(message))
+            .cloned()
+    };
     let unknown =
         || format!("the outbox has no mail '{}'; `palisade mail queue` lists them", typed.escape_debug());
     let message = found.ok_or_else(|| ApiError::new(Code::NotFound, unknown()))?;

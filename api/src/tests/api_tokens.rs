@@ -69,7 +69,9 @@ async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_
     assert_eq!([&denied[0]["http_status"], &denied[1]["http_status"]], [403, 401]);
     assert_eq!([&denied[0]["actor"]["email"], &denied[0]["actor"]["token_name"]], ["ana@a.net", "script"]);
     host.world.hear_leader(Duration::from_secs(5));
-    assert_eq!(token.get("/api/v1/users").await.code(), "no_leader");
+    for list in ["users", "roles", "partitions", "sessions", "vps", "vps-tasks", "backups", "schedules"] {
+        assert_eq!(token.get(&format!("/api/v1/{list}")).await.code(), "no_leader", "{list}");
+    }
     assert_eq!(token.get("/api/v1/hosts").await.header("x-behind"), "unknown");
 }
 

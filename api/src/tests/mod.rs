@@ -38,6 +38,7 @@ mod setup;
 mod sign_in;
 mod tasks;
 mod users;
+mod visibility;
 mod world;
 mod writes;
 

@@ -237,6 +237,10 @@ impl World {
         self.located.load(Ordering::Relaxed)
     }
 
+    pub(super) fn last_entry(&self) -> Envelope {
+        Envelope::clone(&self.state().log.last().unwrap().1)
+    }
+
     pub(super) fn applied(&self) -> LogIndex {
         *self.applied.borrow()
     }

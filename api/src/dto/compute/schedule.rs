@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{self, Destination, JobKind, Selection, Skip, SnapshotPurpose};
 use log_format::time::Timestamp;
-use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, RunState, ScheduleState};
+use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsTask};
@@ -136,7 +136,8 @@ pub struct Dataset {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn schedule(self, plan: &ScheduleState) -> Schedule {
+    /// A job, with those of its servers that are in the caller's partitions.
+    pub(crate) fn schedule(self, plan: &ScheduleState, rights: &Rights) -> Schedule {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
             Destination::Host(host, keep) => (Some(*host), Some(*keep), None),
@@ -146,10 +147,13 @@ impl ComputeView<'_> {
         };
         let (selection, partition) = match &schedule.selection {
             Selection::All => ("all", None),
-            Selection::Partition(partition) => ("partition", Some(partition.clone())),
+            Selection::Partition(partition) => {
+                ("partition", rights.reaches(partition).then(|| partition.clone()))
+            }
             Selection::Listed(_) => ("listed", None),
         };
         let mut servers: Vec<_> = self.compute.servers().filter(|vps| plan.selects(vps)).collect();
+        servers.retain(|vps| rights.reaches(&vps.profile.partition));
         servers.sort_by_key(|vps| &vps.profile.name);
         let skips = plan.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning));
         let took = plan

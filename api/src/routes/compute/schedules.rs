@@ -21,6 +21,7 @@ use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::{Audit, Route};
 use crate::routes::users::present;
+use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/schedules", |call| Box::pin(list_schedules(call))).may(Privilege::HostRead),
@@ -63,15 +64,19 @@ async fn respond_with_progress<T: Serialize>(
 }
 
 async fn list_schedules(call: Call) -> Result<Response, ApiError> {
-    respond_with_progress(call, |shown, _| {
-        let items = shown.compute.plans().map(|plan| shown.schedule(plan));
+    respond_with_progress(call, |shown, call| {
+        let rights = call.rights()?;
+        let items = shown.compute.plans().map(|plan| shown.schedule(plan, rights));
         Ok(List::whole(items.collect(), shown.views.applied(), shown.now))
     })
     .await
 }
 
 async fn show_schedule(call: Call) -> Result<Response, ApiError> {
-    respond_with_progress(call, |shown, call| Ok(shown.schedule(find_schedule(shown.views, call)?))).await
+    respond_with_progress(call, |shown, call| {
+        Ok(shown.schedule(find_schedule(shown.views, call)?, call.rights()?))
+    })
+    .await
 }
 
 async fn list_runs(call: Call) -> Result<Response, ApiError> {
@@ -88,8 +93,7 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
         let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
         let run =
             runs.iter().find(|run| run.id == id).ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
-        let is_own =
-            |job: &&Job| job.subject.as_ref().is_some_and(|subject| rights.reaches(&subject.partition));
+        let is_own = |job: &&Job| Viewer { rights, views: shown.views }.sees_job(job);
         let tasks = run.jobs.iter().filter_map(|job| shown.compute.job(*job)).filter(is_own);
         Ok(RunWithTasks { run: shown.run(run), tasks: tasks.map(|job| shown.task(job)).collect() })
     })

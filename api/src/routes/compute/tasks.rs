@@ -4,7 +4,7 @@
 use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::JobId;
-use projections::decide::{ComputeCommand, Job, Refused, Rights, SYSTEM};
+use projections::decide::{ComputeCommand, Job, Refused, SYSTEM};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -15,6 +15,7 @@ use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
 use crate::routes::users::present;
+use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-tasks", |call| Box::pin(list_tasks(call))).may(Privilege::VpsRead),
@@ -23,13 +24,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::VpsOperate),
 ];
 
-fn is_visible(job: &Job, rights: &Rights) -> bool {
-    rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
-}
-
 fn task_from_path(call: &Call) -> Result<JobId, ApiError> {
     let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
-    let own = views.compute.jobs().filter(|job| is_visible(job, rights));
+    let own = views.compute.jobs().filter(|job| Viewer { rights, views: &views }.sees_job(job));
     find_by_prefix("task", own.map(|job| job.id), call.path_value("task"))
 }
 
@@ -46,14 +43,16 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let TaskListQuery { vps, page, per } = call.query()?;
     let (page, rights, app) = (page::parse(page, per)?, call.rights()?.clone(), call.app.clone());
     let vps = vps.map(|typed| context.view(|views| find_vps(views, &rights, &typed))).transpose()?;
-    let is_shown =
-        |job: &Job| is_visible(job, &rights) && (vps.is_none() || [job.vps(), job.reads()].contains(&vps));
-    let (progress, now) = (fetch_task_progress(&app, is_shown).await, context.now());
+    let is_asked = |job: &Job| vps.is_none() || [job.vps(), job.reads()].contains(&vps);
+    let is_followed = |job: &Job| {
+        is_asked(job) && rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
+    };
+    let (progress, now) = (fetch_task_progress(&app, is_followed).await, context.now());
     context.json(&context.view(|views| {
         let shown = ComputeView { progress: &progress, ..ComputeView::new(views, now) };
-        paginate(shown, views.compute.jobs().filter(|job| is_shown(job)).collect(), page, |job| {
-            shown.task(job)
-        })
+        let viewer = Viewer { rights: &rights, views };
+        let jobs = views.compute.jobs().filter(|job| is_asked(job) && viewer.sees_job(job));
+        paginate(shown, jobs.collect(), page, |job| shown.task(job))
     }))
 }
 

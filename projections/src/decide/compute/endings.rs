@@ -164,7 +164,10 @@ impl Rules<'_> {
             let is_free = after.nics.iter().all(|card| card.mac != mac);
             if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
                 card.mac = mac;
-                mac_held_by = mac_held_by.or(holder.map(|holder| holder.profile.name.clone()));
+                mac_held_by = mac_held_by.or(holder.map(|holder| {
+                    let is_own = holder.profile.partition == vps.profile.partition;
+                    if is_own { holder.profile.name.clone() } else { "another partition's server".to_owned() }
+                }));
             }
         }
         let changed =

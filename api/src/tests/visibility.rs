@@ -1,0 +1,97 @@
+//! The people and servers of a partition stay hidden from the readers of other partitions.
+
+use log_format::event::{Event, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
+use serde_json::json;
+
+use super::compute::{set_up, work};
+use super::host::Host;
+use crate::ports::Reads;
+use crate::routes::{PREFIX, routes};
+use crate::visibility::Viewer;
+
+/// The protected systems of every customer, a stream without an end, and a text with examples.
+const LEFT_OUT: [&str; 3] = ["/endpoints", "/events", "/openapi.json"];
+
+#[tokio::test]
+async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    super::mail::set_up(&host.local()).await;
+    let viewer = host.user("noc@a.net", "viewer", &["system"]).await;
+    let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    host.token(&customer, json!({})).await;
+    for (path, form) in [
+        ("users/bo@bank.net/login-mail", json!({})),
+        ("users/noc@a.net/login-mail", json!({})),
+        ("networks", json!({ "name": "bank-lan", "range": "10.2.0.0/24", "partition": "bank" })),
+        (
+            "schedules",
+            json!({ "name": "own", "dataset": "vault", "every_minutes": 240, "partition": "bank" }),
+        ),
+    ] {
+        host.local().post(&format!("/api/v1/{path}"), &form).await.ok();
+    }
+    let lists = routes().filter(|route| route.method.is_safe() && !route.path.contains('{'));
+    let lists = lists.map(|route| route.path).filter(|path| !LEFT_OUT.contains(path));
+    for path in lists.chain(["/log?per=200", "/schedules/own", "/schedules/nightly"]) {
+        let body = viewer.get(&format!("{PREFIX}{path}")).await.body;
+        assert!(!body.contains("bank"), "{path}: {body}");
+    }
+    for (path, own) in [("log?per=200", "pbx1"), ("outbox", "noc@a.net"), ("schedules", "pbx1")] {
+        let path = format!("/api/v1/{path}");
+        assert!(viewer.get(&path).await.body.contains(own), "{path}");
+        assert!(host.local().get(&path).await.body.contains("bank"), "{path}");
+    }
+    assert!(viewer.get("/api/v1/outbox/1").await.body.contains("the outbox has no mail"));
+    assert!(host.local().get("/api/v1/outbox/1").await.body.contains("offline"));
+}
+
+#[tokio::test]
+async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_partition() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    host.local()
+        .post("/api/v1/users", &json!({ "email": "noc@a.net", "role": "viewer", "partitions": ["system"] }))
+        .await
+        .ok();
+    let mut entry = host.world.last_entry();
+    let (views, mut recorded) = (host.world.views(), entry.events[0].clone());
+    let rights = views.accounts.rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
+    for (partition, shown) in [("system", 1), ("bank", 0)] {
+        let subject =
+            views.compute.servers().find(|vps| vps.profile.partition == partition).unwrap().subject();
+        let policy = NetworkPolicy { open_to: vec![partition.to_owned()], ..NetworkPolicy::default() };
+        let events: [Event; 3] = [
+            QuotasSet { partition: partition.to_owned(), quotas: Vec::new() }.into(),
+            PacketsFiltered { subject, packets: Vec::new() }.into(),
+            NetworkPolicySet { name: "LAN".to_owned(), policy }.into(),
+        ];
+        for event in events {
+            recorded.event = event;
+            entry.events = vec![recorded.clone()];
+            Viewer { rights: &rights, views: &views }.hide_events(&mut entry);
+            assert_eq!(entry.events.len(), shown, "{:?}", recorded.event);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_new_partition_sees_no_task_of_a_removed_one_of_its_name() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let local = host.local();
+    let made = local.post("/api/v1/vps", &json!({ "name": "secret", "partition": "shop" })).await.ok();
+    work(&host);
+    local.delete("/api/v1/vps/secret").await.ok();
+    work(&host);
+    local.delete("/api/v1/partitions/shop").await.ok();
+    local.post("/api/v1/partitions", &json!({ "name": "shop" })).await.ok();
+    let heir = host.user("new@a.net", "viewer", &["shop", "system"]).await;
+    for list in ["vps-tasks", "log?per=200"] {
+        let path = format!("/api/v1/{list}");
+        assert!(local.get(&path).await.body.contains("secret"), "{list}");
+        assert!(!heir.get(&path).await.ok().to_string().contains("secret"), "{list}");
+    }
+    let task = format!("/api/v1/vps-tasks/{}", made["task"].as_str().unwrap());
+    assert_eq!([heir.get(&task).await.status, local.get(&task).await.status], [404, 200]);
+}

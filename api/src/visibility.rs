@@ -1,0 +1,141 @@
+//! What a caller sees of the log, the outbox and the tasks, which hold the people and servers of
+//! all partitions.
+
+use log_format::envelope::Envelope;
+use log_format::event::{
+    ComputeEvent, Event, ImageOffer, JobKind, MailEvent, Privilege, Selection, Subject, Topic,
+};
+use log_format::ids::{JobId, VpsId};
+use log_format::time::Timestamp;
+use projections::decide::{Job, Message, Rights, SYSTEM, is_account_mail};
+use projections::read::ReadModels;
+
+/// A caller who reads.
+#[derive(Clone, Copy)]
+pub(crate) struct Viewer<'a> {
+    pub(crate) rights: &'a Rights,
+    pub(crate) views: &'a ReadModels,
+}
+
+impl Viewer<'_> {
+    pub(crate) fn sees_job(self, job: &Job) -> bool {
+        self.sees_partition(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition), job.started_at)
+    }
+
+    pub(crate) fn sees_message(self, message: &Message) -> bool {
+        if self.rights.reaches_all() {
+            return true;
+        }
+        match message.topic {
+            Topic::Login { .. }
+            | Topic::Security { .. }
+            | Topic::TokenCreated { .. }
+            | Topic::TokenEnds { .. } => {
+                let user = message.user.and_then(|id| self.views.accounts.user(id));
+                user.map_or(!message.is_for_customer, |user| self.rights.sees(user))
+            }
+            // These name a server, which may be in any partition.
+            Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } => false,
+            Topic::Incident { .. } => message.to.is_none(),
+            Topic::Attack { .. }
+            | Topic::Summary { .. }
+            | Topic::FirewallFailing { .. }
+            | Topic::Abuse { .. } => true,
+        }
+    }
+
+    /// Removes the events of an entry that the caller may not see.
+    pub(crate) fn hide_events(self, entry: &mut Envelope) {
+        let at = entry.accepted_at;
+        let is_foreign = |event: &Event| matches!(event, Event::Compute(event) if !self.rights.reaches_all() && !self.sees_compute(event, at));
+        // The settings of such an entry name the server's addresses.
+        if entry.events.iter().any(|recorded| is_foreign(&recorded.event)) {
+            entry.events.retain(|own| !is_foreign(&own.event) && !matches!(own.event, Event::Settings(_)));
+        }
+        // Events about people concern every partition.
+        if !(self.rights.reaches_all() && self.rights.has(Privilege::AuditRead)) {
+            entry.events.retain(|recorded| !self.is_about_people(&recorded.event));
+        }
+    }
+
+    /// What is older than a partition belongs to a removed one of the same name.
+    fn sees_partition(self, name: &str, at: Timestamp) -> bool {
+        self.rights.reaches_all()
+            || (self.rights.reaches(name) && self.views.accounts.partition_since(name) <= at)
+    }
+
+    fn is_about_people(self, event: &Event) -> bool {
+        let Event::Mail(event) = event else { return matches!(event, Event::Access(_) | Event::Account(_)) };
+        match &**event {
+            MailEvent::Chosen(_) | MailEvent::LoginOrdered(_) => true,
+            MailEvent::Queued(queued) => queued.topics.iter().any(is_account_mail),
+            // The mail server's answer may quote the address.
+            MailEvent::Failed(_) => !self.rights.reaches_all(),
+            MailEvent::ServerSet(_)
+            | MailEvent::NotificationsSet(_)
+            | MailEvent::Claimed(_)
+            | MailEvent::Sent(_)
+            | MailEvent::Retried(_) => false,
+        }
+    }
+
+    /// An event that names only an id or a name is hidden once the cluster has forgotten its owner.
+    fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
+        use ComputeEvent as E;
+        let compute = &self.views.compute;
+        let partition = |name: &String| self.sees_partition(name, at);
+        let subject = |subject: &Subject| partition(&subject.partition);
+        let job = |id: JobId| compute.job(id).is_some_and(|job| self.sees_job(job));
+        let server = |id: VpsId| compute.vps(id).is_some_and(|vps| partition(&vps.profile.partition));
+        let network = |name: &str| compute.network(name).is_some_and(|found| partition(&found.partition));
+        let offered = |offer: &ImageOffer| match offer {
+            ImageOffer::All => true,
+            ImageOffer::Partitions(names) => names.iter().all(partition),
+        };
+        match event {
+            E::VpsAdded(added) => partition(&added.profile.partition),
+            E::VpsChanged(changed) => partition(&changed.after.partition),
+            E::VpsPowerSet(event) => subject(&event.subject),
+            E::VpsObserved(event) => subject(&event.subject),
+            E::VpsMoved(event) => subject(&event.subject),
+            E::VpsRemoved(event) => subject(&event.subject),
+            E::VpsEntered(event) => subject(&event.subject),
+            E::PacketsFiltered(event) => subject(&event.subject),
+            E::PointLost(event) => subject(&event.subject),
+            E::SnapshotRemoved(event) => subject(&event.subject),
+            E::PointChecked(event) => subject(&event.subject),
+            E::PointKept(kept) => partition(&kept.point.profile.partition),
+            E::JobStarted(started) => {
+                started.subject.iter().all(subject)
+                    && !matches!(&started.work, JobKind::AddImage { offer, .. } if !offered(offer))
+            }
+            E::JobEnded(ended) => ended.subject.iter().all(subject),
+            E::JobPlanned(event) => job(event.job),
+            E::JobStepDone(event) => job(event.job),
+            E::JobStepFailed(event) => job(event.job),
+            E::JobHandedOver(event) => job(event.job),
+            E::LeftoversNoted(noted) => {
+                noted.job.map_or_else(|| noted.leftovers.iter().all(|left| server(left.vps)), job)
+            }
+            E::LeftoverRemoved(removed) => server(removed.leftover.vps),
+            E::NetworkDefined(defined) => partition(&defined.network.partition),
+            E::NetworkRemoved(event) => network(&event.name),
+            E::NetworkServicesSet(event) => network(&event.name),
+            E::NetworkClassified(event) => network(&event.network),
+            E::BridgeObserved(event) => network(&event.network),
+            E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(partition),
+            E::QuotasSet(set) => partition(&set.partition),
+            E::ImageDefined(defined) => offered(&defined.image.offer),
+            E::ScheduleDefined(defined) => match &defined.schedule.selection {
+                Selection::All => true,
+                Selection::Partition(name) => partition(name),
+                Selection::Listed(ids) => ids.iter().copied().all(server),
+            },
+            // These name no server, network or partition.
+            E::HostSurveyed(_) | E::CapacityMeasured(_) | E::PoolJudged(_) | E::OverbookingSet(_) => true,
+            E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,
+            E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
+            E::PointMeasured(_) | E::GuestSetupSealed(_) => true,
+        }
+    }
+}
