@@ -25,6 +25,8 @@ pub struct Rights {
     /// Whether the role needs a second factor that the user has not set up. Then no privilege
     /// applies.
     pub lacks_second_factor: bool,
+    /// Whether the role needs a second factor, which also binds the user's tokens.
+    needs_second_factor: bool,
     is_read_only: bool,
     privileges: BTreeSet<Privilege>,
     /// `None`: all.
@@ -65,8 +67,8 @@ impl Accounts {
     /// The rights of an active user, in a session or with a token.
     pub fn rights_of(&self, user: &User, token: Option<&ApiToken>) -> Rights {
         let role = self.role(&user.profile.role);
-        let lacks_second_factor =
-            token.is_none() && user.totp.is_none() && role.is_some_and(|role| role.needs_second_factor);
+        let needs_second_factor = role.is_some_and(|role| role.needs_second_factor);
+        let lacks_second_factor = needs_second_factor && token.is_none() && user.totp.is_none();
         let is_read_only = token.is_some_and(|token| token.narrowing.is_read_only);
         let applies =
             |privilege: &Privilege| !lacks_second_factor && (!is_read_only || only_reads(*privilege));
@@ -77,6 +79,7 @@ impl Accounts {
             user: Some(user.id),
             token: token.map(|token| token.id),
             lacks_second_factor,
+            needs_second_factor,
             is_read_only,
             privileges: role.into_iter().flat_map(privileges_of).filter(applies).collect(),
             partitions: limits.reduce(|own, narrowed| &own & &narrowed),
@@ -92,6 +95,7 @@ impl Rights {
             user: None,
             token: None,
             lacks_second_factor: false,
+            needs_second_factor: false,
             is_read_only: false,
             privileges,
             partitions: None,
@@ -194,6 +198,17 @@ impl Rights {
 
     pub(super) fn need_partitions(&self, partitions: &[String]) -> Result<(), Refused> {
         allow(self.covers(partitions), "this concerns partitions that are not yours; ask an administrator")
+    }
+
+    /// Refuses a caller who needs a second factor to give access under a role that needs none: the
+    /// caller could use that access.
+    pub(super) fn need_as_strict(&self, role: &Role) -> Result<(), Refused> {
+        let advice = format!(
+            "your role needs a second factor, so you can give access only under roles that do, and {} does \
+             not; ask an administrator",
+            role.name
+        );
+        allow(role.needs_second_factor || !self.needs_second_factor, &advice)
     }
 
     pub(super) fn need_privileges_of(&self, role: &Role) -> Result<(), Refused> {

@@ -93,6 +93,7 @@ impl Rules<'_> {
         role.privileges.sort();
         role.privileges.dedup();
         self.rights.need_privileges_of(&role)?;
+        self.rights.need_as_strict(&role)?;
         for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
             self.rights.need_partitions(&holder.profile.partitions)?;
         }

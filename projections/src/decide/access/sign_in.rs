@@ -39,6 +39,7 @@ impl Rules<'_> {
         let user = self.managed(issued.user.id, Privilege::UserEdit)?;
         self.rights.need_a_person()?;
         allow(self.rights.user != Some(user.id), "change your own password under Account")?;
+        self.accounts.role(&user.profile.role).map_or(Ok(()), |role| self.rights.need_as_strict(role))?;
         if !user.is_active() {
             return Err(Refused::Suspended(user.profile.email.clone()));
         }

@@ -5,6 +5,7 @@ use log_format::ids::UserId;
 
 use super::accounts::User;
 use super::api_tokens::revoke_all;
+use super::reach::allow;
 use super::refused::Refused;
 use super::roles::{ADMINISTRATOR, GLOBAL_ROLES, SYSTEM};
 use super::rules::{Decided, Rules};
@@ -31,6 +32,11 @@ impl Rules<'_> {
     pub(super) fn change_user(&self, mut changed: UserChanged) -> Decided {
         let user = self.managed(changed.user, Privilege::UserEdit)?;
         self.check_profile(user.id, &mut changed.after)?;
+        let is_own_token = self.rights.token.is_some() && self.rights.user == Some(user.id);
+        allow(
+            !(is_own_token && changed.after.differs_in_access(&user.profile)),
+            "an API token cannot change its owner's e-mail address, status, role or partitions; use the console",
+        )?;
         if *changed.after == user.profile {
             return Ok(Vec::new());
         }
@@ -70,7 +76,7 @@ impl Rules<'_> {
         {
             check_text(field, text)?;
         }
-        self.check_grant(role, partitions)?;
+        self.check_grant(self.accounts.user(id), role, partitions)?;
         if self.accounts.user_by_email(email).is_some_and(|other| other.id != id) {
             return Err(Refused::Exists("user", email.clone()));
         }
@@ -78,7 +84,12 @@ impl Rules<'_> {
     }
 
     /// A caller grants only privileges and partitions that the caller has.
-    fn check_grant(&self, name: &str, partitions: &mut Vec<String>) -> Result<(), Refused> {
+    fn check_grant(
+        &self,
+        user: Option<&User>,
+        name: &str,
+        partitions: &mut Vec<String>,
+    ) -> Result<(), Refused> {
         let visible = || self.accounts.roles().filter(|role| self.rights.sees_role(role));
         let role = visible().find(|role| role.name == name).ok_or_else(|| {
             let names: Vec<&str> = visible().take(ROLES_SHOWN).map(|role| role.name.as_str()).collect();
@@ -103,6 +114,9 @@ impl Rules<'_> {
             ));
         }
         self.rights.need_privileges_of(role)?;
+        if user.is_none_or(|user| user.profile.role != name || user.profile.partitions != *partitions) {
+            self.rights.need_as_strict(role)?;
+        }
         self.rights.need_partitions(partitions)
     }
 }
