@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use argon2::Argon2;
+use projections::decide::{composed, unicode_forms};
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
 
@@ -34,15 +35,25 @@ impl Default for Hasher {
 }
 
 impl Hasher {
-    /// What is stored of a new password.
+    /// What is stored of a new password. It is composed, so that every keyboard can type it.
     pub(crate) async fn store(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
-        Ok([[SCHEME].as_slice(), &salt, &self.hash(password, salt).await?].concat())
+        self.stored_form(composed(&password), salt).await
     }
 
-    /// Whether this is the stored password. With nothing stored it takes as long.
+    /// Whether this is the stored password, in any Unicode form. With nothing stored it takes as
+    /// long as with a wrong one.
     pub(crate) async fn matches(&self, password: String, stored: &[u8]) -> Result<bool, ApiError> {
         let salt = stored.get(1..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
-        Ok(self.store(password, salt).await?.ct_eq(stored).into())
+        for form in unicode_forms(&password) {
+            if self.stored_form(form, salt).await?.ct_eq(stored).into() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn stored_form(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
+        Ok([[SCHEME].as_slice(), &salt, &self.hash(password, salt).await?].concat())
     }
 
     pub(super) async fn hash(&self, password: String, salt: Salt) -> Result<Hash, ApiError> {
@@ -62,7 +73,7 @@ impl Hasher {
 
 /// Refuses a new password without quoting it.
 pub(crate) fn check_length(password: &str) -> Result<(), ApiError> {
-    let (count, fewest, most) = (password.chars().count(), CHARACTERS.start(), CHARACTERS.end());
+    let (count, fewest, most) = (composed(password).chars().count(), CHARACTERS.start(), CHARACTERS.end());
     if CHARACTERS.contains(&count) {
         return Ok(());
     }
@@ -85,6 +96,18 @@ mod tests {
     use argon2::{Algorithm, Params, Version};
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_password_that_was_stored_in_either_unicode_form_is_typed_in_either() {
+        let (hasher, forms) = (Hasher::default(), ["J\u{f6}rg", "Jo\u{308}rg"].map(str::to_owned));
+        for typed_then in &forms {
+            let stored = hasher.stored_form(typed_then.clone(), [7; 16]).await.unwrap();
+            for typed_now in &forms {
+                assert!(hasher.matches(typed_now.clone(), &stored).await.unwrap());
+            }
+            assert!(!hasher.matches("Jorg".to_owned(), &stored).await.unwrap());
+        }
+    }
 
     #[test]
     fn the_costs_are_those_of_stored_passwords() {

@@ -76,8 +76,10 @@ impl UserForm {
     pub(crate) fn over(&self, old: Profile) -> Result<Profile, ApiError> {
         let text = |new: &Option<String>, old| new.as_ref().map_or(old, |new| new.trim().to_owned());
         let status = self.status.as_deref().unwrap_or(old.status.name());
+        // The same address in another Unicode form is no change.
+        let email = self.email.as_deref().map(plain_email).filter(|new| *new != plain_email(&old.email));
         Ok(Profile {
-            email: self.email.as_deref().map_or(old.email, plain_email),
+            email: email.unwrap_or(old.email),
             status: UserStatus::from_name(&status.to_ascii_lowercase()).ok_or_else(|| {
                 ApiError::invalid_field(
                     "status",

@@ -7,7 +7,7 @@ use log_format::event::{
     PasswordLinkIssued, Privilege, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
 };
 use log_format::ids::{LogIndex, UserId};
-use projections::decide::{CommandBody, Refused, User, plain_name};
+use projections::decide::{CommandBody, Refused, User, composed, plain_name};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -57,7 +57,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let Query { q, partition, role, page, per } = call.query()?;
     let (rights, now, page, part) =
-        (call.rights()?, context.now(), page::parse(page, per)?, q.to_lowercase());
+        (call.rights()?, context.now(), page::parse(page, per)?, composed(&q.to_lowercase()));
     let [partition, role] = [partition, role].map(|name| name.as_deref().map(plain_name));
     let fits = |user: &&User| {
         rights.sees(user)
@@ -65,7 +65,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 .as_ref()
                 .is_none_or(|name| rights.reaches(name) && user.profile.partitions.contains(name))
             && role.as_ref().is_none_or(|name| user.profile.role == *name)
-            && (user.profile.email.contains(&part) || user.person().name.to_lowercase().contains(&part))
+            && (composed(&user.profile.email).contains(&part)
+                || composed(&user.person().name.to_lowercase()).contains(&part))
     };
     context.json(&context.view(|views| {
         let found: Vec<&User> = views.accounts.users().filter(fits).collect();

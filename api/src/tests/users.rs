@@ -1,5 +1,8 @@
 //! Users, roles and partitions, and that no caller gains a right through them.
 
+use log_format::event::{Profile, UserCreated};
+use log_format::ids::UserId;
+use projections::decide::CommandBody;
 use serde_json::json;
 
 use super::host::Host;
@@ -119,4 +122,36 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
     let first = repeating.post("/api/v1/users", &form).await.ok();
     assert_eq!(repeating.post("/api/v1/users", &form).await.ok(), first);
     assert_eq!(host.local().post("/api/v1/users", &form).await.code(), "already_exists");
+}
+
+#[tokio::test]
+async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_decomposed() {
+    let host = Host::with_partitions().await;
+    let (local, stored) = (host.local(), "jo\u{308}rg@a.net");
+    let profile = Profile { email: stored.to_owned(), role: "viewer".to_owned(), ..Profile::default() };
+    let created = UserCreated { user: UserId::new([1; 16]), profile, password: None, link: None };
+    host.world.submit_command(CommandBody::account(created));
+    for (typed, escaped) in [("J\u{d6}rg@a.net", "j%C3%B6rg"), (stored, "jo%CC%88rg")] {
+        let form = json!({ "email": typed, "role": "viewer" });
+        assert_eq!(local.post("/api/v1/users", &form).await.code(), "already_exists");
+        assert_eq!(local.get(&format!("/api/v1/users?q={escaped}")).await.ok()["total"], 1);
+        assert_eq!(
+            local.put(&format!("/api/v1/users/{escaped}@a.net"), &form).await.ok()["user"]["email"],
+            stored
+        );
+    }
+    host.user("zoe\u{308}@a.net", "viewer", &[]).await;
+    host.sign_in("zo\u{eb}@a.net", PASSWORD, None).await.ok();
+}
+
+#[tokio::test]
+async fn a_partition_is_found_by_the_name_with_which_it_was_added() {
+    let host = Host::with_partitions().await;
+    super::compute::set_up(&host).await;
+    let local = host.local();
+    local.post("/api/v1/partitions", &json!({ "name": "City Bank" })).await.ok();
+    local.patch("/api/v1/schedules/nightly", &json!({ "partition": "City Bank" })).await.ok();
+    assert_eq!(local.get("/api/v1/schedules/nightly").await.ok()["partition"], "city-bank");
+    let image = json!({ "name": "pbx", "source": "/srv/pbx.tar", "offered_to": ["CITY BANK"] });
+    local.post("/api/v1/images", &image).await.ok();
 }

@@ -13,7 +13,7 @@ use super::action::{events, main_event, network};
 use super::record::{Outcome, Record};
 use super::who::{Author, Who, WhoKind};
 use crate::address::canonical_network;
-use crate::decide::{Accounts, Rights, SYSTEM};
+use crate::decide::{Accounts, Rights, SYSTEM, composed, plain_email};
 
 /// The conditions for a record; without any, every record matches.
 #[derive(Clone, Default)]
@@ -65,7 +65,7 @@ pub enum Sought {
 impl Sought {
     /// Reads an address, a network, or any other text.
     pub fn parse(text: &str) -> Self {
-        parse_network(text).map_or_else(|| Self::Text(text.to_lowercase()), Self::Network)
+        parse_network(text).map_or_else(|| Self::Text(composed(&text.to_lowercase())), Self::Network)
     }
 }
 
@@ -101,7 +101,7 @@ impl Filter {
                 record.action.contains(text)
                     || targets
                         .chain(others.into_iter().flatten())
-                        .any(|own| own.to_lowercase().contains(text))
+                        .any(|own| composed(&own.to_lowercase()).contains(text))
             }
             Some(Sought::Network(_)) | None => true,
         };
@@ -120,7 +120,7 @@ impl Filter {
 
 /// The names by which an author is found.
 pub(super) fn names(who: Who) -> impl Iterator<Item = String> {
-    who.email.into_iter().chain([who.name]).map(|name| name.to_lowercase())
+    who.email.into_iter().chain([who.name]).map(|name| plain_email(&name))
 }
 
 /// The addresses by which an entry is found: its targets, its sources, and the end of its path.

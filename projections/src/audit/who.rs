@@ -140,7 +140,8 @@ impl<'a> Author<'a> {
     pub(super) fn who(&self) -> Who {
         let visible = |text: &String| Text::new(text.as_bytes()).visible();
         let email = self.user.map(|user| visible(&user.email));
-        let name = self.user.map(|user| visible(&user.name)).filter(|name| !name.is_empty());
+        let name =
+            self.user.map(|user| Text::new(user.name.as_bytes()).as_note()).filter(|name| !name.is_empty());
         let name = name.or_else(|| email.clone()).or_else(|| self.name.as_ref().map(Text::visible));
         Who {
             kind: self.kind,

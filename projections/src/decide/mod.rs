@@ -47,7 +47,7 @@ pub use access::rights::Caller;
 pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, SYSTEM, is_built_in};
 pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use access::sign_in::totp_step;
-pub use access::values::{plain_email, plain_name};
+pub use access::values::{composed, plain_email, plain_name, unicode_forms};
 pub use cluster::authorities::{Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES};
 pub use cluster::chapters::{self, Chapter, ChapterLimits, Chapters, LogStats, MAX_CHAPTERS};
 pub use cluster::hosts::{Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member};

@@ -2,7 +2,7 @@
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccessEvent, AccountEvent, Actor, ApiTokenCreated, ApiTokenId, Event, MailEvent, Person, Profile,
+    AccessEvent, AccountEvent, Actor, ApiTokenCreated, ApiTokenId, Event, MailEvent, Person, Profile, Text,
     UserChanged,
 };
 use log_format::time::Timestamp;
@@ -96,8 +96,11 @@ impl Writer<'_> {
 
     pub(super) fn login(&self, person: &Person, link: Option<&str>, at: Timestamp) -> RenderedMail {
         let user = self.views.accounts.user(person.id);
-        let greeting =
-            if person.name.is_empty() { String::new() } else { format!(" {}", visible(&person.name)) };
+        let greeting = if person.name.is_empty() {
+            String::new()
+        } else {
+            format!(" {}", Text::new(person.name.as_bytes()).as_note())
+        };
         let mail = self
             .new_mail("Your Log-in Details", at, format!("Hello{greeting}, you have an account at Palisade."))
             .fact("Console", self.console)

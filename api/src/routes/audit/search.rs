@@ -2,6 +2,7 @@
 
 use log_format::ids::LogIndex;
 use projections::audit::{Filter, Outcome, Query, Reader, Sought, kept_since};
+use projections::decide::plain_email;
 use serde::Deserialize;
 
 use crate::error::ApiError;
@@ -35,7 +36,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
     let rights = call.rights()?;
     let filter = Filter {
         reader: context.view(|views| Reader::of(rights, &views.accounts)),
-        user: given(user).map(|user| user.to_lowercase()),
+        user: given(user).as_deref().map(plain_email),
         sought: given(q).as_deref().map(Sought::parse),
         result: result.as_deref().map(parse_result).transpose()?,
         is_without_automatic: automatic == Some(false),

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use log_format::event::{ImageOffer, Privilege, Source};
-use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM};
+use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, plain_name};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -75,7 +75,7 @@ fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, 
         (true, false) => {
             Err(ApiError::invalid_field("offered_to", "name partitions or offer it to all, not both"))
         }
-        (false, _) => Ok(ImageOffer::Partitions(partitions)),
+        (false, _) => Ok(ImageOffer::Partitions(partitions.iter().map(|name| plain_name(name)).collect())),
     }
 }
 

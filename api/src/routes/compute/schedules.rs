@@ -8,6 +8,7 @@ use log_format::event::{Destination, Privilege, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
     Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleState, link_mbps,
+    plain_name,
 };
 use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
@@ -170,7 +171,7 @@ fn parse_server_selection(
     Ok(match (vps.as_deref(), partition) {
         (None, None) => None,
         (Some([]), None) => Some(Selection::All),
-        (None | Some([]), Some(partition)) => Some(Selection::Partition(partition)),
+        (None | Some([]), Some(partition)) => Some(Selection::Partition(plain_name(&partition))),
         (Some(names), None) => Some(Selection::Listed(names.iter().map(find).collect::<Result<_, _>>()?)),
         (Some(_), Some(_)) => {
             return Err(ApiError::invalid_field("partition", "give servers or a partition, not both"));

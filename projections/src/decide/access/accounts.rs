@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::api_tokens::MAX_API_TOKENS;
 use super::roles::{ADMINISTRATOR, BUILT_IN, SYSTEM};
-use super::values::plain_email;
+use super::values::unicode_forms;
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// After this many wrong codes in a row, only a recovery code is accepted.
@@ -138,7 +138,8 @@ impl Accounts {
 
     /// The user with an e-mail address, however it is typed.
     pub fn user_by_email(&self, email: &str) -> Option<&User> {
-        self.users.get(self.by_email.get(&plain_email(email))?)
+        let forms = unicode_forms(&email.trim().to_lowercase());
+        self.users.get(forms.iter().find_map(|form| self.by_email.get(form))?)
     }
 
     /// The user whose password the link with this hash may set.

@@ -1,6 +1,7 @@
 //! The forms of names, e-mail addresses and free text.
 
 use log_format::event::Text;
+use unicode_normalization::UnicodeNormalization;
 
 use super::refused::Refused;
 
@@ -13,12 +14,31 @@ const LONGEST_EMAIL: usize = 254;
 
 /// A role's or partition's name as it is stored: `Partition Admin` is `partition-admin`.
 pub fn plain_name(typed: &str) -> String {
-    typed.trim().to_ascii_lowercase().replace(' ', "-")
+    typed.trim().to_ascii_lowercase().replace(char::is_whitespace, "-")
 }
 
 /// An e-mail address as it is stored.
 pub fn plain_email(typed: &str) -> String {
-    typed.trim().to_lowercase()
+    composed(&typed.trim().to_lowercase())
+}
+
+/// A text in Unicode's composed form (NFC). Keyboards type `ö` as one character or as two.
+pub fn composed(text: &str) -> String {
+    if text.is_ascii() { text.to_owned() } else { text.nfc().collect() }
+}
+
+/// The forms in which a text may be stored, each once: as it is typed, composed and decomposed.
+/// Earlier versions stored what was typed.
+pub fn unicode_forms(typed: &str) -> Vec<String> {
+    let mut forms = vec![typed.to_owned()];
+    if !typed.is_ascii() {
+        for form in [composed(typed), typed.nfd().collect()] {
+            if !forms.contains(&form) {
+                forms.push(form);
+            }
+        }
+    }
+    forms
 }
 
 pub(super) fn check_name(name: &str) -> Result<(), Refused> {
@@ -36,14 +56,14 @@ pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
     let is_special = |letter: char| letter.is_whitespace() || "@<>()[],;:\\\"".contains(letter);
     let is_part = |part: &str| !part.contains(is_special) && part.split('.').all(|label| !label.is_empty());
     let has_form = email.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain));
-    if has_form && email.len() <= LONGEST_EMAIL && is_visible(email) && email == plain_email(email) {
+    if has_form && email.len() <= LONGEST_EMAIL && is_visible(email) && email == email.to_lowercase() {
         return Ok(());
     }
     Err(Refused::invalid("email", email, "is not an e-mail address such as ana@example.net"))
 }
 
 pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
-    if text.len() <= LONGEST_TEXT && is_visible(text) {
+    if text.len() <= LONGEST_TEXT && is_written(text) {
         return Ok(());
     }
     Err(Refused::invalid(
@@ -53,6 +73,14 @@ pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(
     ))
 }
 
+/// Whether a text is visible but for the joiners that shape Persian and Indic words and emoji.
+/// After an ASCII letter a joiner shapes nothing, and would only make two names look the same.
+fn is_written(text: &str) -> bool {
+    let mut words = text.split(|letter: char| letter.is_ascii()).filter(|word| !word.is_empty());
+    Text::new(text.as_bytes()).as_note() == text
+        && words.all(|word| word.split_inclusive(|_| true).take(1).all(is_visible))
+}
+
 fn is_visible(text: &str) -> bool {
     Text::new(text.as_bytes()).visible() == text
 }
@@ -60,6 +88,17 @@ fn is_visible(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn joiners_are_taken_only_where_they_shape_a_word() {
+        assert_eq!(
+            check_text("first_name", "Dr. \u{645}\u{62d}\u{645}\u{62f}\u{200c}\u{631}\u{636}\u{627}"),
+            Ok(())
+        );
+        for name in ["ad\u{200c}min", "\u{200d}", "\u{645}\u{202e}\u{631}", "a\nb"] {
+            assert!(check_text("first_name", name).is_err(), "{name:?}");
+        }
+    }
 
     #[test]
     fn addresses_of_people_pass_and_those_that_could_break_a_header_do_not() {

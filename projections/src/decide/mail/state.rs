@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::calendar::{Calendar, Day};
 use super::outbox::{Channel, Outbox};
 use super::rations::{CustomerMails, account_of};
-use crate::decide::{Accounts, ApiToken, User};
+use crate::decide::{Accounts, ApiToken, User, plain_email};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The rate limits for mails about attacks: the most mails, and the time in which they count.
@@ -69,7 +69,8 @@ impl Mail {
     /// The notifications that a user wants. A user who has not chosen gets all of them if listed as
     /// a recipient, and otherwise none.
     pub fn choice_of(&self, user: &User) -> MailChoice {
-        let is_listed = self.notifications.recipients.contains(&user.profile.email);
+        let own = plain_email(&user.profile.email);
+        let is_listed = self.notifications.recipients.iter().any(|listed| plain_email(listed) == own);
         let usual = MailChoice { each_attack: is_listed, daily_summary: is_listed };
         self.choices.get(&user.id).copied().unwrap_or(usual)
     }
