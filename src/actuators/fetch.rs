@@ -368,8 +368,9 @@ impl Fetcher {
         let path = self.outside.ca.as_deref().unwrap_or_else(|| system_authorities());
         let refuse = |problem: String| Reason::Authorities { path: path.to_owned(), problem };
         let mut roots = RootCertStore::empty();
-        let certificates = CertificateDer::pem_file_iter(path).map_err(|error| refuse(error.to_string()))?;
-        roots.add_parsable_certificates(certificates.filter_map(Result::ok));
+        let pem = crate::text_file::read_pem(path).map_err(|error| refuse(error.to_string()))?;
+        roots
+            .add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok));
         if roots.is_empty() {
             return Err(refuse("it holds no certificate".to_owned()));
         }

@@ -5,4 +5,5 @@ pub mod fetch;
 pub mod firewall;
 pub mod geo;
 pub mod resolver;
+pub mod text_file;
 pub mod xdp;

@@ -232,7 +232,9 @@ fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
 }
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
-    crate::text_file::read(path).with_context(|| format!("read {} as the host's user", path.display()))
+    crate::text_file::read_pem(path)
+        .map(String::into_bytes)
+        .with_context(|| format!("read {} as the host's user", path.display()))
 }
 
 fn writable(folder: &Path) -> anyhow::Result<()> {

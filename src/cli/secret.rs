@@ -22,7 +22,7 @@ pub(super) fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
         None if io::stdin().is_terminal() => {
             ("the terminal".to_owned(), from_terminal(name, || first_line(io::stdin().lock())))
         }
-        None => ("standard input".to_owned(), first_line(io::stdin().lock())),
+        None => ("standard input".to_owned(), decoded(io::stdin().lock()).and_then(first_line)),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
 }
@@ -30,8 +30,7 @@ pub(super) fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
 /// Reads a password from standard input. Spaces at its ends belong to it, as in the console.
 pub(super) fn password() -> Result<String, Failure> {
     let line = || {
-        io::stdin()
-            .lock()
+        decoded(io::stdin().lock())?
             .take(LONGEST)
             .lines()
             .next()
@@ -41,6 +40,15 @@ pub(super) fn password() -> Result<String, Failure> {
     let read =
         read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))?;
     Ok(read.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// Converts UTF-16, as PowerShell writes it. Other input is read only as far as needed, since its
+/// pipe may stay open.
+fn decoded<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+    if matches!(input.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]) {
+        return Ok(Box::new(crate::text_file::reader(input)));
+    }
+    Ok(Box::new(input))
 }
 
 fn from_file(path: &Path) -> io::Result<String> {
@@ -86,5 +94,6 @@ mod tests {
             assert_eq!(first_line(saved.as_bytes()).unwrap(), "J1.a", "{saved:?}");
         }
         first_line(&b" \n"[..]).unwrap_err();
+        assert_eq!(decoded(&b"\xff\xfeJ\x001\0\r\0\n\0"[..]).and_then(first_line).unwrap(), "J1");
     }
 }

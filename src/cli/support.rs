@@ -140,7 +140,8 @@ fn open(arguments: &Open) -> Result<(), Failure> {
 fn read_key(path: &Path) -> Result<(String, String), Failure> {
     let wrong = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
     let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(LONGEST_KEY).read_to_end(&mut bytes));
+    let read = File::open(path)
+        .and_then(|file| crate::text_file::reader(file).take(LONGEST_KEY).read_to_end(&mut bytes));
     read.map_err(|error| wrong(&format!("cannot be read: {error}")))?;
     let key = files::public_key(&String::from_utf8_lossy(&bytes)).map_err(wrong)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.

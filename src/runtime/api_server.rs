@@ -63,7 +63,9 @@ pub(crate) fn names(config: &Config) -> Vec<String> {
 
 /// Reads the console's certificate and key.
 pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
-    let read = |path: &Path| text_file::read(path).with_context(|| format!("read {}", path.display()));
+    let read = |path: &Path| {
+        text_file::read_pem(path).map(String::into_bytes).with_context(|| format!("read {}", path.display()))
+    };
     let (certificate, key) = match &config.console.security {
         ConsoleSecurity::PlainOnLoopback => return Ok(Transport::PlainOnLoopback),
         ConsoleSecurity::Files { certificate, key } => (certificate, key),

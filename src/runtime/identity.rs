@@ -78,7 +78,11 @@ impl CertificateFiles {
     }
 
     pub(crate) fn tls(&self) -> anyhow::Result<PeerTls> {
-        let read = |path: &Path| std::fs::read(path).with_context(|| format!("read {}", path.display()));
+        let read = |path: &Path| {
+            crate::text_file::read_pem(path)
+                .map(String::into_bytes)
+                .with_context(|| format!("read {}", path.display()))
+        };
         Ok(PeerTls { ca_pem: read(&self.ca)?, cert_pem: read(&self.certificate)?, key_pem: read(&self.key)? })
     }
 

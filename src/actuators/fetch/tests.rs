@@ -189,6 +189,16 @@ async fn a_server_must_have_a_certificate_for_its_name() {
     assert!(refused.contains("install the package ca-certificates"), "{refused}");
 }
 
+#[tokio::test]
+async fn authorities_are_read_as_windows_saves_them() {
+    let server = Server::start("windows").await;
+    let pem = format!("\u{feff}{}", std::fs::read_to_string(&server.ca).unwrap().replace('\n', "\r\n"));
+    for bytes in [pem.encode_utf16().flat_map(u16::to_le_bytes).collect(), pem.into_bytes()] {
+        std::fs::write(&server.ca, bytes).unwrap();
+        server.get("/list").await.unwrap();
+    }
+}
+
 #[test]
 fn secrets_of_a_url_are_not_shown() {
     assert_eq!(shown("https://example.net/list?key=secret"), "https://example.net/list");

@@ -184,8 +184,8 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
     }
     let ca = host.load()?.cluster.ca;
-    let pem = std::fs::read(&ca).with_context(|| format!("read {}", ca.display()))?;
-    Ok(authority_hash(&pem).with_context(|| format!("use {}", ca.display()))?)
+    let pem = crate::text_file::read_pem(&ca).with_context(|| format!("read {}", ca.display()))?;
+    Ok(authority_hash(pem.as_bytes()).with_context(|| format!("use {}", ca.display()))?)
 }
 
 fn list(arguments: &List) -> Result<(), Failure> {

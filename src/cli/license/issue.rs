@@ -82,13 +82,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn load_or_create(path: &Path) -> Result<Ed25519KeyPair, Failure> {
-    let pem = match fs::read(path) {
-        Ok(pem) => pem,
+    let pem = match crate::text_file::read_pem(path) {
+        Ok(pem) => pem.into_bytes(),
         Err(error) if error.kind() == ErrorKind::NotFound => create(path)?,
         Err(error) => return Err(Failure::Usage(format!("read {}: {error}", path.display()))),
     };
-    let der =
-        PrivatePkcs8KeyDer::from_pem_slice(pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem)).ok();
+    let der = PrivatePkcs8KeyDer::from_pem_slice(&pem).ok();
     let pair = der.and_then(|der| Ed25519KeyPair::from_pkcs8_maybe_unchecked(der.secret_pkcs8_der()).ok());
     pair.ok_or_else(|| {
         Failure::Usage(format!(

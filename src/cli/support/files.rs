@@ -17,7 +17,10 @@ const LONGEST_NAME: usize = 32;
 /// errors do not quote it.
 pub(super) fn public_key(text: &str) -> Result<String, &'static str> {
     const FORM: &str = "is not a public key; it must be one line, such as ssh-ed25519 AAAAC3… name";
-    if text.contains("PRIVATE KEY") {
+    if text.contains("BEGIN SSH2 PUBLIC KEY") {
+        return Err("is in the form of PuTTY; convert it with `ssh-keygen -i -f FILE`");
+    }
+    if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
         return Err("is a private key; give the public one, whose name ends with .pub");
     }
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
@@ -70,6 +73,8 @@ mod tests {
         for (text, expected) in [
             ("", "is not a public key"),
             ("ssh-ed25519", "is not a public key"),
+            ("---- BEGIN SSH2 PUBLIC KEY ----\nAAAA", "is in the form of PuTTY"),
+            ("PuTTY-User-Key-File-3: ssh-ed25519", "is a private key"),
             ("cert-authority ssh-ed25519 AAAA", "is not a public key"),
             ("ssh-ed25519 AAAA\nssh-rsa BBBB", "has several lines"),
             (concat!("-----BEGIN OPENSSH PRIVATE", " KEY-----"), "is a private key"),

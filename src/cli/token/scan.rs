@@ -77,10 +77,12 @@ fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Reports each token with its line.
+/// Reports each token with its line. Zero bytes are left out, so a token is also found in UTF-16,
+/// even where PowerShell has appended that to a file in another encoding.
 fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::Result<()> {
     let (mut bytes, mut line) = (Vec::new(), 1);
     while 0 < input.by_ref().take(PIECE).read_to_end(&mut bytes)? {
+        bytes.retain(|byte| *byte != 0);
         let mut last = 0;
         for (place, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
             line += u64::from(0 < place);
@@ -91,4 +93,21 @@ fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::
         bytes.drain(..bytes.len() - last.min(TOKEN_BYTES - 1));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_found_in_every_encoding_and_across_pieces() {
+        // In two parts, so that a scan of the sources finds none.
+        let line = concat!("plsd", "_Ab3dEf7h_00000000000000000000000000000000000000000001kSOMR\r\n");
+        let wide = |unit: fn(u16) -> [u8; 2]| line.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        let filler = vec![b' '; PIECE as usize - 100];
+        let file = [line.into(), filler, wide(u16::to_le_bytes), wide(u16::to_be_bytes)].concat();
+        let mut lines = Vec::new();
+        search(file.as_slice(), |line, _| lines.push(line)).unwrap();
+        assert_eq!(lines, [1, 2, 3]);
+    }
 }

@@ -12,7 +12,6 @@
 //! new one signs. So a host that was offline and trusts only the old authority still accepts the
 //! others, and learns of the new one.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads and writes the authority's key")]
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -119,10 +118,11 @@ impl KeyFile {
 }
 
 fn hash_at(path: &Path) -> Option<[u8; 32]> {
-    provision::key_hash(&std::fs::read_to_string(path).ok()?).ok()
+    provision::key_hash(&crate::text_file::read_pem(path).ok()?).ok()
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "the tests write keys to files")]
 mod tests {
     use std::collections::BTreeSet;
 

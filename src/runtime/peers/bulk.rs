@@ -1,7 +1,6 @@
 //! Serves other hosts over the bulk connection: log entries, files of chapters, files that the log
 //! names, and, for voters, the authority's key and the keys of secrets.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads and writes the authority's key")]
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -95,7 +94,7 @@ impl BulkSource for Source {
         if !picture.voters.contains(&from) {
             return Err("only hosts with a vote get the key".to_owned());
         }
-        let key = std::fs::read(&self.ca_key).map_err(|_| "this host has no key".to_owned())?;
+        let key = crate::text_file::read_pem(&self.ca_key).map_err(|_| "this host has no key".to_owned())?;
         tracing::info!(to = %from, "sent the authority's key to a voter");
         Ok(key.into())
     }

@@ -1,7 +1,7 @@
 //! The desk on the peers' port: lets hosts in that show a join token, and gives members their next
 //! certificate. Only the leader signs; any other host names the leader.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the authority's key and certificate")]
+#![expect(clippy::disallowed_methods, reason = "this shell waits for the authority's key")]
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -321,7 +321,7 @@ fn command_id(request: &JoinRequest) -> CommandId {
 }
 
 fn read(path: &Path) -> Result<String, Declined> {
-    std::fs::read_to_string(path).map_err(|error| {
+    crate::text_file::read_pem(path).map_err(|error| {
         tracing::error!(path = %path.display(), %error, "read what certificates are made with");
         refused(&format!("the leader cannot read its {}", path.display()))
     })

@@ -5,6 +5,7 @@
 //! is the position saved. The log is the queue: an outage of any length loses nothing.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +28,7 @@ use crate::runtime::audit_log::AuditReader;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
+use crate::text_file;
 
 /// The file with the first entry that was not delivered.
 const POSITION: &str = "syslog-position";
@@ -132,8 +134,9 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
 
 /// Reads the files for each connection, so that renewed certificates need no restart.
 fn tls(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
-    let read = |path: &std::path::Path| {
-        let chain = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let pem = |path: &Path| text_file::read_pem(path).with_context(|| format!("read {}", path.display()));
+    let read = |path: &Path| {
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem(path)?.as_bytes()).collect();
         chain.with_context(|| format!("read {}", path.display()))
     };
     let mut roots = RootCertStore::empty();
@@ -144,6 +147,7 @@ fn tls(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let builder = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots);
     let Some((certificate, key)) = &config.identity else { return Ok(builder.with_no_client_auth()) };
-    let key = PrivateKeyDer::from_pem_file(key).with_context(|| format!("read {}", key.display()))?;
+    let key = PrivateKeyDer::from_pem_slice(pem(key)?.as_bytes())
+        .with_context(|| format!("{} has no private key in PEM", key.display()))?;
     builder.with_client_auth_cert(read(certificate)?, key).context("use syslog.certificate with syslog.key")
 }
