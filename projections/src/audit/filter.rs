@@ -10,7 +10,7 @@ use log_format::event::{AccessEvent, Event, SettingsEvent};
 use log_format::time::Timestamp;
 
 use super::action::{events, main_event, network};
-use super::record::{Outcome, Record};
+use super::record::{Outcome, Record, partitions};
 use super::who::{Author, Who, WhoKind};
 use crate::address::canonical_network;
 use crate::decide::{Accounts, Rights, SYSTEM, composed, plain_email};
@@ -47,9 +47,13 @@ impl Reader {
         (!rights.reaches_all()).then(|| Self(own.collect()))
     }
 
-    fn sees(&self, record: &Record) -> bool {
-        let has = |name| self.0.get(name).is_some_and(|since| *since <= record.at);
-        !record.partitions.is_empty() && record.partitions.iter().all(has)
+    pub(super) fn partitions(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    fn sees(&self, partitions: &[String], at: Timestamp) -> bool {
+        let has = |name| self.0.get(name).is_some_and(|since| *since <= at);
+        !partitions.is_empty() && partitions.iter().all(has)
     }
 }
 
@@ -88,13 +92,14 @@ impl Filter {
         };
         is_mentioned
             && (author.kind != WhoKind::System || self.wants_automatic())
+            && self.reader.as_ref().is_none_or(|reader| reader.sees(&partitions(main, &author), at))
             && self.result.is_none_or(|result| result == Outcome::of(main))
             && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
     }
 
     /// The other conditions.
     pub(super) fn fits_record(&self, record: &Record) -> bool {
-        let is_mentioned = match &self.sought {
+        match &self.sought {
             Some(Sought::Text(text)) => {
                 let targets = record.targets.iter().map(|target| &target.name);
                 let others = [&record.source, &record.actor.token_id, &record.actor.token_name];
@@ -104,8 +109,7 @@ impl Filter {
                         .any(|own| composed(&own.to_lowercase()).contains(text))
             }
             Some(Sought::Network(_)) | None => true,
-        };
-        is_mentioned && self.reader.as_ref().is_none_or(|reader| reader.sees(record))
+        }
     }
 
     pub(super) fn meets_times(&self, first: Timestamp, last: Timestamp) -> bool {

@@ -214,7 +214,7 @@ fn changes(seq: LogIndex, told: &[&Event], values: &Values) -> Vec<Change> {
 }
 
 /// The partitions of what was changed. A request that changed nothing belongs to its user's.
-fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
+pub(super) fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
     let of_author = || author.user.map(|user| user.partitions.clone()).unwrap_or_default();
     let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
         true => Vec::new(),

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::action::main_event;
 use super::filter::{Filter, Sought, names, networks};
-use super::record::Outcome;
+use super::record::{Outcome, partitions};
 use super::who::{Author, WhoKind};
 
 /// With these two, about one chapter in a hundred is read in vain.
@@ -25,6 +25,7 @@ enum Key<'a> {
     NotAutomatic,
     Result(&'a str),
     User(&'a str),
+    Partition(&'a str),
     Network(IpNet),
 }
 
@@ -50,6 +51,8 @@ impl Summary {
             hashes.extend([Key::Record, Key::Result(Outcome::of(main).name())].map(hash));
             hashes.extend((author.kind != WhoKind::System).then_some(Key::NotAutomatic).map(hash));
             hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
+            // A reader needs all partitions of a record, so the first one is enough.
+            hashes.extend(partitions(main, &author).first().map(|name| hash(Key::Partition(name))));
             for network in networks(envelope, &author) {
                 lengths.insert(network.prefix_len());
                 hashes.insert(hash(Key::Network(network.trunc())));
@@ -78,6 +81,10 @@ impl Summary {
         is_mentioned
             && filter.meets_times(self.first, self.last)
             && self.may_have(if filter.wants_automatic() { Key::Record } else { Key::NotAutomatic })
+            && filter
+                .reader
+                .as_ref()
+                .is_none_or(|reader| reader.partitions().any(|name| self.may_have(Key::Partition(name))))
             && filter.result.is_none_or(|result| self.may_have(Key::Result(result.name())))
             && filter.user.as_ref().is_none_or(|user| self.may_have(Key::User(user)))
     }

@@ -9,6 +9,7 @@ use log_format::seal::{PartSummary, Seal};
 use log_format::time::Timestamp;
 
 use super::*;
+use crate::decide::{Accounts, User};
 use crate::read::{HostsView, SortOrder};
 
 /// Entries of a full chapter.
@@ -157,6 +158,32 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
     check(Filter { is_without_automatic: true, ..about("UNBLOCK") }, 1, 8);
     check(Filter { result: Some(Outcome::Denied), ..Filter::default() }, 0, 8);
     check(about("198.18.1.0/24"), 256, 612);
+}
+
+#[test]
+fn a_quiet_customer_reads_no_chapter_of_other_partitions() {
+    let (mut log, mut index) = (Sparse::of(40), Index::default());
+    let created = PartitionCreated { partition: "acme".into() };
+    let mut accounts = Accounts::default();
+    accounts.evolve(&AccountEvent::from(created.clone()), Timestamp::ZERO);
+    let credential = Credential {
+        kind: CredentialKind::LocalToken,
+        id: Default::default(),
+        address: [10, 0, 0, 7].into(),
+    };
+    for (at, entry) in &mut log.entries {
+        let event = if at.get() == 2 { created.clone().into() } else { unblocked(1) };
+        *entry = envelope(at.get(), vec![event, ChangeRequested { by: ada(), credential }.into()]);
+    }
+    let mut user = User::default();
+    user.profile = profile();
+    let filter =
+        Filter { reader: Reader::of(&accounts.rights_of(&user, None), &accounts), ..Filter::default() };
+    for most_reads in [41, 4] {
+        log.reads.set(0);
+        assert_eq!(log.search(&mut index, Query::onwards(LogIndex::new(1), filter.clone())).len(), 1);
+        assert!(log.reads.get() <= most_reads, "{} spans were read", log.reads.get());
+    }
 }
 
 /// Full chapters whose attacks are left out, and one unsealed entry.

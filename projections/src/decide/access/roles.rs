@@ -94,8 +94,11 @@ impl Rules<'_> {
         role.privileges.dedup();
         self.rights.need_privileges_of(&role)?;
         self.rights.need_as_strict(&role)?;
-        for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
-            self.rights.need_partitions(&holder.profile.partitions)?;
+        // A new role has no users yet.
+        if before.is_some() {
+            for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
+                self.rights.need_partitions(&holder.profile.partitions)?;
+            }
         }
         Ok(if before.as_ref() == Some(&role) {
             Vec::new()
