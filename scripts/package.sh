@@ -31,6 +31,7 @@ fill_stage() {
     install -D -s "$binary" $stage/bin/palisade
     install -D -m 644 -t $stage/share/palisade "$countries"
     install -D -m 644 -t $stage/lib/systemd/system packaging/*.service
+    install -D -m 644 -t $stage/lib/sysctl.d packaging/60-palisade.conf
     install -D -m 644 -t $doc README.md ARCHITECTURE.md SECURITY.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
     cp -r --no-preserve=mode docs $doc/docs
     "$binary" manual --out $stage/share/man/man1
