@@ -29,7 +29,7 @@ use std::path::Path;
 use engine_protocol::Contents;
 use log_format::event::{Problem, ProblemCode};
 
-pub(crate) use self::room::{RESERVED_BYTES, Room};
+pub(crate) use self::room::Room;
 use self::root::Root;
 use self::source::Source;
 use crate::engine::VolumeSource;

@@ -11,6 +11,7 @@ mod client;
 mod engine;
 mod guest;
 mod images;
+mod limits;
 mod lxc;
 mod network;
 mod problem;

@@ -18,10 +18,12 @@ mod groups;
 pub(crate) mod hang_up;
 pub(crate) mod invocation;
 pub(crate) mod launch;
+pub(crate) mod limits;
 mod live;
 mod lxcfs;
 mod mounts;
 pub(crate) mod report_socket;
+mod seccomp;
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -80,9 +82,12 @@ impl VpsEngine for Lxc {
     ) -> Result<Box<dyn Guest>, Problem> {
         let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
         crate::guest::update(volume, definition);
+        seccomp::write(place, volume)?;
         let first = FirstProcess::of(&launch)?;
         let config = config::render(&place.name, definition, &first.launch, &config::Machine::probe())
-            + &config::text_of(&[first.config_lines, lxcfs::config_lines()].concat());
+            + &config::text_of(
+                &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place)].concat(),
+            );
         let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),

@@ -2,6 +2,7 @@
 //! namespace of the calling thread.
 
 pub(crate) mod bridges;
+pub(crate) mod macs;
 pub(crate) mod nat;
 pub(crate) mod netlink;
 pub(crate) mod ports;

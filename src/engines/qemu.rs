@@ -10,6 +10,7 @@ mod boot;
 mod copy;
 mod image;
 mod qmp;
+pub(crate) mod throttle;
 
 use std::path::Path;
 use std::process::Command;

@@ -5,6 +5,7 @@
 //!           one thread each                   leases <─ watchdog
 //! ```
 
+mod capacity;
 mod checks;
 mod connection;
 mod exec;
@@ -18,12 +19,14 @@ mod image_cache;
 mod images;
 mod leases;
 mod leftovers;
+mod limits;
 mod locks;
 mod output;
 mod requests;
 mod rollback;
 pub(crate) mod session;
 mod session_limits;
+mod shares;
 mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
@@ -47,6 +50,7 @@ use self::fences::Fences;
 use self::leases::Leases;
 use self::locks::ServerLocks;
 use self::session_limits::OpenSessions;
+use self::shares::Shares;
 use self::usage::Meters;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
@@ -87,6 +91,7 @@ pub(crate) struct Service {
     leases: Arc<Leases>,
     locks: ServerLocks,
     meters: Meters,
+    shares: Shares,
     nat: Nat,
     sessions: OpenSessions,
     activity: Mutex<Activity>,
@@ -123,6 +128,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         pools: Pools::open(&directory)?,
         locks: ServerLocks::default(),
         meters: Meters::default(),
+        shares: Shares::default(),
         sessions: OpenSessions::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
@@ -131,6 +137,8 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     service.clean_up_leftovers()?;
     let listener = folder::listen(&directory, user)?;
     spawn_background(&service, Service::sweep)?;
+    spawn_background(&service, Service::watch_limits)?;
+    spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_nat)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {

@@ -9,6 +9,7 @@
 //! `tests/stores`.
 
 mod btrfs;
+mod contents;
 mod context;
 mod files;
 mod inbox;
@@ -16,6 +17,8 @@ mod locks;
 mod pools;
 pub(crate) mod program;
 mod qcow2;
+mod room;
+pub mod shares;
 mod tree;
 mod zfs;
 
@@ -25,7 +28,11 @@ use std::path::{Path, PathBuf};
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
-pub(crate) use btrfs::is_on_btrfs;
+use self::shares::Quota;
+use crate::problem::invalid;
+
+pub(crate) use btrfs::{has_subvolumes, is_on_btrfs};
+pub use contents::Content;
 pub(crate) use context::CANCELLED;
 pub use context::CallContext;
 pub(crate) use files::failed;
@@ -108,6 +115,22 @@ pub trait VolumeStore: Send + Sync {
 
     /// The pool's total and free space.
     fn capacity(&self) -> Result<Capacity, Problem>;
+
+    /// The disks, as `major:minor`, on which a cgroup can limit the I/O of the pool's containers.
+    fn devices(&self) -> Result<Vec<String>, Problem> {
+        Err(invalid("only a pool of btrfs does its I/O in the name of a container"))
+    }
+
+    /// The quotas of those of these servers that have a volume; none if the store has no quotas.
+    fn quotas(&self, _servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
+        Ok(Vec::new())
+    }
+
+    /// Limits a volume that [`Self::quotas`] has returned, to no less than it uses. No snapshot or
+    /// copy of the volume keeps the limit.
+    fn set_quota(&self, _vps: VpsId, _bytes: u64) -> Result<(), Problem> {
+        Err(invalid("this kind of pool has no quotas"))
+    }
 
     /// The mounted folder of the server's finished volume, if there is one.
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
@@ -216,6 +239,13 @@ pub trait VolumeStore: Send + Sync {
 
     /// Removes what killed transfers left, and snapshots whose removal had to wait.
     fn sweep(&self) -> Result<(), Problem>;
+
+    /// Something that keeps the pool from being removed. Drafts and partial copies do not count.
+    fn first_content(&self) -> Result<Option<Content>, Problem>;
+
+    /// Removes the drafts, partial copies and own folders of a pool that has no content and no
+    /// other caller. The store must not be used afterwards.
+    fn clear(&self) -> Result<(), Problem>;
 
     /// The pool's state of incoming snapshots.
     fn inbox(&self) -> &Inbox;

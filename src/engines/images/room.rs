@@ -4,17 +4,13 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use engine_protocol::bytes_in_words;
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::Problem;
 
 use super::root::Root;
 use crate::problem::IoContext;
 use crate::records;
-use crate::stores::{SPARE_BYTES, is_on_btrfs};
+use crate::stores::{Capacity, is_on_btrfs};
 
-/// An image must leave this many bytes of its pool free. That is more than a pool usually keeps
-/// spare, to allow for metadata and for the writes between two measurements.
-pub(crate) const RESERVED_BYTES: u64 = 2 * SPARE_BYTES;
 /// The pool is measured again after this many bytes.
 const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
 
@@ -22,7 +18,7 @@ const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
 /// data that has reached the disk, so a measurement alone would come too late.
 pub(crate) struct Room {
     folder: File,
-    free_at_start: u64,
+    at_start: Capacity,
     written: u64,
     written_at_last_sync: u64,
     next_measurement: u64,
@@ -32,8 +28,8 @@ impl Room {
     pub(crate) fn around(root: &Root) -> Result<Self, Problem> {
         let folder = root.folder(Path::new("")).and_then(|top| File::open(records::path_of(&top)));
         let folder = folder.doing("measure the pool")?;
-        let free_at_start = free_bytes(&folder).doing("measure the pool")?;
-        Ok(Self { folder, free_at_start, written: 0, written_at_last_sync: 0, next_measurement: 0 })
+        let at_start = Capacity::of(&records::path_of(&folder))?;
+        Ok(Self { folder, at_start, written: 0, written_at_last_sync: 0, next_measurement: 0 })
     }
 
     /// Counts bytes that are about to be written, and fails if the pool has no room for them.
@@ -44,24 +40,15 @@ impl Room {
         }
         self.next_measurement = self.written.saturating_add(BYTES_BETWEEN_MEASUREMENTS);
         let unsynced = self.written - self.written_at_last_sync;
-        if free_bytes(&self.folder)? < unsynced.saturating_add(RESERVED_BYTES)
+        if free_bytes(&self.folder)? < unsynced.saturating_add(self.at_start.reserve_bytes())
             && is_on_btrfs(&records::path_of(&self.folder))
         {
             // Sync before measuring again: only then is the free space of btrfs exact.
             rustix::fs::syncfs(&self.folder)?;
             self.written_at_last_sync = self.written;
         }
-        let free = free_bytes(&self.folder)?.min(self.free_at_start.saturating_sub(self.written));
-        if free < RESERVED_BYTES { Err(io::Error::other(self.too_large())) } else { Ok(()) }
-    }
-
-    fn too_large(&self) -> Problem {
-        let (free, reserved) = (bytes_in_words(self.free_at_start), bytes_in_words(RESERVED_BYTES));
-        let detail = format!(
-            "the image does not fit into the pool, which has {free} free and must keep {reserved}; \
-             make room in the pool, or choose a larger one"
-        );
-        Problem::new(ProblemCode::NoSpace, detail)
+        let taken = self.at_start.free_bytes.saturating_sub(free_bytes(&self.folder)?);
+        self.at_start.admit("the image", taken.max(self.written)).map_err(io::Error::other)
     }
 }
 

@@ -61,7 +61,7 @@ impl<'a> Cgroups<'a> {
     }
 
     /// The folder of the container's topmost cgroup. systemd moves itself into a cgroup below it.
-    fn folder(&self, controller: &str) -> Option<PathBuf> {
+    pub(super) fn folder(&self, controller: &str) -> Option<PathBuf> {
         let (hierarchy, path) = find_controller(&self.membership, controller)?;
         let start = path.find("/lxc.payload.palisade-")?;
         let end = path.get(start + 1..)?.find('/').map_or(path.len(), |length| start + 1 + length);

@@ -5,7 +5,6 @@
 
 use std::fs;
 use std::net::IpAddr;
-use std::path::Path;
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
@@ -17,14 +16,12 @@ use super::launch::Launch;
 use crate::engine::{FIRST_ID, IDS};
 use crate::stores::program;
 
-const SECCOMP: &str = "/usr/share/lxc/config/common.seccomp";
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// The features of the host's kernel and LXC installation that the configuration depends on.
 pub(super) struct Machine {
     has_memory_in_cgroup_v1: bool,
     has_cpu_in_cgroup_v1: bool,
-    has_seccomp_profile: bool,
     has_apparmor: bool,
 }
 
@@ -35,7 +32,6 @@ impl Machine {
         Self {
             has_memory_in_cgroup_v1: find_controller(&cgroups, "memory").is_some(),
             has_cpu_in_cgroup_v1: find_controller(&cgroups, "cpu").is_some(),
-            has_seccomp_profile: Path::new(SECCOMP).exists(),
             has_apparmor: apparmor.starts_with('Y') && program::is_installed("apparmor_parser"),
         }
     }
@@ -57,6 +53,7 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         format!("console.logfile = /run/vps/{name}/console.log"),
         format!("console.size = {}", super::console::FILE_BYTES),
         "console.rotate = 1".to_owned(),
+        format!("seccomp.profile = /run/vps/{name}/{}", super::seccomp::FILE),
         format!("uts.name = {}", definition.name),
         format!("{memory} = {}", definition.memory_bytes),
         format!("init.uid = {}", launch.uid),
@@ -66,9 +63,6 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
     ];
     // LXC trims a value and then removes one pair of quotes, so the quotes keep trailing spaces.
     lines.extend(launch.environment.iter().map(|variable| format!("environment = \"{variable}\"")));
-    if machine.has_seccomp_profile {
-        lines.push(format!("seccomp.profile = {SECCOMP}"));
-    }
     if machine.has_apparmor {
         // Allow nesting, since AppArmor would otherwise refuse the mount namespaces of systemd's
         // services.

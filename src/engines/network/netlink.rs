@@ -24,6 +24,7 @@ const NLMSG_DONE: u16 = 3;
 const RTM_GETLINK: u16 = 18;
 const RTM_GETADDR: u16 = 22;
 const RTM_GETROUTE: u16 = 26;
+const RTM_GETNEIGH: u16 = 30;
 const RTM_GETNSID: u16 = 90;
 const NLM_F_REQUEST: u16 = 1;
 const NLM_F_DUMP_INTR: u16 = 0x10;
@@ -47,15 +48,18 @@ const RTA_DST: u16 = 1;
 const RTA_OIF: u16 = 4;
 const RTN_UNICAST: u8 = 1;
 const RTM_F_CLONED: u32 = 0x200;
+const NDA_DST: u16 = 1;
+const NDA_LLADDR: u16 = 2;
 const NETNSA_NSID: u16 = 1;
 const NETNSA_FD: u16 = 3;
 /// Selects the type in a netlink attribute's type field; the two highest bits are flags.
 const NLA_TYPE_MASK: u16 = 0x3fff;
-// The sizes of `nlmsghdr`, `ifinfomsg`, `ifaddrmsg`, `rtmsg` and `rtgenmsg`.
+// The sizes of `nlmsghdr`, `ifinfomsg`, `ifaddrmsg`, `rtmsg`, `ndmsg` and `rtgenmsg`.
 const HEADER_BYTES: usize = 16;
 const LINK_BYTES: usize = 16;
 const ADDRESS_BYTES: usize = 8;
 const ROUTE_BYTES: usize = 12;
+const NEIGHBOUR_BYTES: usize = 12;
 const FAMILY_BYTES: usize = 4;
 
 /// A network interface, as netlink lists it.
@@ -127,6 +131,15 @@ pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix
         let leads_somewhere = *body.get(7)? == RTN_UNICAST && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
         (leads_somewhere && is_wanted(net))
             .then(|| Prefix { net, link: read_u32(attribute(attributes, RTA_OIF)) })
+    })
+}
+
+/// The entries of the neighbour tables of IPv4 and IPv6 that have a MAC address.
+pub(super) fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
+    query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
+        let attributes = body.get(NEIGHBOUR_BYTES..)?;
+        let mac = attribute(attributes, NDA_LLADDR)?.try_into().ok().map(Mac)?;
+        Some((parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr(), mac))
     })
 }
 

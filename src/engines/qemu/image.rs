@@ -12,7 +12,7 @@ use super::boot;
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
-use crate::stores::{CallContext, DISK, RAW_DISK, program};
+use crate::stores::{CallContext, Capacity, DISK, RAW_DISK, program};
 
 pub(super) const KERNEL: &str = "vmlinuz";
 pub(super) const INITRD: &str = "initrd";
@@ -92,6 +92,7 @@ pub(super) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Resul
 pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let what = "copy the machine's files";
     let total = source.metadata().doing(what)?.len();
+    Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's disk", total)?;
     let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);
     while done < total {
         context.check()?;

@@ -20,6 +20,7 @@ const MAX_HOST_NAME: usize = 63;
 /// The most characters that Linux allows in an interface name.
 const MAX_INTERFACE_NAME: usize = 15;
 const MAX_NAME_SERVERS: usize = 128;
+const MAX_GATEWAYS: usize = 16_384;
 /// The most bytes in the source of an image: the limit of Linux for a path.
 const MAX_SOURCE_BYTES: usize = 4_096;
 
@@ -44,6 +45,9 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         EngineRequest::Lease { renewed, .. } => {
             renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
+        }
+        EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => {
+            Err(invalid(format!("a host looks for at most {MAX_GATEWAYS} gateways")))
         }
         // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version

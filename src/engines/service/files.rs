@@ -73,8 +73,9 @@ impl Service {
         plan::check_target(&self.guest_files(&place)?, file)?;
         session.cancelling(|context| {
             let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
+            let headroom = self.headroom(file.vps, &pool).unwrap_or(u64::MAX);
             session.accept()?;
-            let spool = Spool::receive(folder.path(), file, session.input())?;
+            let spool = Spool::receive(folder.path(), file, session.input(), headroom)?;
             let _lock = self.locks.take(file.vps, LockKind::Volume, context)?;
             self.finish_interrupted_work(&place);
             // The server may have been started, stopped or wiped meanwhile.

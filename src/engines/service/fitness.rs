@@ -121,13 +121,15 @@ fn check_memory(need: u64) -> Result<(), Problem> {
     }
 }
 
+/// The number in a column of the row that begins with `name`.
+pub(super) fn figure(table: &str, name: &str, column: usize) -> Option<u64> {
+    let line = table.lines().find(|line| line.split_whitespace().next() == Some(name))?;
+    line.split_whitespace().nth(column)?.parse().ok()
+}
+
 /// The available memory in bytes, including the OpenZFS cache above `c_min`. Linux counts that
 /// cache as used, although it shrinks when memory is needed.
 fn available_bytes(meminfo: &str, arcstats: &str) -> Option<u64> {
-    let figure = |table: &str, name: &str, column: usize| {
-        let line = table.lines().find(|line| line.split_whitespace().next() == Some(name))?;
-        line.split_whitespace().nth(column)?.parse::<u64>().ok()
-    };
     let [cache, least] = ["size", "c_min"].map(|name| figure(arcstats, name, 2).unwrap_or(0));
     Some((figure(meminfo, "MemAvailable:", 1)? << 10) + cache.saturating_sub(least))
 }

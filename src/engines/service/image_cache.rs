@@ -14,7 +14,7 @@ use log_format::ids::{ImageId, VpsId};
 
 use super::locks::LockKind;
 use super::{Service, folder};
-use crate::images::{Base, RESERVED_BYTES};
+use crate::images::Base;
 use crate::problem::IoContext;
 use crate::stores::CallContext;
 
@@ -80,9 +80,10 @@ impl Service {
     /// Empties the pool's cache if files of this many bytes might not fit otherwise.
     pub(super) fn make_room_for(&self, pool: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
         // Half as much again allows for partly filled blocks and for metadata.
-        let needed = bytes.saturating_add(bytes / 2).saturating_add(RESERVED_BYTES);
-        if self.free_bytes(pool)? < needed && self.evict_cached_images(pool, 0) {
-            self.pools.get(pool)?.await_freed_space(context);
+        let needed = bytes.saturating_add(bytes / 2);
+        let store = self.pools.get(pool)?;
+        if store.capacity()?.spare_bytes() < needed && self.evict_cached_images(pool, 0) {
+            store.await_freed_space(context);
         }
         Ok(())
     }
@@ -98,7 +99,7 @@ impl Service {
 
     /// Evicts idle entries, and all but the `kept` most recently used ones. An entry that is in use
     /// right now stays. Returns whether any entry was evicted.
-    fn evict_cached_images(&self, pool: &str, kept: usize) -> bool {
+    pub(super) fn evict_cached_images(&self, pool: &str, kept: usize) -> bool {
         let records = fs::read_dir(self.cache_records(pool)).into_iter().flatten().flatten();
         let describe = |record: fs::DirEntry| {
             let idle_time = record.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();

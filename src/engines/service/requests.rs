@@ -10,7 +10,7 @@ use log_format::ids::PointId;
 
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
-use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health};
+use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits};
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
@@ -31,8 +31,9 @@ impl Service {
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
-            EngineRequest::Capacity(_) | EngineRequest::ChangePool(..) => {
-                Err(invalid("this engine service cannot measure or change its pools"))
+            EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
+            EngineRequest::ChangePool(name, change) => {
+                self.change_pool(&name, change, context).map(|()| EngineResponse::Survey(self.survey()))
             }
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
@@ -175,7 +176,10 @@ impl Service {
             end_test_boot(&place)?;
         }
         let guest = match guest(&place) {
-            Some(guest) => self.repair(&place, guest.as_ref(), definition).map(|()| guest)?,
+            Some(guest) => {
+                limits::warn_of(&place, self.change_limits(&place, definition));
+                self.repair(&place, guest.as_ref(), definition).map(|()| guest)?
+            }
             None => self.boot(fence, definition)?,
         };
         Ok(announce_and_get_state(&place, guest.as_ref(), definition))
@@ -193,7 +197,8 @@ impl Service {
         let place = self.places.of(fence.vps);
         let guest = guest(&place).filter(|_| !is_test_boot(&place));
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
-        self.repair(&place, guest.as_ref(), definition)?;
+        let limited = self.change_limits(&place, definition);
+        self.repair(&place, guest.as_ref(), definition).and(limited)?;
         Ok(announce_and_get_state(&place, guest.as_ref(), definition))
     }
 
@@ -212,8 +217,10 @@ impl Service {
         bridges::ensure_all(definition.addresses())?;
         self.nat.apply(definition)?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
+        self.record_limits(&place, definition)?;
         health::record_bridges(&place, None)?;
         let guest = engine(definition.engine).start(&place, definition, &volume)?;
+        limits::warn_of(&place, limits::apply(&place));
         if let Err(problem) = health::record_bridges(&place, Some(definition)) {
             tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
         }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use engine_protocol::Usage;
-use log_format::event::Problem;
+use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 
 use super::{Service, guest, spawn_background};
@@ -84,7 +84,9 @@ impl Service {
     fn size(&self, vps: VpsId) -> Result<VolumeSize, Problem> {
         let (store, _) =
             self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
-        store.size(vps, &CallContext::default())
+        let size = store.size(vps, &CallContext::default())?;
+        let limit = self.disk_limit(vps).filter(|_| store.kind().engine() == EngineKind::Lxc);
+        Ok(VolumeSize { provisioned_bytes: limit.unwrap_or(size.provisioned_bytes), ..size })
     }
 
     /// Starts a measurement in the background, unless one is already running.

@@ -2,8 +2,10 @@
 
 mod cache;
 mod nested;
+mod quota;
 mod stream;
 mod survey;
+mod sysfs;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
@@ -13,13 +15,14 @@ use std::process::Command;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
+use self::quota::Quotas;
 use self::survey::SubvolumeScan;
 use super::files::{self, failed};
 use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, CopyDisk, Guid, Inbox, Incoming, Pause, ReadFolder, Snapshot, StreamHeader,
-    VolumeSize, VolumeStore,
+    CallContext, Capacity, Content, CopyDisk, Guid, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot,
+    StreamHeader, VolumeSize, VolumeStore,
 };
 
 /// The file system type that `statfs` returns for btrfs.
@@ -29,13 +32,15 @@ const MAGIC: u32 = 0x9123_683e;
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
 /// How many bytes of the output of `btrfs subvolume show` are kept; the fields come first.
 const MAX_SHOW_OUTPUT_BYTES: u64 = 16 << 10;
-/// Actions of `find`: make a subvolume writable, and delete it.
+/// Actions of `find`: lift a subvolume's limit, make it writable, and delete it.
+const LIFT_LIMIT_ACTION: [&str; 7] = ["-exec", "btrfs", "qgroup", "limit", "none", "{}", ";"];
 const MAKE_WRITABLE_ACTION: [&str; 10] =
     ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
 const DELETE_ACTION: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
 
 pub(super) struct Btrfs {
     tree: Tree,
+    quotas: Quotas,
 }
 
 /// The fields that are read from the output of `btrfs subvolume show`.
@@ -51,9 +56,15 @@ pub(crate) fn is_on_btrfs(folder: &Path) -> bool {
     rustix::fs::statfs(folder).is_ok_and(|found| found.f_type as u32 == MAGIC)
 }
 
+/// Whether the guest has subvolumes in its volume, which may be on any file system.
+pub(crate) fn has_subvolumes(volume: &Path) -> bool {
+    let list = || run(subvolume("list").arg("-o").arg(volume), &CallContext::default());
+    is_on_btrfs(volume) && list().is_ok_and(|children| !children.is_empty())
+}
+
 impl Btrfs {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
-        Ok(Self { tree: Tree::open(home, records, delete)? })
+        Ok(Self { tree: Tree::open(home, records, delete)?, quotas: Quotas::new(home, records) })
     }
 
     fn send_command(&self, header: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
@@ -77,6 +88,7 @@ impl Btrfs {
         let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
         snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
+        quota::lift(&copy);
         Ok(Some(show_subvolume(&copy)?.own))
     }
 }
@@ -87,7 +99,19 @@ impl VolumeStore for Btrfs {
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
-        files::capacity(&self.tree.home)
+        self.tree.capacity()
+    }
+
+    fn devices(&self) -> Result<Vec<String>, Problem> {
+        self.quotas.sysfs()?.devices()
+    }
+
+    fn quotas(&self, servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
+        self.quotas.read(servers.iter().filter_map(|vps| Some((*vps, self.tree.volume(*vps)?))).collect())
+    }
+
+    fn set_quota(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
+        self.quotas.set(vps, bytes)
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
@@ -101,10 +125,12 @@ impl VolumeStore for Btrfs {
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
-        match from {
-            Some(key) => run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), context)?,
-            None => run(subvolume("create").arg(&draft), context)?,
-        };
+        if let Some(key) = from {
+            run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), context)?;
+            quota::lift(&draft);
+        } else {
+            run(subvolume("create").arg(&draft), context)?;
+        }
         Ok(draft)
     }
 
@@ -175,7 +201,9 @@ impl VolumeStore for Btrfs {
             if parts.is_empty() {
                 return Ok(());
             }
-            nested::copy_into_snapshot(&volume, folder, &parts, context)?;
+            quota::lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
+            self.quotas.with_slack(vps, || nested::reserve_inode_numbers(&volume, folder, context))?;
+            nested::copy_into_snapshot(folder, &parts, context)?;
             snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path, context)
         })
     }
@@ -270,7 +298,16 @@ impl VolumeStore for Btrfs {
     }
 
     fn sweep(&self) -> Result<(), Problem> {
+        self.quotas.sweep();
         self.tree.sweep()
+    }
+
+    fn first_content(&self) -> Result<Option<Content>, Problem> {
+        self.tree.first_content()
+    }
+
+    fn clear(&self) -> Result<(), Problem> {
+        self.tree.clear()
     }
 
     fn inbox(&self) -> &Inbox {
@@ -300,6 +337,8 @@ fn delete(path: &Path) -> Result<(), Problem> {
     if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE_ACTION), &context).is_ok() {
         return Ok(());
     }
+    // A subvolume cannot be deleted in one that has reached its limit.
+    run(find_subvolumes(path, &[]).args(LIFT_LIMIT_ACTION), &context)?;
     // Nothing can be deleted in a read-only subvolume, so all are made writable first.
     run(find_subvolumes(path, &[]).args(MAKE_WRITABLE_ACTION), &context)?;
     run(find_subvolumes(path, &[]).args(DELETE_ACTION), &context).map(drop)

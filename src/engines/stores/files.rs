@@ -66,6 +66,14 @@ pub(super) fn remove(path: &Path) -> Result<(), Problem> {
     }
 }
 
+/// Removes a folder if it exists and is empty.
+pub(super) fn remove_empty(folder: &Path) -> Result<(), Problem> {
+    match fs::remove_dir(folder) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
+        result => result.map_err(failed(format_args!("remove {}", folder.display()))),
+    }
+}
+
 /// Fails if something is mounted on a folder or in it: a removal must not reach into that.
 pub(super) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     mount_in(folder)?.map_or(Ok(()), |place| {

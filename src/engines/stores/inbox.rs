@@ -11,7 +11,7 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
 use super::locks::{Guard, Locks};
-use super::{CallContext, files};
+use super::{CallContext, Content, files};
 use crate::records::held;
 
 /// How many dropped snapshots a pool remembers, in order to refuse a late transfer of one. That is
@@ -132,6 +132,18 @@ impl Inbox {
             }
         }
         Ok(())
+    }
+
+    /// A file among the spools that is none.
+    pub(super) fn stranger(&self) -> Result<Option<Content>, Problem> {
+        Content::stranger_in(&self.spools, |name| key_of(name).is_some())
+    }
+
+    /// Removes all spools, and their folder.
+    pub(super) fn clear(&self) -> Result<(), Problem> {
+        let mut spools = files::names(&self.spools)?.into_iter().filter(|name| key_of(name).is_some());
+        spools.try_for_each(|name| files::remove(&self.spools.join(name)))?;
+        files::remove_empty(&self.spools)
     }
 
     fn record_dropped(&self, mark: [u8; 16]) -> Result<(), Problem> {

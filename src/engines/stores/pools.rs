@@ -1,5 +1,7 @@
 //! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
 
+mod growth;
+mod removal;
 mod site;
 
 use std::collections::BTreeMap;
@@ -20,14 +22,21 @@ use crate::records::held;
 const MAX_POOLS: usize = 16;
 const MAX_NAME: usize = 31;
 const POOL_LIST_FILE: &str = "pools.json";
+/// The name of the loop file, in the pool's own folder.
+pub(super) const LOOP_FILE: &str = "pool.img";
+/// A marker in the pool's own folder: the service has switched the quotas of btrfs on.
+pub(super) const QUOTA_MARKER: &str = "quotas";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Record {
     name: String,
     kind: StoreKind,
     site: PoolSite,
-    /// False while the pool is being made.
+    /// False while the pool is being made or removed.
     is_made: bool,
+    /// Whether the pool was proved empty, and is being deleted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_removed: bool,
 }
 
 /// The pools of a service. One that cannot be opened is tried again whenever it is needed.
@@ -35,7 +44,7 @@ pub struct Pools {
     folder: PathBuf,
     records: Mutex<Vec<Record>>,
     opened: Mutex<BTreeMap<String, Arc<dyn VolumeStore>>>,
-    /// Held while a pool is made or opened.
+    /// Held while a pool is made, opened, grown or removed.
     changing: Mutex<()>,
 }
 
@@ -56,6 +65,7 @@ impl Pools {
             opened: Mutex::default(),
             changing: Mutex::default(),
         };
+        pools.finish_removals();
         pools.sweep();
         Ok(pools)
     }
@@ -74,7 +84,9 @@ impl Pools {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let _changing = held(&self.changing);
-        let record = Record { name: name.to_owned(), kind, site: site.clone(), is_made: false };
+        self.finish_removal(name)?;
+        let record =
+            Record { name: name.to_owned(), kind, site: site.clone(), is_made: false, is_removed: false };
         let mut others = held(&self.records).clone();
         let earlier = others.iter().position(|other| other.name == name).map(|place| others.remove(place));
         let is_repeated = earlier.is_some();
@@ -125,6 +137,11 @@ impl Pools {
             .into_iter()
             .filter_map(|record| Some((record.name.clone(), self.store(&record).ok()?)))
             .collect()
+    }
+
+    /// The names of the pools that are open. Unlike [`Self::usable`], it tries to open none.
+    pub(crate) fn open_names(&self) -> Vec<String> {
+        held(&self.opened).keys().cloned().collect()
     }
 
     /// The usable pool that has the volume of a virtual server, and its folder.
@@ -183,6 +200,10 @@ impl Pools {
         let _changing = held(&self.changing);
         if let Some(store) = opened() {
             return Ok(store);
+        }
+        if !self.finished_records().iter().any(|listed| listed.name == record.name) {
+            let what = format!("pool {} has just been removed", record.name);
+            return Err(MissingPrerequisite { what, remedy: "palisade storage init".to_owned() });
         }
         lack(record.kind).map_or(Ok(()), Err)?;
         let site = self.site(record);

@@ -19,8 +19,8 @@ use super::inbox::Key;
 use super::program::{self, command};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, CopyDisk, DISK, Guid, Inbox, Incoming, RAW_DISK, ReadFolder, SPARE_BYTES,
-    Snapshot, StreamHeader, VolumeSize, VolumeStore,
+    CallContext, Capacity, Content, CopyDisk, DISK, Guid, Inbox, Incoming, RAW_DISK, ReadFolder, Snapshot,
+    StreamHeader, VolumeSize, VolumeStore,
 };
 
 /// The name of the folder in a snapshot that has the volume's files.
@@ -66,9 +66,9 @@ impl Qcow2 {
         measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
         let said = program::run(&mut measure, context).unwrap_or_default();
         let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
-        let need =
-            data.unwrap_or_else(|| files::allocated(disk)).saturating_mul(copies).saturating_add(SPARE_BYTES);
-        let free = self.capacity()?.free_bytes;
+        let pool = self.capacity()?;
+        let copied = data.unwrap_or_else(|| files::allocated(disk)).saturating_mul(copies);
+        let (need, free) = (copied.saturating_add(pool.reserve_bytes()), pool.free_bytes);
         if need <= free {
             return Ok(());
         }
@@ -94,7 +94,7 @@ impl VolumeStore for Qcow2 {
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
-        files::capacity(&self.tree.home)
+        self.tree.capacity()
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
@@ -222,6 +222,14 @@ impl VolumeStore for Qcow2 {
 
     fn sweep(&self) -> Result<(), Problem> {
         self.tree.sweep()
+    }
+
+    fn first_content(&self) -> Result<Option<Content>, Problem> {
+        self.tree.first_content()
+    }
+
+    fn clear(&self) -> Result<(), Problem> {
+        self.tree.clear()
     }
 
     fn inbox(&self) -> &Inbox {

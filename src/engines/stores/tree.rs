@@ -5,19 +5,24 @@ use std::path::{Path, PathBuf};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
-use super::files;
 use super::inbox::{Inbox, Key, key_of, name_of};
+use super::{Capacity, Content, files};
 
 /// The start of the error text with which a store refuses a stream.
 pub(crate) const REFUSED: &str = "the stream is refused";
 /// The file extension of a snapshot that is dropped and not yet removed.
 const DROPPED_EXTENSION: &str = "gone";
 
+/// The folders in a pool's home, beside that of the inbox.
+const FOLDERS: [&str; 4] = ["volumes", "drafts", "points", "incoming"];
+
 /// Removes a volume or a snapshot, if it is there.
 pub(super) type Remove = fn(&Path) -> Result<(), Problem>;
 
 pub(super) struct Tree {
     pub(super) home: PathBuf,
+    /// The pool's own folder in the service's folder.
+    records: PathBuf,
     pub(super) inbox: Inbox,
     remove: Remove,
 }
@@ -38,12 +43,36 @@ pub(crate) fn bad_stream(what: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::CorruptStream, format!("{REFUSED}: {what}"))
 }
 
+/// Whether this is the name of a snapshot that is dropped and not yet removed.
+fn is_dropped(name: &str) -> bool {
+    name.split_once('.').is_some_and(|(key, end)| end == DROPPED_EXTENSION && key_of(key).is_some())
+}
+
+/// Whether an entry of one of the [`FOLDERS`] is only what an interrupted call has left.
+fn is_leftover(folder: &str, name: &str) -> bool {
+    match folder {
+        "drafts" => VpsId::parse(name).is_some(),
+        "incoming" => key_of(name).is_some(),
+        "points" => is_dropped(name),
+        _ => false,
+    }
+}
+
 impl Tree {
     pub(super) fn open(home: &Path, records: &Path, remove: Remove) -> Result<Self, Problem> {
-        for name in ["volumes", "drafts", "points", "incoming"] {
+        for name in FOLDERS {
             files::make_folder(&home.join(name))?;
         }
-        Ok(Self { home: home.to_owned(), inbox: Inbox::open(home, records)?, remove })
+        Ok(Self {
+            home: home.to_owned(),
+            records: records.to_owned(),
+            inbox: Inbox::open(home, records)?,
+            remove,
+        })
+    }
+
+    pub(super) fn capacity(&self) -> Result<Capacity, Problem> {
+        Capacity::of(&self.home)?.within_disk(&self.records)
     }
 
     pub(super) fn volume(&self, vps: VpsId) -> Option<PathBuf> {
@@ -125,10 +154,7 @@ impl Tree {
     /// Removes the dropped snapshots that were still in use when they were dropped.
     pub(super) fn remove_dropped_snapshots(&self) {
         let folder = self.home.join("points");
-        let is_dropped = |name: &&String| {
-            name.split_once('.').is_some_and(|(key, end)| end == DROPPED_EXTENSION && key_of(key).is_some())
-        };
-        for name in files::names(&folder).unwrap_or_default().iter().filter(is_dropped) {
+        for name in files::names(&folder).unwrap_or_default().iter().filter(|name| is_dropped(name)) {
             self.remove_or_leave(&folder.join(name));
         }
     }
@@ -142,6 +168,29 @@ impl Tree {
             }
         }
         self.inbox.sweep()
+    }
+
+    pub(super) fn first_content(&self) -> Result<Option<Content>, Problem> {
+        let names = |folder| files::names(&self.home.join(folder));
+        let volume = names("volumes")?.iter().find_map(|name| VpsId::parse(name)).map(Content::Volume);
+        let point = names("points")?.iter().find_map(|name| key_of(name));
+        let mut found = volume.or(point.map(|(vps, point)| Content::Snapshot(vps, point)));
+        for folder in FOLDERS {
+            found =
+                found.or(Content::stranger_in(&self.home.join(folder), |name| is_leftover(folder, name))?);
+        }
+        let beside = Content::stranger_in(&self.home, |name| name == "spools" || FOLDERS.contains(&name))?;
+        Ok(found.or(beside).or(self.inbox.stranger()?))
+    }
+
+    pub(super) fn clear(&self) -> Result<(), Problem> {
+        for folder in FOLDERS {
+            let path = self.home.join(folder);
+            let mut leftovers = files::names(&path)?.into_iter().filter(|name| is_leftover(folder, name));
+            leftovers.try_for_each(|name| (self.remove)(&path.join(name)))?;
+            files::remove_empty(&path)?;
+        }
+        self.inbox.clear()
     }
 
     fn volume_path(&self, vps: VpsId) -> PathBuf {

@@ -9,9 +9,11 @@
 
 mod call;
 mod chores;
+mod contents;
 mod family;
 mod images;
 mod pool;
+mod quota;
 mod reading;
 
 use std::collections::BTreeSet;
@@ -25,14 +27,15 @@ use log_format::ids::{PointId, VpsId};
 
 pub(super) use self::call::call;
 use self::call::zfs;
+pub(super) use self::contents::names_below;
 use self::family::{PROPERTIES, ROLE, Role, ServerDatasets, ZfsSnapshot, dropped_label};
-pub(super) use self::pool::{lack, make, remedy, tune_zpool};
+pub(super) use self::pool::{add_file, destroy, lack, make, remedy, tune_zpool};
 use super::locks::Locks;
 use super::program::{self, command};
 use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{
-    CallContext, Capacity, CopyDisk, Inbox, Incoming, Pause, ReadFolder, Snapshot, StreamHeader, VolumeSize,
-    VolumeStore, files,
+    CallContext, Capacity, Content, CopyDisk, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot,
+    StreamHeader, VolumeSize, VolumeStore, files,
 };
 use crate::records::held;
 
@@ -41,7 +44,9 @@ const MAX_CLEANUP_STEPS: usize = 1_000;
 /// How much of a stream's start is buffered for a retry. It is more than a pipe holds, so ZFS has
 /// accepted the stream before the rest is read.
 const START_BYTES: u64 = 2 << 20;
-/// How often a receive or a mount is tried on a busy dataset, and the pause between two tries.
+/// The room that an empty dataset needs.
+const MIN_DRAFT_BYTES: u64 = 1 << 20;
+/// How often a call is tried on a busy dataset, and the pause between two tries.
 const MAX_TRIES: usize = 150;
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// The errors with which ZFS refuses a stream whose target dataset has changed since the base.
@@ -51,6 +56,8 @@ const STREAM_MAGIC: u64 = 0x2_f5ba_cbac;
 
 pub(super) struct Zfs {
     root: String,
+    /// The pool's own folder in the service's folder.
+    records: PathBuf,
     /// The folder below which volumes are mounted.
     mounts: PathBuf,
     inbox: Inbox,
@@ -119,6 +126,7 @@ impl Zfs {
         let inbox = Inbox::open(&home, records)?;
         Ok(Self {
             root: root.to_owned(),
+            records: records.to_owned(),
             mounts,
             inbox,
             changing: Locks::new(),
@@ -126,6 +134,11 @@ impl Zfs {
             sending: Mutex::default(),
             warned: Mutex::default(),
         })
+    }
+
+    /// The folder on which the pool's own dataset is mounted.
+    fn home(&self) -> PathBuf {
+        self.records.join("mount")
     }
 
     fn sending(&self) -> MutexGuard<'_, Vec<VpsId>> {
@@ -174,6 +187,8 @@ impl Zfs {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             chores::unmount(&line.name, &self.folder(vps))?;
+            // The limit would also refuse the rollback, and streams that arrive in this dataset.
+            zfs(&["set", "refquota=none", &line.name])?;
             // Another program's later bookmark prevents the rollback. The data is then freed when
             // the dataset is destroyed.
             if let Some(Err(problem)) =
@@ -315,6 +330,7 @@ impl Zfs {
         let header =
             StreamHeader { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
         let total = self.estimate(&header, context)?;
+        self.capacity()?.admit("a copy of the recovery point", total)?;
         let line = self.with_datasets(vps, |family| self.new_dataset_name(vps, family))?;
         program::write_to(
             "zfs receive",
@@ -356,6 +372,10 @@ impl Zfs {
             }
             return mount(&line, &self.folder(vps));
         }
+        // An empty draft gets a limit, since `statfs` there does not show the size of the pool.
+        let pool = matches!(origin, Origin::Empty).then(|| self.capacity()).transpose()?;
+        pool.map_or(Ok(()), |pool| pool.admit("a new volume", MIN_DRAFT_BYTES))?;
+        let limit = pool.map(|pool| format!("refquota={}", pool.spare_bytes()));
         self.with_datasets(vps, |family| {
             let origin = match &origin {
                 Origin::OwnSnapshot(point) => {
@@ -367,6 +387,7 @@ impl Zfs {
             let line = self.new_dataset_name(vps, family)?;
             let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
             make.extend(options.as_flattened());
+            make.extend(limit.iter().flat_map(|limit| ["-o", limit.as_str()]));
             make.extend(origin.map(String::as_str).into_iter().chain([line.as_str()]));
             call("zfs", &make, context)?;
             mount(&line, &self.folder(vps))
@@ -381,7 +402,15 @@ impl VolumeStore for Zfs {
 
     fn capacity(&self) -> Result<Capacity, Problem> {
         let [used, free_bytes] = numeric_properties(&self.root, ["used", "available"])?;
-        Ok(Capacity { total_bytes: used + free_bytes, free_bytes })
+        Capacity { total_bytes: used + free_bytes, free_bytes }.within_disk(&self.records)
+    }
+
+    fn quotas(&self, servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
+        self.read_quotas(servers)
+    }
+
+    fn set_quota(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
+        self.set_refquota(vps, bytes)
     }
 
     fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
@@ -466,7 +495,8 @@ impl VolumeStore for Zfs {
     fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let family = self.read_datasets(vps)?;
         let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(vps))?;
-        let [referenced, free] = numeric_properties(&line.name, ["referenced", "available"])?;
+        let ([referenced], free) =
+            (numeric_properties(&line.name, ["referenced"])?, self.capacity()?.free_bytes);
         // Only OpenZFS knows what was written since the last snapshot.
         let is_alone = line.origin.is_none() && family.last_snapshot_of(&line.name).is_none();
         let written = || numeric_properties(&line.name, ["written"]).ok().map(|[written]| written);
@@ -573,6 +603,14 @@ impl VolumeStore for Zfs {
         let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
         children.filter_map(VpsId::parse).for_each(|vps| self.clean_up(vps));
         self.inbox.sweep()
+    }
+
+    fn first_content(&self) -> Result<Option<Content>, Problem> {
+        self.find_content()
+    }
+
+    fn clear(&self) -> Result<(), Problem> {
+        self.remove_leftovers()
     }
 
     fn inbox(&self) -> &Inbox {

@@ -12,7 +12,7 @@ use log_format::event::{Problem, ProblemCode};
 use super::frame::{self, Message, Plan};
 use super::retreat::{self, CANCELLED_BY_TARGET};
 use super::service::TransferContext;
-use crate::stores::{Incoming, Snapshot, StreamHeader, bad_stream, failed};
+use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream, failed};
 
 /// The bytes, and the time, after which the next acknowledgement is sent.
 const ACK_BYTES: u64 = 1 << 20;
@@ -73,7 +73,8 @@ fn receive_stream(
     plan: &Plan,
     path: &Path,
 ) -> io::Result<()> {
-    let spare = spare_bytes(part, header, plan.estimate).map_err(io::Error::other)?;
+    let pool = part.store.capacity().map_err(io::Error::other)?;
+    let spare = spare_bytes(part, header, pool, plan.estimate).map_err(io::Error::other)?;
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
     while let count @ 1.. = spool.read(&mut piece)? {
@@ -93,6 +94,7 @@ fn receive_stream(
     let mut inflow = IncomingStream {
         part,
         spool,
+        pool,
         to_replay: hasher.count(),
         // The spool gets half of the spare space; the rest stays for the running servers.
         to_spool: spare / 2,
@@ -126,13 +128,21 @@ fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
     }
 }
 
-/// The bytes that stay free after the snapshot is received. Fails if it does not fit.
-fn spare_bytes(part: &TransferContext<'_>, header: &StreamHeader, estimate: u64) -> Result<u64, Problem> {
+/// The bytes beyond the pool's reserve that stay free after the snapshot is received. Fails if it
+/// does not fit.
+fn spare_bytes(
+    part: &TransferContext<'_>,
+    header: &StreamHeader,
+    pool: Capacity,
+    estimate: u64,
+) -> Result<u64, Problem> {
     let estimate = estimate.saturating_add(part.store.overhead(header)?);
-    let (free, need) = (part.store.capacity()?.free_bytes, estimate.saturating_add(estimate / 5));
-    free.checked_sub(need).ok_or_else(|| {
-        let (free, need) = (bytes_in_words(free), bytes_in_words(need));
-        Problem::new(ProblemCode::NoSpace, format!("the target has {free} free, about {need} needed"))
+    let need = estimate.saturating_add(estimate / 5);
+    pool.spare_bytes().checked_sub(need).ok_or_else(|| {
+        let [free, need, reserve] = [pool.free_bytes, need, pool.reserve_bytes()].map(bytes_in_words);
+        let detail =
+            format!("the target has {free} free, about {need} needed beside its reserve of {reserve}");
+        Problem::new(ProblemCode::NoSpace, detail)
     })
 }
 
@@ -148,6 +158,8 @@ struct IncomingStream<'a> {
     /// The file that saves received bytes for a retry. It needs no sync, since the next attempt
     /// compares its hash with the source's.
     spool: File,
+    /// The pool's room at the start. It bounds a stream that is longer than its estimate.
+    pool: Capacity,
     to_replay: u64,
     /// How many more bytes may be spooled. After that, the spool holds only the start of the
     /// stream.
@@ -177,6 +189,7 @@ impl IncomingStream<'_> {
 
     fn fetch(&mut self) -> io::Result<()> {
         let offset = self.hasher.count();
+        self.pool.admit("the stream", offset).map_err(io::Error::other)?;
         if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_INTERVAL <= at.elapsed()) {
             self.ack()?;
         }

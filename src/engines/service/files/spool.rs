@@ -44,6 +44,8 @@ pub(super) struct Spool {
     pub(super) entries: BTreeMap<PathBuf, Entry>,
     name_bytes: usize,
     room: Room,
+    /// How many more bytes the server's quota allows. btrfs does not check it for a cloned file.
+    headroom: u64,
     /// The buffer through which the contents of the files pass.
     piece: Vec<u8>,
 }
@@ -70,13 +72,19 @@ impl Entry {
 }
 
 impl Spool {
-    pub(super) fn receive(folder: &Path, request: &GuestPath, input: impl Read) -> Result<Self, Problem> {
+    pub(super) fn receive(
+        folder: &Path,
+        request: &GuestPath,
+        input: impl Read,
+        headroom: u64,
+    ) -> Result<Self, Problem> {
         let mut spool = Self {
             folder: folder.to_owned(),
             top_name: None,
             entries: BTreeMap::new(),
             name_bytes: 0,
             room: room_around(folder)?,
+            headroom,
             piece: vec![0; MAX_BODY],
         };
         if request.is_archive {
@@ -200,6 +208,7 @@ impl Spool {
                 return Ok(Entry::File { number, bytes, mode });
             };
             take_room(&mut self.room, count as u64)?;
+            self.headroom = self.headroom.checked_sub(count as u64).ok_or_else(exceeds_quota)?;
             file.write_all(piece).doing("store the upload")?;
             bytes += count as u64;
         }
@@ -232,6 +241,11 @@ fn take_room(room: &mut Room, bytes: u64) -> Result<(), Problem> {
         }
         problem
     })
+}
+
+fn exceeds_quota() -> Problem {
+    let detail = "the copy does not fit into the server's disk; delete files there, or give it more room";
+    Problem::new(ProblemCode::NoSpace, detail)
 }
 
 fn input_problem(error: io::Error) -> Problem {

@@ -21,7 +21,7 @@ use crate::stores::files::{self, failed};
 use crate::stores::program::{command, run};
 
 /// Maximum subvolumes in one volume.
-const MAX_NESTED: usize = 1_024;
+pub(super) const MAX_NESTED: usize = 1_024;
 /// How many snapshots are taken at once. They share a transaction, which keeps the pause short.
 const PARALLEL_SNAPSHOTS: usize = 16;
 /// The path of a program's standard input.
@@ -70,12 +70,10 @@ pub(super) fn capture(
     Ok(parts)
 }
 
-/// Copies the subvolumes' snapshots as plain folders into the snapshot [`VOLUME_SNAPSHOT_NAME`] in
-/// `folder`. The guest runs meanwhile.
-pub(super) fn copy_into_snapshot(
+/// Sets inode numbers aside for the files that [`copy_into_snapshot`] will make.
+pub(super) fn reserve_inode_numbers(
     volume: &Path,
     folder: &Path,
-    parts: &[NestedSubvolume],
     context: &CallContext,
 ) -> Result<(), Problem> {
     let whole = File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
@@ -83,7 +81,17 @@ pub(super) fn copy_into_snapshot(
     count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(NESTED_SNAPSHOTS_DIR));
     let count = run(&mut count, context)?.split_whitespace().next().and_then(|word| word.parse().ok());
     let count = count.ok_or_else(|| problem::failed("`du` gives no number of files"))?;
-    skip_inode_numbers(volume, &whole, count, context).map_err(failed("prepare the copies of subvolumes"))?;
+    skip_inode_numbers(volume, &whole, count, context).map_err(failed("prepare the copies of subvolumes"))
+}
+
+/// Copies the subvolumes' snapshots as plain folders into the snapshot [`VOLUME_SNAPSHOT_NAME`] in
+/// `folder`. The guest runs meanwhile.
+pub(super) fn copy_into_snapshot(
+    folder: &Path,
+    parts: &[NestedSubvolume],
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let whole = File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
     parts.iter().try_for_each(|part| {
         part.copy_into_snapshot(&whole, folder, context).map_err(|problem| part.error_with_path(&problem))
     })

@@ -27,9 +27,9 @@ pub(super) struct SubvolumeScan {
 }
 
 /// A line of `btrfs subvolume list`.
-#[derive(PartialEq)]
-struct Line {
-    number: u64,
+#[derive(Clone, PartialEq)]
+pub(super) struct Line {
+    pub(super) number: u64,
     parent: u64,
     path: String,
 }
@@ -63,16 +63,32 @@ impl SubvolumeScan {
 
 /// The lines of `btrfs subvolume list` for all subvolumes below `volume`.
 fn lines(volume: &Path, context: &CallContext) -> Option<Vec<Line>> {
-    let own = run(command("btrfs").args(["inspect-internal", "rootid"]).arg(volume), context).ok()?;
-    let list = run(subvolume("list").arg(volume), context).ok()?;
-    let (mut others, mut found): (Vec<_>, _) = (list.lines().filter_map(Line::parse).collect(), Vec::new());
-    let mut parents = BTreeSet::from([own.trim().parse().ok()?]);
+    Some(below(&list(volume, context)?, id_of(volume, context)?))
+}
+
+pub(super) fn id_of(subvolume: &Path, context: &CallContext) -> Option<u64> {
+    run(command("btrfs").args(["inspect-internal", "rootid"]).arg(subvolume), context)
+        .ok()?
+        .trim()
+        .parse()
+        .ok()
+}
+
+/// The lines of `btrfs subvolume list` for the whole file system of a folder.
+pub(super) fn list(folder: &Path, context: &CallContext) -> Option<Vec<Line>> {
+    Some(run(subvolume("list").arg(folder), context).ok()?.lines().filter_map(Line::parse).collect())
+}
+
+/// The lines of all subvolumes below the one with this id. Parents come before their children.
+pub(super) fn below(list: &[Line], id: u64) -> Vec<Line> {
+    let (mut others, mut found) = (Vec::from_iter(list), Vec::new());
+    let mut parents = BTreeSet::from([id]);
     while !parents.is_empty() {
         let children: Vec<_> = others.extract_if(.., |line| parents.contains(&line.parent)).collect();
         parents = children.iter().map(|line| line.number).collect();
-        found.extend(children);
+        found.extend(children.into_iter().cloned());
     }
-    Some(found)
+    found
 }
 
 impl Line {

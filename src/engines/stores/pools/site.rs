@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind};
 
-use super::Record;
+use super::{LOOP_FILE, Record};
 use crate::stores::btrfs::{self, Btrfs};
 use crate::stores::files::{self, failed};
 use crate::stores::program::{command, run};
@@ -17,19 +17,17 @@ use crate::stores::zfs::{self, Zfs};
 use crate::stores::{CallContext, VolumeStore};
 
 /// The smallest loop file in which every store works.
-const MIN_LOOP_BYTES: u64 = 128 << 20;
-const MAX_LOOP_BYTES: u64 = 1 << 46;
+pub(super) const MIN_LOOP_BYTES: u64 = 128 << 20;
+pub(super) const MAX_LOOP_BYTES: u64 = 1 << 46;
 const MAX_LOCATION_BYTES: usize = 160;
 /// System folders in which no pool may be made, since other programs act on the files there.
 const SYSTEM_FOLDERS: &[&str] =
     &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
-/// The name of the loop file, in the pool's own folder.
-const LOOP_FILE: &str = "pool.img";
 /// A marker in the pool's own folder, which was empty before. It proves that everything there comes
 /// from an unfinished attempt to make the pool, and may be removed.
 const UNFINISHED_MARKER: &str = "unfinished";
 /// The name of the folder or dataset that a pool makes for itself inside its site.
-const HOME: &str = "palisade";
+pub(super) const HOME: &str = "palisade";
 
 fn invalid(detail: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::Invalid, detail)
@@ -154,7 +152,7 @@ impl Site<'_> {
     }
 
     /// Whether this is a pool of ZFS in a loop file, and a zpool of its name is imported.
-    fn has_zpool(&self) -> Result<bool, Problem> {
+    pub(super) fn has_zpool(&self) -> Result<bool, Problem> {
         let is_zpool = matches!((self.record.kind, &self.record.site), (StoreKind::Zfs, PoolSite::Loop(_)));
         Ok(is_zpool && zfs::exists(&self.zpool())?)
     }
@@ -210,13 +208,18 @@ impl Site<'_> {
 
     /// Makes the loop device bypass the page cache, since the file system in it has its own.
     fn enable_direct_io(&self, context: &CallContext) -> Result<(), Problem> {
-        let mut list = command("losetup");
-        list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(LOOP_FILE));
-        let switch = |device| run(command("losetup").args(["--direct-io=on", device]), context).map(drop);
-        run(&mut list, context)?.split_whitespace().try_for_each(switch)
+        let switch =
+            |device: String| run(command("losetup").args(["--direct-io=on", &device]), context).map(drop);
+        self.loop_devices(context)?.into_iter().try_for_each(switch)
     }
 
-    fn home(&self) -> PathBuf {
+    pub(super) fn loop_devices(&self, context: &CallContext) -> Result<Vec<String>, Problem> {
+        let mut list = command("losetup");
+        list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(LOOP_FILE));
+        Ok(run(&mut list, context)?.split_whitespace().map(str::to_owned).collect())
+    }
+
+    pub(super) fn home(&self) -> PathBuf {
         match &self.record.site {
             PoolSite::Default => self.records.join(HOME),
             PoolSite::Loop(_) => self.records.join("mount").join(HOME),
@@ -225,11 +228,11 @@ impl Site<'_> {
     }
 
     /// The name of a zpool in a loop file, which no other service on this machine has.
-    fn zpool(&self) -> String {
+    pub(super) fn zpool(&self) -> String {
         format!("{HOME}-{:.12}", blake3::hash(self.records.as_os_str().as_encoded_bytes()).to_hex().as_str())
     }
 
-    fn dataset(&self) -> String {
+    pub(super) fn dataset(&self) -> String {
         match &self.record.site {
             PoolSite::Existing(dataset) => format!("{dataset}/{HOME}"),
             PoolSite::Default | PoolSite::Loop(_) => format!("{}/{HOME}", self.zpool()),

@@ -6,7 +6,7 @@ use std::path::Path;
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
-use super::exists;
+use super::{BUSY_RETRY_DELAY, MAX_TRIES, exists};
 use crate::stores::CallContext;
 use crate::stores::program::is_installed;
 
@@ -38,6 +38,24 @@ pub(super) fn tune_dataset(root: &str) {
 /// Sets the properties of a zpool. Call it only for one that the service has made.
 pub(in crate::stores) fn tune_zpool(zpool: &str) {
     set_default_properties("zpool", zpool, &ZPOOL_PROPERTIES);
+}
+
+/// Adds a file to a zpool that the service has made.
+pub(in crate::stores) fn add_file(zpool: &str, file: &Path) -> Result<(), Problem> {
+    call_on(zpool, "zpool", &["add", zpool, &file.display().to_string()]).map(drop)
+}
+
+/// Destroys a zpool or a dataset with the program `zpool` or `zfs`. zfs-fuse keeps a dataset busy
+/// for a moment after it was unmounted.
+pub(in crate::stores) fn destroy(program: &str, name: &str) -> Result<(), Problem> {
+    let attempt = || call(program, &["destroy", name], &CallContext::default()).map(drop);
+    for _ in 1..MAX_TRIES {
+        match attempt() {
+            Err(problem) if problem.detail.contains("is busy") => std::thread::sleep(BUSY_RETRY_DELAY),
+            result => return result,
+        }
+    }
+    attempt()
 }
 
 /// Sets those properties that have no local value, so that an administrator's choice stays. The

@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
 
 mod bridges;
+mod capacity;
 mod cards;
 mod commands;
 mod containers;
@@ -18,11 +19,13 @@ mod image_forms;
 mod image_pools;
 mod images;
 mod layout;
+mod limits;
 mod machines;
 mod nat;
 #[path = "../../../../tests/not_run.rs"]
 mod not_run;
 mod pairs;
+mod quotas;
 mod rollback;
 mod service;
 mod session;

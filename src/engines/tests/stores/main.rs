@@ -33,9 +33,12 @@ mod host;
 mod machine;
 #[path = "../../../../tests/not_run.rs"]
 mod not_run;
+mod pool_changes;
 mod pools;
+mod quotas;
 mod rates;
 mod retreats;
+mod shares;
 mod subvolumes;
 mod transfers;
 mod volumes;

@@ -100,10 +100,10 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         let filler = b.client.directory().join("pools/main/mount/filler").display().to_string();
         sh(&format!(
             "fallocate -l {} {filler}; sync -f {filler}",
-            b.store.capacity().unwrap().free_bytes - 8 * MIB as u64
+            b.store.capacity().unwrap().free_bytes - 40 * MIB as u64
         ));
         refused(&b, good(), ProblemCode::NoSpace, "the target has ").await;
-        refused(&b, good(), ProblemCode::NoSpace, "MiB free, about 19.2 MiB needed").await;
+        refused(&b, good(), ProblemCode::NoSpace, "about 19.2 MiB needed beside its reserve of 32 MiB").await;
 
         for (host, epoch) in [(&b, 2), (&a, 3)] {
             host.client

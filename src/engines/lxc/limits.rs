@@ -1,0 +1,208 @@
+//! Limits a container's memory, swap, processes and disk I/O, with cgroup v1 or v2.
+//!
+//! The limits stand in the container's topmost cgroup. Its files belong to the host's root, so the
+//! guest can only make cgroups below it, which share the limits.
+
+use std::collections::BTreeSet;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
+
+use super::Container;
+use super::cgroup::{Cgroups, find_controller};
+use crate::engine::InstanceDir;
+use crate::limits::Limits;
+use crate::problem::{IoContext, failed};
+use crate::records::held;
+
+const CGROUP_MOUNT: &str = "/sys/fs/cgroup";
+/// The most entries of a hierarchy's top folder that are searched for a controller's file.
+const MAX_SEARCHED_ENTRIES: usize = 256;
+const PROCESS_FILE: &str = "pids.max";
+const MEMORY_FILE_V1: &str = "memory.limit_in_bytes";
+const MEMORY_FILE_V2: &str = "memory.max";
+/// Version 1 limits the sum of memory and swap.
+const SWAP_FILE_V1: &str = "memory.memsw.limit_in_bytes";
+const SWAP_FILE_V2: &str = "memory.swap.max";
+const IO_FILES_V1: [&str; 2] = ["blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device"];
+const IO_FILE_V2: &str = "io.max";
+
+/// Those of the files above that were written in a container's cgroup, so the kernel has them.
+/// Under `ip netns exec` the service sees no other cgroups.
+static WRITTEN_FILES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+/// A file of a cgroup, and a line to write into it.
+type Setting = (&'static str, String);
+
+/// A container's topmost cgroup for one controller.
+struct Cgroup {
+    folder: PathBuf,
+    is_v1: bool,
+}
+
+/// The lines of LXC's configuration that set the recorded limits before the guest's first process
+/// runs, also at a reboot from inside. LXC fails at a file that the kernel lacks, so a limit is
+/// left to [`apply`] unless its file is known to exist.
+pub(super) fn config_lines(place: &InstanceDir) -> Vec<String> {
+    let Some(limits) = Limits::read(place) else { return Vec::new() };
+    let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let [pids, memory, blkio] = ["pids", "memory", "blkio"]
+        .map(|controller| find_controller(&membership, controller).map(|(hierarchy, _)| hierarchy));
+    let mut settings = vec![
+        (pids, (PROCESS_FILE, limits.processes.to_string())),
+        (memory, swap_setting(limits.memory_bytes, limits.swap_bytes, memory.is_some())),
+    ];
+    for device in &limits.devices {
+        let of_device = io_settings(device, limits.io_rate, blkio.is_some());
+        settings.extend(of_device.into_iter().map(|setting| (blkio, setting)));
+    }
+    let line = |(hierarchy, (file, value)): (Option<&str>, Setting)| {
+        let is_certain = hierarchy.is_some() && file == PROCESS_FILE;
+        let version = if hierarchy.is_some() { "cgroup" } else { "cgroup2" };
+        (is_certain || has_file(hierarchy.unwrap_or_default(), file))
+            .then(|| format!("{version}.{file} = {value}"))
+    };
+    settings.into_iter().filter_map(line).collect()
+}
+
+/// Whether a cgroup of this hierarchy has the file. The top cgroup lacks most files for limits.
+fn has_file(hierarchy: &str, file: &str) -> bool {
+    let top = Path::new(CGROUP_MOUNT).join(hierarchy);
+    let mut below = fs::read_dir(&top).into_iter().flatten().flatten().take(MAX_SEARCHED_ENTRIES);
+    let is_known = held(&WRITTEN_FILES).contains(file);
+    is_known || top.join(file).exists() || below.any(|entry| entry.path().join(file).exists())
+}
+
+fn swap_setting(memory_bytes: u64, swap_bytes: u64, is_v1: bool) -> Setting {
+    match is_v1 {
+        true => (SWAP_FILE_V1, memory_bytes.saturating_add(swap_bytes).to_string()),
+        false => (SWAP_FILE_V2, swap_bytes.to_string()),
+    }
+}
+
+fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
+    if is_v1 {
+        return IO_FILES_V1.map(|file| (file, format!("{device} {}", rate.unwrap_or(0)))).into();
+    }
+    let rate = rate.map_or("max".to_owned(), |rate| rate.to_string());
+    vec![(IO_FILE_V2, format!("{device} rbps={rate} wbps={rate}"))]
+}
+
+/// The PID of a container's first process, once LXC has set it up. Each boot has another one.
+pub(crate) fn first_process(place: &InstanceDir) -> Option<u32> {
+    let init = Container::find(place)?.init()?;
+    init.stat()?.has_called_exec.then_some(init.id())
+}
+
+/// Gives a running container its recorded limits. One that an earlier version started gets the
+/// defaults, with room for twice the processes that it has.
+pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
+    let container = Container::find(place);
+    let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else { return Ok(()) };
+    let (pids, memory) = (Cgroup::of(&cgroups, "pids")?, Cgroup::of(&cgroups, "memory")?);
+    let limits = Limits::read(place).unwrap_or_else(|| {
+        let (count, memory_bytes) = (pids.number("pids.current").unwrap_or(0), memory.memory_limit());
+        let processes = pids.number(PROCESS_FILE).unwrap_or(u64::from(DEFAULT_PROCESSES).max(2 * count));
+        Limits {
+            memory_bytes,
+            swap_bytes: VpsOption::swap_limit(&[], memory_bytes),
+            processes: processes.try_into().unwrap_or(DEFAULT_PROCESSES),
+            ..Limits::default()
+        }
+    });
+    let processes = pids.write(&(PROCESS_FILE, limits.processes.to_string()));
+    let io = Cgroup::of(&cgroups, "blkio").and_then(|blkio| blkio.limit_io(&limits));
+    processes.and(memory.limit_memory(place, &limits)).and(io)
+}
+
+impl Cgroup {
+    /// `controller` is the name in version 1.
+    fn of(cgroups: &Cgroups<'_>, controller: &str) -> Result<Self, Problem> {
+        let v1 = cgroups.folder(controller).map(|folder| Self { folder, is_v1: true });
+        let found = v1.or_else(|| Some(Self { folder: cgroups.folder("")?, is_v1: false }));
+        found.ok_or_else(|| failed(format!("the container has no cgroup of the controller {controller}")))
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.folder.join(file)).unwrap_or_default()
+    }
+
+    fn number(&self, file: &str) -> Option<u64> {
+        self.read(file).trim().parse().ok()
+    }
+
+    fn write(&self, (file, value): &Setting) -> Result<(), Problem> {
+        fs::write(self.folder.join(file), value)
+            .doing(format_args!("set the container's {file} to {value}"))?;
+        held(&WRITTEN_FILES).insert(file);
+        Ok(())
+    }
+
+    const fn memory_file(&self) -> &'static str {
+        if self.is_v1 { MEMORY_FILE_V1 } else { MEMORY_FILE_V2 }
+    }
+
+    fn memory_limit(&self) -> u64 {
+        self.number(self.memory_file()).unwrap_or(u64::MAX)
+    }
+
+    /// The bytes of memory that are not page cache, and the bytes of swap.
+    fn memory_and_swap_use(&self) -> (u64, u64) {
+        let (table, prefix) = (self.read("memory.stat"), if self.is_v1 { "total_" } else { "" });
+        let figure = |name: &str| -> u64 {
+            let value = |line: &str| line.strip_prefix(prefix)?.strip_prefix(name)?.trim().parse().ok();
+            table.lines().find_map(value).unwrap_or(0)
+        };
+        let (used, swap) = match self.is_v1 {
+            true => (self.number("memory.usage_in_bytes"), Some(figure("swap "))),
+            false => (self.number("memory.current"), self.number("memory.swap.current")),
+        };
+        let cache = figure("active_file ") + figure("inactive_file ");
+        (used.unwrap_or(0).saturating_sub(cache), swap.unwrap_or(0))
+    }
+
+    /// Sets the limits for memory and swap. They wait for the next boot if the guest would have
+    /// less than a quarter more than it uses, since the kernel would soon kill its processes.
+    fn limit_memory(&self, place: &InstanceDir, limits: &Limits) -> Result<(), Problem> {
+        let is_tight = |limit: u64, used: u64| limit < used.saturating_add(used / 4);
+        let ((used, swapped), present) = (self.memory_and_swap_use(), self.memory_limit());
+        // What exceeds the new limit for swap would have to fit into the memory.
+        let returning = swapped.saturating_sub(limits.swap_bytes);
+        if (limits.memory_bytes < present || returning > 0) && is_tight(limits.memory_bytes, used + returning)
+        {
+            tracing::warn!(vps = %place.vps, "the lower limits for memory and swap apply at the next start");
+            return Ok(());
+        }
+        let memory = (self.memory_file(), limits.memory_bytes.to_string());
+        let swap = swap_setting(limits.memory_bytes, limits.swap_bytes, self.is_v1);
+        if !self.folder.join(swap.0).exists() {
+            tracing::info!(vps = %place.vps, "this kernel does not count swap, so it is not limited");
+            return self.write(&memory);
+        }
+        // In version 1 the sum may never be below the memory, which decides the order.
+        let in_order = if present < limits.memory_bytes { [swap, memory] } else { [memory, swap] };
+        in_order.iter().try_for_each(|setting| self.write(setting))
+    }
+
+    fn limit_io(&self, limits: &Limits) -> Result<(), Problem> {
+        let present = self.read(if self.is_v1 { IO_FILES_V1[0] } else { IO_FILE_V2 });
+        let former = present.lines().filter_map(|line| line.split(' ').next());
+        let mut settings = Vec::new();
+        for device in former.filter(|device| !limits.devices.iter().any(|wanted| wanted == device)) {
+            settings.extend(io_settings(device, None, self.is_v1));
+        }
+        for device in &limits.devices {
+            settings.extend(io_settings(device, limits.io_rate, self.is_v1));
+        }
+        if self.is_v1 && !limits.devices.is_empty() {
+            // In version 1 a cgroup below would not share this limit, so the guest may make none.
+            let closed = chown(&self.folder, Some(0), Some(0))
+                .and_then(|()| fs::set_permissions(&self.folder, Permissions::from_mode(0o755)));
+            closed.doing("protect the container's limit for I/O")?;
+        }
+        settings.iter().try_for_each(|setting| self.write(setting))
+    }
+}

@@ -1,0 +1,37 @@
+//! A container's filter of system calls: LXC's usual one, and a ban on making btrfs subvolumes.
+//!
+//! btrfs gives a new subvolume no quota, so a guest could fill its pool through one before the
+//! service has noticed it.
+
+use std::fs;
+use std::path::Path;
+
+use log_format::event::Problem;
+
+use crate::engine::InstanceDir;
+use crate::records;
+use crate::stores::has_subvolumes;
+
+/// The name of the filter's file in a server's folder.
+pub(super) const FILE: &str = "seccomp";
+const USUAL_FILTER: &str = "/usr/share/lxc/config/common.seccomp";
+/// The start of a filter in version 2 of LXC's format that allows all that it does not name.
+const EMPTY_FILTER: &str = "2\ndenylist\n";
+/// `BTRFS_IOC_SNAP_CREATE` and `BTRFS_IOC_SUBVOL_CREATE`, and the second version of each.
+const SUBVOLUME_IOCTLS: [u32; 4] = [0x5000_9401, 0x5000_940e, 0x5000_9417, 0x5000_9418];
+/// `ENOTTY`, which other file systems answer too. Programs such as systemd then make a folder.
+const NOT_SUPPORTED: u32 = 25;
+
+/// Writes a container's filter. A guest that has subvolumes already depends on them, as the btrfs
+/// driver of Docker does, and may make more.
+pub(super) fn write(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
+    let mut filter = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
+    if has_subvolumes(volume) {
+        tracing::warn!(vps = %place.vps, "the server has subvolumes; a new one is limited only once noticed");
+    } else {
+        // The kernel ignores the upper half of the argument, so the filter must too.
+        let rule = |code| format!("ioctl errno {NOT_SUPPORTED} [1,{code},SCMP_CMP_MASKED_EQ,{}]\n", u32::MAX);
+        filter = format!("{}\n[all]\n{}", filter.trim_end(), SUBVOLUME_IOCTLS.map(rule).concat());
+    }
+    records::provide(&place.folder.join(FILE), filter.as_bytes())
+}

@@ -1,0 +1,29 @@
+//! The MAC addresses that no server may take: those of the host and of the networks' gateways.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+
+use log_format::event::{Capacity, Mac};
+
+use super::netlink;
+use super::ports::is_server_port;
+
+/// The addresses, sorted. If there are too many, those of the gateways are kept.
+pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
+    let gateways: BTreeSet<_> = gateways.iter().collect();
+    let neighbours = if gateways.is_empty() { Vec::new() } else { netlink::neighbours()? };
+    let routers =
+        neighbours.into_iter().filter(|(address, _)| gateways.contains(address)).map(|(_, mac)| mac);
+    let (ports, own): (Vec<_>, Vec<_>) = netlink::links()?.into_iter().partition(is_server_port);
+    // A bridge without an address of its own borrows that of a port, which changes at each start.
+    let borrowed: BTreeSet<_> = ports.iter().filter_map(|port| port.mac).collect();
+    let own = own.iter().filter_map(|link| link.mac).filter(|mac| !borrowed.contains(mac));
+    let mut macs = BTreeSet::new();
+    for mac in routers.chain(own).filter(|mac| mac.flaw().is_none()) {
+        if macs.len() < Capacity::MAX_MACS {
+            macs.insert(mac);
+        }
+    }
+    Ok(macs.into_iter().collect())
+}

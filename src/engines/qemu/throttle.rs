@@ -1,0 +1,25 @@
+//! Limits a machine's disk I/O with QEMU's own throttling, which works on any file system.
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::Machine;
+use crate::engine::InstanceDir;
+use crate::limits::Limits;
+use crate::problem::failed;
+
+/// Gives a running machine its recorded limit. It holds until QEMU ends, and slows no snapshot.
+pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
+    let (Some(machine), Some(limits)) = (Machine::find(place), Limits::read(place)) else { return Ok(()) };
+    let (mut qmp, rate) = (machine.connect()?, limits.io_rate.unwrap_or(0));
+    let disks = qmp.ask("query-block", json!({}))?;
+    let disk = disks.get(0).ok_or_else(|| failed("QEMU lists no disk of the machine"))?;
+    let present = |name| disk.get("inserted").and_then(|node| node.get(name)).and_then(Value::as_u64);
+    if ["bps_rd", "bps_wr"].map(present) == [Some(rate); 2] {
+        return Ok(());
+    }
+    let throttle = json!({
+        "id": disk.get("qdev"), "bps": 0, "bps_rd": rate, "bps_wr": rate, "iops": 0, "iops_rd": 0, "iops_wr": 0
+    });
+    qmp.ask("block_set_io_throttle", throttle).map(drop)
+}

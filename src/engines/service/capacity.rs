@@ -1,0 +1,50 @@
+//! What this host can give to servers, and the changes of its pools.
+
+use std::net::IpAddr;
+use std::{fs, thread};
+
+use engine_protocol::Space;
+use log_format::event::{Capacity, PoolChange, PoolRoom, Problem};
+
+use super::Service;
+use super::fitness::figure;
+use crate::network::macs;
+use crate::problem::{IoContext, failed};
+use crate::stores::CallContext;
+
+impl Service {
+    pub(super) fn capacity(&self, gateways: &[IpAddr]) -> Result<Capacity, Problem> {
+        let meminfo = fs::read_to_string("/proc/meminfo").doing("read the host's memory")?;
+        let kibibytes = figure(&meminfo, "MemTotal:", 1).ok_or_else(|| failed("Linux names no MemTotal"))?;
+        let processors = thread::available_parallelism().doing("count the host's processors")?;
+        let room = |Space { pool, total_bytes, free_bytes }| PoolRoom { pool, total_bytes, free_bytes };
+        Ok(Capacity {
+            memory_bytes: kibibytes << 10,
+            processors: processors.get().try_into().unwrap_or(u32::MAX),
+            pools: self.pools.space().into_iter().map(room).collect(),
+            taken_macs: macs::taken(gateways).doing("list the host's MAC addresses")?,
+        })
+    }
+
+    pub(super) fn change_pool(
+        &self,
+        name: &str,
+        change: PoolChange,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        match change {
+            PoolChange::Grow(bytes) => {
+                self.pools.grow(name, bytes, context)?;
+                self.share_room(name);
+                Ok(())
+            }
+            PoolChange::Remove => {
+                // The name becomes a part of a path, so it must be that of a pool.
+                if self.pools.get(name).is_ok() {
+                    self.evict_cached_images(name, 0);
+                }
+                self.pools.remove(name)
+            }
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Records a server's limits, applies them, and applies them again after a reboot from inside.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::RunConfig;
+use log_format::event::{EngineKind, Problem};
+
+use super::Service;
+use super::locks::LockKind;
+use crate::engine::InstanceDir;
+use crate::limits::Limits;
+use crate::{lxc, qemu};
+
+/// How often the service looks for containers that have rebooted.
+const REBOOT_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+impl Service {
+    /// Records the limits of a definition, and limits the server's disk. The caller holds the lock
+    /// `Power`, and calls [`apply`] once the server runs.
+    pub(super) fn record_limits(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
+        let mut limits = Limits::of(definition);
+        if limits.io_rate.is_some() && definition.engine == EngineKind::Lxc {
+            match self.pools.get(&definition.pool).and_then(|store| store.devices()) {
+                Ok(devices) => limits.devices = devices,
+                Err(problem) => tracing::warn!(vps = %place.vps, "disk I/O is not limited: {problem}"),
+            }
+        }
+        limits.write(place)?;
+        self.share_room(&definition.pool);
+        Ok(())
+    }
+
+    /// Gives a running server the limits of a definition.
+    pub(super) fn change_limits(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
+        self.record_limits(place, definition).and_then(|()| apply(place))
+    }
+
+    /// Applies the limits of every running server once, and again at each new boot of a container,
+    /// at which LXC goes back to the limits of its start.
+    pub(super) fn watch_limits(self: &Arc<Self>) {
+        let mut boots = BTreeMap::new();
+        loop {
+            let former = std::mem::take(&mut boots);
+            for place in self.places.all() {
+                let boot = lxc::limits::first_process(&place);
+                if former.get(&place.vps) != Some(&boot) {
+                    let Some(_lock) = self.locks.try_take(place.vps, LockKind::Power) else { continue };
+                    warn_of(&place, apply(&place));
+                }
+                boots.insert(place.vps, boot);
+            }
+            thread::sleep(REBOOT_CHECK_INTERVAL);
+        }
+    }
+}
+
+/// Gives a server its recorded limits, if it runs.
+pub(super) fn apply(place: &InstanceDir) -> Result<(), Problem> {
+    lxc::limits::apply(place).and(qemu::throttle::apply(place))
+}
+
+/// Logs a failure. A limit that the kernel refuses must not keep a telephone system from running.
+pub(super) fn warn_of(place: &InstanceDir, applied: Result<(), Problem>) {
+    if let Err(problem) = applied {
+        tracing::warn!(vps = %place.vps, "a limit of the server does not apply: {problem}");
+    }
+}

@@ -1,0 +1,98 @@
+//! Keeps the quota of each container's volume at its share of the pool. The kernel enforces the
+//! quotas, so the last ones hold while the service does not run.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use log_format::event::{Problem, StoreKind};
+use log_format::ids::VpsId;
+
+use super::Service;
+use crate::limits::Limits;
+use crate::records::held;
+use crate::stores::VolumeStore;
+use crate::stores::shares::{self, Claim, Quota};
+
+/// How soon a pool is measured again after a quota has changed, since a server is writing.
+const BUSY_INTERVAL: Duration = Duration::from_millis(200);
+/// How often a quiet pool of btrfs is measured, which reads a few files.
+const QUIET_BTRFS_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a quiet pool of ZFS is measured. ZFS commits its writes at this rate.
+const QUIET_ZFS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// For each pool that is open: the lock that is held while its quotas are changed.
+#[derive(Default)]
+pub(super) struct Shares(Mutex<BTreeMap<String, Arc<Mutex<Round>>>>);
+
+/// The last time that a pool's room was shared.
+#[derive(Default)]
+struct Round {
+    next: Option<Instant>,
+    /// Whether it failed, so that a lasting failure is logged only once.
+    has_failed: bool,
+}
+
+impl Shares {
+    fn of(&self, pool: &str) -> Arc<Mutex<Round>> {
+        Arc::clone(held(&self.0).entry(pool.to_owned()).or_default())
+    }
+}
+
+impl Service {
+    pub(super) fn watch_pools(self: &Arc<Self>) {
+        loop {
+            let pools = self.pools.open_names();
+            held(&self.shares.0).retain(|pool, _| pools.contains(pool));
+            for pool in pools {
+                let next = held(&self.shares.of(&pool)).next;
+                if next.is_none_or(|next| next <= Instant::now()) {
+                    self.share_room(&pool);
+                }
+            }
+            thread::sleep(BUSY_INTERVAL);
+        }
+    }
+
+    /// Brings the quotas of a pool up to date. A failure is logged, and tried again later.
+    pub(super) fn share_room(&self, pool: &str) {
+        let Ok(store) = self.pools.get(pool) else { return };
+        let round = self.shares.of(pool);
+        let mut round = held(&round);
+        let changed = self.set_quotas(store.as_ref());
+        if let (Err(problem), false) = (&changed, round.has_failed) {
+            tracing::warn!(%pool, "the limits of the servers' disks are not up to date: {problem}");
+        }
+        let pause = match (&changed, store.kind()) {
+            (Ok(true), _) => Duration::ZERO,
+            (_, StoreKind::Zfs) => QUIET_ZFS_INTERVAL,
+            (_, StoreKind::Btrfs | StoreKind::Qcow2) => QUIET_BTRFS_INTERVAL,
+        };
+        *round = Round { next: Some(Instant::now() + pause), has_failed: changed.is_err() };
+    }
+
+    /// Returns whether a quota has changed. Only servers that were started here have a quota.
+    fn set_quotas(&self, store: &dyn VolumeStore) -> Result<bool, Problem> {
+        let servers: Vec<_> = self.places.all().iter().map(|place| place.vps).collect();
+        let quotas = if servers.is_empty() { Vec::new() } else { store.quotas(&servers)? };
+        if quotas.is_empty() {
+            return Ok(false);
+        }
+        let claim = |quota: Quota| Claim { quota, disk_bytes: self.disk_limit(quota.vps) };
+        let changes = shares::changes(store.capacity()?, &Vec::from_iter(quotas.into_iter().map(claim)));
+        // One volume's failure must not leave the others without their quotas.
+        let results: Vec<_> = changes.iter().map(|(vps, bytes)| store.set_quota(*vps, *bytes)).collect();
+        results.into_iter().collect::<Result<(), _>>().map(|()| !changes.is_empty())
+    }
+
+    /// The limit that a server's definition gives its disk.
+    pub(super) fn disk_limit(&self, vps: VpsId) -> Option<u64> {
+        Limits::read(&self.places.of(vps))?.disk_bytes
+    }
+
+    /// The bytes that a server's quota lets it write yet; `None` if no quota is known.
+    pub(super) fn headroom(&self, vps: VpsId, pool: &str) -> Option<u64> {
+        self.pools.get(pool).and_then(|store| store.quotas(&[vps])).ok()?.pop()?.headroom()
+    }
+}

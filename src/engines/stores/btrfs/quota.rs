@@ -1,0 +1,218 @@
+//! Limits volumes with btrfs quota groups.
+//!
+//! Only the groups of single subvolumes are used: each snapshot of a subvolume in a higher group
+//! would make all figures invalid until a rescan. So a volume in which the guest has subvolumes has
+//! several parts, which share its headroom equally.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::nested::MAX_NESTED;
+use super::survey::{self, Line};
+use super::sysfs::{Qgroup, Sysfs};
+use crate::problem::{IoContext, failed};
+use crate::process::wait_for;
+use crate::records::held;
+use crate::stores::CallContext;
+use crate::stores::pools::QUOTA_MARKER;
+use crate::stores::program::{command, run};
+use crate::stores::shares::Quota;
+
+/// How long the first start in a pool waits until btrfs has counted the pool's data.
+const FIRST_COUNT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The headroom that a full volume gets while the service makes temporary files in it.
+const SLACK_BYTES: u64 = 16 << 20;
+/// The part of a volume's path, as btrfs resolves it, that precedes the server's id.
+const VOLUMES_PATH: &str = "palisade/volumes/";
+
+pub(super) struct Quotas {
+    home: PathBuf,
+    /// Exists if the service has switched quotas on, and so looks after unused groups.
+    marker: PathBuf,
+    sysfs: OnceLock<Sysfs>,
+    /// The subvolumes of each volume that has a quota. Held while a limit is changed.
+    volumes: Mutex<BTreeMap<VpsId, Subvolumes>>,
+}
+
+struct Subvolumes {
+    folder: PathBuf,
+    /// The `f_fsid` of the folder. It differs for each subvolume, so it shows a replaced volume.
+    identity: u64,
+    own: u64,
+    nested: Vec<u64>,
+    /// The pool's newest subvolume at the time at which `nested` was listed.
+    listed_at: Option<u64>,
+}
+
+fn btrfs(arguments: &[&str], path: &Path) -> Result<String, Problem> {
+    run(command("btrfs").args(arguments).arg(path), &CallContext::default())
+}
+
+/// Removes the limit that a snapshot has inherited from its volume.
+pub(super) fn lift(subvolume: &Path) {
+    let _fails_without_quotas = btrfs(&["qgroup", "limit", "none"], subvolume);
+}
+
+impl Quotas {
+    pub(super) fn new(home: &Path, records: &Path) -> Self {
+        let (home, marker) = (home.to_owned(), records.join(QUOTA_MARKER));
+        Self { home, marker, sysfs: OnceLock::new(), volumes: Mutex::default() }
+    }
+
+    pub(super) fn sysfs(&self) -> Result<&Sysfs, Problem> {
+        match self.sysfs.get() {
+            Some(sysfs) => Ok(sysfs),
+            None => Sysfs::of(&self.home).map(|found| self.sysfs.get_or_init(|| found)),
+        }
+    }
+
+    /// The quotas of these volumes. Quotas are switched on at the first call, so that a pool that
+    /// only holds backups does not pay for them.
+    pub(super) fn read(&self, wanted: Vec<(VpsId, PathBuf)>) -> Result<Vec<Quota>, Problem> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut volumes = held(&self.volumes);
+        let sysfs = self.counted()?;
+        let is_current = |volume: &Subvolumes| identity_of(&volume.folder) == Some(volume.identity);
+        volumes.retain(|_, volume| is_current(volume));
+        let (newest, mut list, mut quotas) = (sysfs.newest_subvolume(), None, Vec::new());
+        for (vps, folder) in wanted {
+            // A volume that is being wiped has no id any more.
+            let Some(mut volume) = volumes.remove(&vps).or_else(|| Subvolumes::of(folder)) else { continue };
+            if volume.listed_at != newest {
+                let lines = list.get_or_insert_with(|| survey::list(&self.home, &CallContext::default()));
+                if let Some(lines) = lines {
+                    volume.nested = self.nested_in(vps, &volume, lines);
+                }
+                volume.listed_at = newest;
+            }
+            quotas.extend(sum_of(vps, &volume.qgroups(sysfs)));
+            volumes.insert(vps, volume);
+        }
+        Ok(quotas)
+    }
+
+    /// Limits a volume that [`Self::read`] has returned.
+    pub(super) fn set(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
+        let volumes = held(&self.volumes);
+        let Some(volume) = volumes.get(&vps) else { return Ok(()) };
+        // A rescan starts from zero, so a limit that is derived from its figures would be too low.
+        if !btrfs(&["quota", "rescan", "-s"], &self.home)?.contains("no rescan") {
+            return Err(still_counting());
+        }
+        match volume.qgroups(self.sysfs()?).as_slice() {
+            [only] => self.limit(only.id, bytes),
+            parts => {
+                let headroom = bytes.saturating_sub(parts.iter().map(|part| part.used_bytes).sum());
+                let (count, mut rest) = (parts.len() as u64, headroom);
+                for (others, part) in (1..=count).rev().zip(parts) {
+                    let share = rest / others;
+                    rest -= share;
+                    self.limit(part.id, part.used_bytes + share)?;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Runs `work`, which needs a little room in a volume that may be full.
+    pub(super) fn with_slack<T>(&self, vps: VpsId, work: impl FnOnce() -> T) -> T {
+        let volumes = held(&self.volumes);
+        let qgroup = volumes.get(&vps).and_then(|volume| self.sysfs.get()?.qgroup(volume.own));
+        let Some(Qgroup { id, used_bytes, limit_bytes: Some(limit), .. }) = qgroup else { return work() };
+        let _work_says_what_fails = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
+        let result = work();
+        let _corrected_by_the_next_round = self.limit(id, limit);
+        result
+    }
+
+    /// Removes the groups of deleted subvolumes, which older kernels keep for ever.
+    pub(super) fn sweep(&self) {
+        if self.marker.exists() {
+            let _fails_for_groups_in_use = btrfs(&["qgroup", "clear-stale"], &self.home);
+        }
+    }
+
+    fn limit(&self, id: u64, bytes: u64) -> Result<(), Problem> {
+        // To btrfs a limit of 0 is none.
+        btrfs(&["qgroup", "limit", &bytes.max(1).to_string(), &format!("0/{id}")], &self.home).map(drop)
+    }
+
+    /// Fails unless the figures of the groups are valid, and starts what makes them so.
+    fn counted(&self) -> Result<&Sysfs, Problem> {
+        let sysfs = self.sysfs()?;
+        if !sysfs.has_quotas() {
+            File::create(&self.marker).doing("note that the pool has quotas")?;
+            btrfs(&["quota", "enable"], &self.home)?;
+            wait_for(FIRST_COUNT_TIMEOUT, || !sysfs.is_inconsistent());
+        }
+        if !sysfs.has_quotas() {
+            return Err(failed("this kernel does not show the quotas of btrfs; Linux 5.9 or newer does"));
+        }
+        if sysfs.is_inconsistent() {
+            let _fails_while_one_runs = btrfs(&["quota", "rescan"], &self.home);
+            return Err(still_counting());
+        }
+        Ok(sysfs)
+    }
+
+    /// The subvolumes in a volume. A guest can forge lines of the list, so btrfs must confirm each
+    /// new one, or a neighbour could be charged for it.
+    fn nested_in(&self, vps: VpsId, volume: &Subvolumes, list: &[Line]) -> Vec<u64> {
+        let is_inside = |id: &u64| {
+            let path = btrfs(&["inspect-internal", "subvolid-resolve", &id.to_string()], &self.home);
+            let (path, own) = (path.unwrap_or_default(), format!("{vps}/"));
+            path.split_once(VOLUMES_PATH).is_some_and(|(_, rest)| rest.starts_with(&own))
+        };
+        let mut ids: Vec<_> = survey::below(list, volume.own).iter().map(|line| line.number).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        ids.into_iter().take(MAX_NESTED).filter(|id| volume.nested.contains(id) || is_inside(id)).collect()
+    }
+}
+
+impl Subvolumes {
+    fn of(folder: PathBuf) -> Option<Self> {
+        let identity = identity_of(&folder)?;
+        let own = survey::id_of(&folder, &CallContext::default())?;
+        Some(Self { folder, identity, own, nested: Vec::new(), listed_at: None })
+    }
+
+    /// The groups of the volume's parts, its own first.
+    fn qgroups(&self, sysfs: &Sysfs) -> Vec<Qgroup> {
+        [self.own].iter().chain(&self.nested).filter_map(|id| sysfs.qgroup(*id)).collect()
+    }
+}
+
+fn identity_of(folder: &Path) -> Option<u64> {
+    rustix::fs::statvfs(folder).ok().map(|found| found.f_fsid)
+}
+
+fn still_counting() -> Problem {
+    failed("btrfs is counting the pool's data; see `btrfs quota rescan -s`")
+}
+
+/// The quota of a volume with these parts.
+fn sum_of(vps: VpsId, parts: &[Qgroup]) -> Option<Quota> {
+    let sum = |figure: fn(&Qgroup) -> u64| parts.iter().map(figure).fold(0, u64::saturating_add);
+    let (used_bytes, limit) =
+        (sum(|part| part.used_bytes), sum(|part| part.limit_bytes.unwrap_or(part.used_bytes)));
+    let limit_bytes = parts.first()?.limit_bytes.map(|_| limit);
+    let least = limit.saturating_sub(used_bytes) / parts.len() as u64 / 2;
+    let is_short =
+        |part: &Qgroup| part.limit_bytes.is_none_or(|own| own.saturating_sub(part.used_bytes) < least);
+    Some(Quota {
+        vps,
+        used_bytes,
+        unwritten_bytes: sum(|part| part.unwritten_bytes),
+        limit_bytes,
+        is_uneven: parts.iter().any(is_short),
+    })
+}

@@ -1,0 +1,44 @@
+//! What keeps a pool from being removed.
+
+use std::path::Path;
+
+use log_format::event::Problem;
+use log_format::ids::{PointId, VpsId};
+
+use super::files;
+use crate::problem::{invalid, quoted};
+
+/// Something in a pool that must not be deleted with it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Content {
+    /// The volume of this virtual server.
+    Volume(VpsId),
+    /// A snapshot of this virtual server, or an added image.
+    Snapshot(VpsId, PointId),
+    /// The path of a file, or the name of a dataset, that Palisade did not make.
+    Foreign(String),
+}
+
+impl Content {
+    /// The first entry of a folder whose name is not one of the store's own.
+    pub(super) fn stranger_in(folder: &Path, is_own: impl Fn(&str) -> bool) -> Result<Option<Self>, Problem> {
+        let found = files::names(folder)?.into_iter().find(|name| !is_own(name));
+        Ok(found.map(|name| Self::Foreign(folder.join(name).display().to_string())))
+    }
+
+    pub(super) fn refusal(&self) -> Problem {
+        let reason = match self {
+            Self::Volume(vps) => format!("the disk of the server {vps}; move or delete that server first"),
+            Self::Snapshot(vps, point) if vps.get() == point.get() => {
+                format!("the image {vps}; remove that image first")
+            }
+            Self::Snapshot(vps, point) => format!(
+                "the recovery point {point} of the server {vps}; remove that snapshot, backup or replica first"
+            ),
+            Self::Foreign(name) => {
+                format!("{}, which Palisade did not make; move it away first", quoted(name))
+            }
+        };
+        invalid(format!("the pool is not removed, since it holds {reason}"))
+    }
+}

@@ -1,0 +1,124 @@
+//! Grows a pool in a loop file while its servers run. Every step can be repeated.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{PoolSite, Problem, StoreKind};
+
+use super::site::{MAX_LOOP_BYTES, MIN_LOOP_BYTES, Site};
+use super::{LOOP_FILE, Pools};
+use crate::problem::{IoContext, invalid, missing};
+use crate::records::held;
+use crate::stores::program::{command, run};
+use crate::stores::{CallContext, zfs};
+
+/// The most files of a pool of ZFS, which gets another one each time that it grows.
+const MAX_FILES: usize = 64;
+
+impl Pools {
+    /// Grows a pool in a loop file to this size. Succeeds without a change if it has that size.
+    pub fn grow(&self, name: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
+        self.get(name)?;
+        let _changing = held(&self.changing);
+        let mut records = held(&self.records).clone();
+        let record = records.iter_mut().find(|record| record.is_made && record.name == name);
+        let record = record.ok_or_else(|| missing(format!("the pool {name} has just been removed")))?;
+        let site = self.site(record);
+        match (&record.site, record.kind) {
+            (PoolSite::Loop(_), _) if MAX_LOOP_BYTES < bytes => {
+                Err(invalid(format!("a pool cannot have {bytes} bytes; give at most 64T")))
+            }
+            (PoolSite::Loop(_), StoreKind::Btrfs) => site.grow_btrfs(bytes, context),
+            (PoolSite::Loop(_), StoreKind::Zfs) => site.grow_zpool(bytes, context),
+            (PoolSite::Loop(_), StoreKind::Qcow2) => Err(invalid(format!(
+                "the pool {name} of virtual machines cannot grow; make a larger one with `palisade storage \
+                 init`, and move the machines there"
+            ))),
+            (PoolSite::Default | PoolSite::Existing(_), kind) => {
+                let way = match kind {
+                    StoreKind::Btrfs => "`btrfs device add` or `btrfs filesystem resize`",
+                    StoreKind::Zfs => "`zpool add`, or a higher `quota`",
+                    StoreKind::Qcow2 => "a tool such as `resize2fs`",
+                };
+                Err(invalid(format!(
+                    "the pool {name} is not in a file, and grows with the file system of {}; use {way}",
+                    site.location()
+                )))
+            }
+        }?;
+        record.site = PoolSite::Loop(bytes);
+        self.save(records)
+    }
+}
+
+impl Site<'_> {
+    fn grow_btrfs(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
+        let file = self.records.join(LOOP_FILE);
+        refuse_shrinking(length_of(&file)?, bytes)?;
+        set_length(&file, bytes)?;
+        for device in self.loop_devices(context)? {
+            run(command("losetup").args(["--set-capacity", &device]), context)?;
+        }
+        run(command("btrfs").args(["filesystem", "resize", "max"]).arg(self.home()), context).map(drop)
+    }
+
+    /// Adds a file to the zpool, since zfs-fuse notices a longer file only at the next import.
+    fn grow_zpool(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
+        let (zpool, mut present) = (self.zpool(), 0);
+        let status = zfs::call("zpool", &["status", &zpool], context)?;
+        for file in self.files() {
+            if file.file_name().is_some_and(|name| status.contains(&format!("/{} ", name.display()))) {
+                present += length_of(&file)?;
+                continue;
+            }
+            refuse_shrinking(present, bytes)?;
+            if present == 0 {
+                return Err(missing(format!("`zpool status {zpool}` does not list {}", file.display())));
+            }
+            return match bytes - present {
+                0 => Ok(()),
+                more if more < MIN_LOOP_BYTES => Err(invalid(format!(
+                    "a pool of ZFS grows by at least 128M; give at least {}M",
+                    (present + MIN_LOOP_BYTES).div_ceil(1 << 20)
+                ))),
+                more => set_length(&file, more).and_then(|()| zfs::add_file(&zpool, &file)),
+            };
+        }
+        if present == bytes {
+            return Ok(());
+        }
+        Err(invalid(format!("the pool has {MAX_FILES} files, and cannot grow again; make a larger one")))
+    }
+
+    /// The paths of all files that a pool can have, in the order in which they are made.
+    pub(super) fn files(&self) -> impl Iterator<Item = PathBuf> {
+        let further = (2..=MAX_FILES).map(|number| format!("pool-{number}.img"));
+        [LOOP_FILE.to_owned()].into_iter().chain(further).map(|name| self.records.join(name))
+    }
+}
+
+fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
+    if wanted < present {
+        let (present, wanted) = (bytes_in_words(present), bytes_in_words(wanted));
+        return Err(invalid(format!(
+            "the pool has {present}, and cannot shrink to {wanted}; give a larger size"
+        )));
+    }
+    Ok(())
+}
+
+fn length_of(file: &Path) -> Result<u64, Problem> {
+    fs::metadata(file).map(|found| found.len()).doing(format_args!("measure {}", file.display()))
+}
+
+/// Gives a sparse file this length on the disk, before a file system relies on it.
+fn set_length(path: &Path, bytes: u64) -> Result<(), Problem> {
+    let steps = || {
+        let file = File::options().write(true).create(true).truncate(false).open(path)?;
+        file.set_len(bytes)?;
+        file.sync_all()?;
+        File::open(path.parent().unwrap_or(path))?.sync_all()
+    };
+    steps().doing(format_args!("grow {}", path.display()))
+}

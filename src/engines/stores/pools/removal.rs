@@ -1,0 +1,130 @@
+//! Removes a pool that holds nothing.
+//!
+//! The pool is proved empty and unmounted, then marked in `pools.json`, and only then deleted. A
+//! service that is killed before the mark leaves a working pool; after it, the next one finishes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use log_format::event::{PoolSite, Problem, StoreKind};
+
+use super::site::{HOME, Site};
+use super::{Pools, QUOTA_MARKER};
+use crate::problem::failed;
+use crate::process::wait_for;
+use crate::records::held;
+use crate::stores::contents::Content;
+use crate::stores::program::{command, run};
+use crate::stores::{CallContext, VolumeStore, files, zfs};
+
+/// How long a removal waits for the calls that use the pool.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Pools {
+    /// Removes a pool, unless it holds a volume, a snapshot, or data of another program. Succeeds
+    /// without a change if there is no such pool.
+    pub fn remove(&self, name: &str) -> Result<(), Problem> {
+        let Some(record) = self.finished_records().into_iter().find(|record| record.name == name) else {
+            let _changing = held(&self.changing);
+            return self.finish_removal(name);
+        };
+        let site = self.site(&record);
+        site.check_empty(self.get(name)?.as_ref())?;
+        let _changing = held(&self.changing);
+        let in_use = || failed(format!("the pool {name} is in use; try again when its tasks have ended"));
+        // Further calls wait for `changing` from here on.
+        let listed = held(&self.opened).remove(name).ok_or_else(in_use)?;
+        let unused = match wait_for(IDLE_TIMEOUT, || Arc::strong_count(&listed) == 1) {
+            true => site.check_empty(listed.as_ref()),
+            false => Err(in_use()),
+        };
+        if unused.is_err() {
+            held(&self.opened).insert(name.to_owned(), listed);
+            return unused;
+        }
+        // After a failure here, the next call opens the pool again, which makes its folders.
+        listed.clear()?;
+        site.unmount()?;
+        let mut records = held(&self.records).clone();
+        for record in records.iter_mut().filter(|record| record.name == name) {
+            (record.is_made, record.is_removed) = (false, true);
+        }
+        self.save(records)?;
+        self.finish_removal(name)
+    }
+
+    /// Finishes the removals that a killed service has begun.
+    pub(super) fn finish_removals(&self) {
+        let records = held(&self.records).clone();
+        for record in records {
+            if let Err(problem) = self.finish_removal(&record.name) {
+                tracing::warn!(pool = %record.name, %problem, "cannot finish the removal of a pool");
+            }
+        }
+    }
+
+    /// Deletes a pool that is marked as removed, and its record. The caller holds `changing`.
+    pub(super) fn finish_removal(&self, name: &str) -> Result<(), Problem> {
+        let mut records = held(&self.records).clone();
+        let marked = records.iter().position(|record| record.is_removed && record.name == name);
+        let Some(record) = marked.map(|place| records.remove(place)) else { return Ok(()) };
+        self.site(&record).delete()?;
+        self.save(records)
+    }
+}
+
+impl Site<'_> {
+    fn check_empty(&self, store: &dyn VolumeStore) -> Result<(), Problem> {
+        // The rest of a loop file's file system is deleted with the pool, so it must be empty too.
+        let beside = match (&self.record.site, self.record.kind) {
+            (PoolSite::Loop(_), StoreKind::Zfs) => {
+                let mut names = zfs::names_below(&self.zpool())?.into_iter();
+                let is_own =
+                    |name: &String| name.split(['/', '@']).nth(1) == Some(HOME) && name.contains('/');
+                names.find(|name| !is_own(name)).map(Content::Foreign)
+            }
+            (PoolSite::Loop(_), StoreKind::Btrfs | StoreKind::Qcow2) => {
+                Content::stranger_in(&self.records.join("mount"), |name| {
+                    [HOME, "lost+found"].contains(&name)
+                })?
+            }
+            (PoolSite::Default | PoolSite::Existing(_), _) => None,
+        };
+        store.first_content()?.or(beside).map_or(Ok(()), |content| Err(content.refusal()))
+    }
+
+    fn unmount(&self) -> Result<(), Problem> {
+        let (context, mount) = (CallContext::default(), self.records.join("mount"));
+        match self.record.kind {
+            _ if !files::is_mounted(&mount) => Ok(()),
+            StoreKind::Zfs => zfs::call("zfs", &["unmount", &self.dataset()], &context).map(drop),
+            StoreKind::Btrfs | StoreKind::Qcow2 => run(command("umount").arg(mount), &context).map(drop),
+        }
+    }
+
+    /// Deletes what the service has made for the pool. A folder that holds anything else stays.
+    fn delete(&self) -> Result<(), Problem> {
+        // Removing the folder also unmounts it in the namespaces of running containers.
+        files::remove_empty(&self.records.join("mount"))?;
+        if self.has_zpool()? {
+            zfs::destroy("zpool", &self.zpool())?;
+        } else if self.record.kind != StoreKind::Zfs {
+            files::remove_empty(&self.home())?;
+        } else if zfs::exists(&self.dataset())? {
+            zfs::destroy("zfs", &self.dataset())?;
+        }
+        if let PoolSite::Loop(_) = self.record.site {
+            self.files().try_for_each(|file| files::remove(&file))?;
+        }
+        for name in ["dropped", "dropped.new", QUOTA_MARKER] {
+            files::remove(&self.records.join(name))?;
+        }
+        // ZFS mounts the volumes in folders below this one.
+        let mounts = self.records.join("volumes");
+        let names = files::names(&mounts).unwrap_or_default();
+        names.iter().try_for_each(|name| files::remove_empty(&mounts.join(name)))?;
+        files::remove_empty(&mounts)?;
+        self.finish()?;
+        files::remove_empty(&self.records)
+    }
+}

@@ -1,0 +1,57 @@
+//! The room that a pool keeps for its own work, and the room of the disk under a loop file.
+
+use std::path::Path;
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{Problem, ProblemCode};
+
+use super::pools::LOOP_FILE;
+use super::{Capacity, files};
+
+/// The reserve is the pool's size divided by this number, within the two bounds.
+const RESERVE_DIVISOR: u64 = 20;
+const MIN_RESERVE_BYTES: u64 = 32 << 20;
+const MAX_RESERVE_BYTES: u64 = 4 << 30;
+
+impl Capacity {
+    /// The size of the file system of a folder.
+    pub(crate) fn of(folder: &Path) -> Result<Self, Problem> {
+        files::capacity(folder)
+    }
+
+    /// The bytes that the pool keeps free for metadata, snapshots and removals.
+    pub fn reserve_bytes(self) -> u64 {
+        (self.total_bytes / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES)
+    }
+
+    /// The free bytes beyond the reserve.
+    pub(crate) fn spare_bytes(self) -> u64 {
+        self.free_bytes.saturating_sub(self.reserve_bytes())
+    }
+
+    /// Fails unless `what`, which takes this many bytes, leaves the reserve free.
+    pub(crate) fn admit(self, what: &str, bytes: u64) -> Result<(), Problem> {
+        if bytes < self.spare_bytes() {
+            return Ok(());
+        }
+        let [free, reserve] = [self.free_bytes, self.reserve_bytes()].map(bytes_in_words);
+        let detail = format!(
+            "{what} does not fit into the pool, which has {free} free and must keep {reserve}; \
+             make room in the pool, or choose a larger one"
+        );
+        Err(Problem::new(ProblemCode::NoSpace, detail))
+    }
+
+    /// Leaves out the free space that the disk under the pool's sparse file does not have.
+    /// `records` is the pool's own folder. A pool without such a file keeps its figures.
+    pub(super) fn within_disk(self, records: &Path) -> Result<Self, Problem> {
+        if !records.join(LOOP_FILE).exists() {
+            return Ok(self);
+        }
+        let lacking = self.free_bytes.saturating_sub(Self::of(records)?.free_bytes);
+        Ok(Self {
+            total_bytes: self.total_bytes.saturating_sub(lacking),
+            free_bytes: self.free_bytes - lacking,
+        })
+    }
+}

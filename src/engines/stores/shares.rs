@@ -1,0 +1,111 @@
+//! Divides a pool's free space among its servers. It does no IO.
+//!
+//! A server's *headroom* is what its quota lets it write yet. All headrooms together are less than
+//! the free space, so no order of writes can fill the pool. Each server has a *cushion*, a headroom
+//! that it loses only by writing: a neighbour that writes without end gets all but the cushions of
+//! the others and the pool's reserve.
+
+use std::cmp::Reverse;
+
+use log_format::ids::VpsId;
+
+use super::Capacity;
+
+/// All cushions together are the pool's size divided by this number.
+const CUSHIONS_DIVISOR: u64 = 10;
+const MIN_CUSHION_BYTES: u64 = 32 << 20;
+/// The smallest change of a share for which a quota is set again.
+const MIN_CHANGE_BYTES: u64 = 1 << 20;
+
+/// The use and the limit of a volume, as the file system counts them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Quota {
+    /// The volume's virtual server.
+    pub vps: VpsId,
+    /// The bytes that count against the limit.
+    pub used_bytes: u64,
+    /// Of those, the bytes that are not on the disk yet, and so still count as free in the pool.
+    pub unwritten_bytes: u64,
+    /// The limit that the kernel enforces.
+    pub limit_bytes: Option<u64>,
+    /// Whether the limit must be set again even if it stays the same, since the volume has several
+    /// parts, and one of them has no limit or too little of the headroom.
+    pub is_uneven: bool,
+}
+
+impl Quota {
+    /// The bytes that the server may write yet; `None` without a limit.
+    pub fn headroom(&self) -> Option<u64> {
+        self.limit_bytes.map(|limit| limit.saturating_sub(self.used_bytes))
+    }
+}
+
+/// A volume's quota, and the limit that the server's definition gives it.
+#[derive(Debug, Clone, Copy)]
+pub struct Claim {
+    /// The volume's quota now.
+    pub quota: Quota,
+    /// The size of the server's disk, if it has a fixed one.
+    pub disk_bytes: Option<u64>,
+}
+
+impl Claim {
+    /// The most headroom that the server may have.
+    fn wanted(&self) -> u64 {
+        self.disk_bytes.map_or(u64::MAX, |disk| disk.saturating_sub(self.quota.used_bytes))
+    }
+}
+
+/// The quotas that must change, each with its new limit. No limit is below the volume's use.
+pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
+    let cushion = (pool.total_bytes / CUSHIONS_DIVISOR / claims.len().max(1) as u64).max(MIN_CUSHION_BYTES);
+    let change = |(claim, headroom): (&Claim, u64)| {
+        // `headrooms` holds an eighth back, which covers this tolerance.
+        let tolerance = (headroom.saturating_sub(cushion) / 8).max(MIN_CHANGE_BYTES);
+        let is_close = |present: u64| match headroom == claim.wanted() {
+            true => present == headroom,
+            false => present <= claim.wanted() && present.abs_diff(headroom) <= tolerance,
+        };
+        let stays = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
+        (!stays).then_some((claim.quota.vps, claim.quota.used_bytes.saturating_add(headroom)))
+    };
+    claims.iter().zip(headrooms(pool, claims, cushion)).filter_map(change).collect()
+}
+
+fn headrooms(pool: Capacity, claims: &[Claim], cushion: u64) -> Vec<u64> {
+    let unwritten: u64 = claims.iter().map(|claim| claim.quota.unwritten_bytes).sum();
+    let (free, reserve) = (pool.free_bytes.saturating_sub(unwritten), pool.reserve_bytes());
+    let full_cushion = |claim: &Claim| cushion.min(claim.wanted());
+    let kept = |claim: &Claim| claim.quota.headroom().unwrap_or(cushion).min(full_cushion(claim));
+    let mut shares: Vec<_> = claims.iter().map(|claim| (claim, 0)).collect();
+    let left = |shares: &[(&Claim, u64)]| {
+        free.saturating_sub(reserve).saturating_sub(shares.iter().map(|(_, given)| given).sum())
+    };
+
+    // What is left of the cushions stays, even if that takes half of the reserve.
+    divide(&mut shares, free - free.min(reserve) / 2, kept);
+    // Cushions are filled up. The server that has used up its own comes last.
+    let (mut amount, mut waiting) = (left(&shares), Vec::from_iter(&mut shares));
+    waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));
+    for (claim, given) in waiting {
+        let more = (full_cushion(claim) - *given).min(amount);
+        (*given, amount) = (*given + more, amount - more);
+    }
+    // Servers with a disk of a fixed size were promised that size, so they get most of the rest.
+    let rest = left(&shares) / 8 * 7;
+    let unused = divide(&mut shares, rest / 4 * 3, |claim| claim.disk_bytes.map_or(0, |_| claim.wanted()));
+    divide(&mut shares, rest / 4 + unused, Claim::wanted);
+    shares.into_iter().map(|(_, given)| given).collect()
+}
+
+/// Adds equal parts of `amount` to the shares, to each only up to its `most`. Returns what is left.
+fn divide(shares: &mut [(&Claim, u64)], mut amount: u64, most: impl Fn(&Claim) -> u64) -> u64 {
+    let mut waiting = Vec::from_iter(shares);
+    waiting.sort_by_key(|(claim, given)| Reverse(most(claim).saturating_sub(*given)));
+    // The share that can take least comes first, so that the others get what it leaves.
+    for (others, (claim, given)) in waiting.into_iter().enumerate().rev() {
+        let more = most(claim).saturating_sub(*given).min(amount / (others as u64 + 1));
+        (*given, amount) = (*given + more, amount - more);
+    }
+    amount
+}

@@ -1,0 +1,47 @@
+//! What a pool of ZFS holds, for its removal.
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::Zfs;
+use super::call::zfs;
+use super::family::{Kind, Role};
+use crate::stores::VolumeStore;
+use crate::stores::contents::Content;
+
+impl Zfs {
+    pub(super) fn find_content(&self) -> Result<Option<Content>, Problem> {
+        for name in names_below(&self.root)? {
+            let Some(vps) = self.owner_of(&name.replace('@', "/")) else {
+                return Ok(Some(Content::Foreign(name)));
+            };
+            if name != self.parent(vps) {
+                continue;
+            }
+            let family = self.read_datasets(vps)?;
+            let point = family.marks.iter().find_map(|mark| mark.snapshot());
+            let foreign = family.marks.iter().find(|mark| mark.kind == Kind::Foreign);
+            let found = (family.dataset_with_role(Role::Volume).map(|_| Content::Volume(vps)))
+                .or(point.map(|snapshot| Content::Snapshot(vps, snapshot.point)))
+                .or(foreign.map(|mark| Content::Foreign(mark.name.clone())));
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        let files = Content::stranger_in(&self.home(), |name| name == "spools")?;
+        Ok(files.or(self.inbox.stranger()?))
+    }
+
+    pub(super) fn remove_leftovers(&self) -> Result<(), Problem> {
+        let names = names_below(&self.root)?;
+        let children = names.iter().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
+        children.filter_map(VpsId::parse).try_for_each(|vps| self.wipe(vps))?;
+        names_below(&self.root)?.pop().map_or(Ok(()), |name| Err(Content::Foreign(name).refusal()))
+    }
+}
+
+/// The names of all datasets and snapshots below a dataset.
+pub(in crate::stores) fn names_below(dataset: &str) -> Result<Vec<String>, Problem> {
+    let names = zfs(&["list", "-Hr", "-t", "all", "-o", "name", dataset])?;
+    Ok(names.lines().filter(|name| *name != dataset).map(str::to_owned).collect())
+}

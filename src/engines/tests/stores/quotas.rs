@@ -1,0 +1,38 @@
+//! The quota of a volume stays behind when its snapshots travel.
+
+use std::fs;
+
+use log_format::event::StoreKind;
+
+use crate::host::{Host, MIB, VPS, shipment};
+use crate::machine::{isolated, isolated_with_zfs, noise};
+
+async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
+    let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    a.create(MIB);
+    let used = a.store.quotas(&[VPS]).unwrap()[0].used_bytes;
+    a.store.set_quota(VPS, used).unwrap();
+    assert_eq!(a.store.quotas(&[VPS]).unwrap()[0].limit_bytes, Some(used));
+    if kind == StoreKind::Btrfs {
+        fs::write(a.volume().join("more"), noise(1, MIB)).unwrap_err();
+    }
+    a.snapshot(1);
+    a.ship(&b, &shipment(1, None)).await.unwrap();
+
+    b.restore(VPS, 1);
+    let data = b.change(MIB, &noise(2, 4 * MIB), 2);
+    a.store.wipe(VPS).unwrap();
+    assert_eq!(b.ship(&a, &shipment(2, Some(1))).await.unwrap().fallback, None);
+    assert!(a.read(&a.restore(VPS, 2)) == data);
+    assert_eq!(a.store.quotas(&[VPS]).unwrap()[0].limit_bytes, None);
+}
+
+#[test]
+fn a_full_volume_of_btrfs_is_copied_and_comes_back_larger() {
+    isolated(a_full_volume_is_copied_and_comes_back_larger(StoreKind::Btrfs));
+}
+
+#[test]
+fn a_full_volume_of_zfs_is_copied_and_comes_back_larger() {
+    isolated_with_zfs(a_full_volume_is_copied_and_comes_back_larger(StoreKind::Zfs));
+}

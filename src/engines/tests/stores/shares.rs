@@ -1,0 +1,87 @@
+//! How a pool's free space is divided, with servers that write in any order.
+
+use engines::stores::Capacity;
+use engines::stores::shares::{Claim, Quota, changes};
+use log_format::ids::VpsId;
+use proptest::prelude::*;
+
+const MIB: u64 = 1 << 20;
+
+struct Pool {
+    total_bytes: u64,
+    claims: Vec<Claim>,
+}
+
+impl Pool {
+    fn new(total_mib: u64, disks_mib: &[Option<u64>]) -> Self {
+        let claim = |(number, disk): (u8, &Option<u64>)| {
+            let vps = VpsId::new([number; 16]);
+            let quota = Quota { vps, used_bytes: 0, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
+            Claim { quota, disk_bytes: disk.map(|mib| mib * MIB) }
+        };
+        let mut pool =
+            Self { total_bytes: total_mib * MIB, claims: (0..).zip(disks_mib).map(claim).collect() };
+        pool.share();
+        pool
+    }
+
+    fn capacity(&self) -> Capacity {
+        let used: u64 = self.claims.iter().map(|claim| claim.quota.used_bytes).sum();
+        Capacity { total_bytes: self.total_bytes, free_bytes: self.total_bytes - used }
+    }
+
+    fn headroom(&self, server: usize) -> u64 {
+        self.claims[server].quota.headroom().unwrap()
+    }
+
+    /// Returns how many quotas have changed.
+    fn share(&mut self) -> usize {
+        let changed = changes(self.capacity(), &self.claims);
+        for (vps, bytes) in &changed {
+            self.claims[usize::from(vps.get()[0])].quota.limit_bytes = Some(*bytes);
+        }
+        changed.len()
+    }
+
+    fn write(&mut self, server: usize, percent: u64) {
+        self.claims[server].quota.used_bytes += self.headroom(server) * percent / 100;
+    }
+}
+
+#[test]
+fn a_server_that_grows_alone_gets_most_of_the_pool_and_its_neighbours_keep_their_cushions() {
+    let mut pool = Pool::new(100_000, &[None; 10]);
+    for _ in 0..200 {
+        pool.write(0, 100);
+        pool.share();
+    }
+    assert!(pool.claims[0].quota.used_bytes > 86_000 * MIB, "{:?}", pool.claims[0]);
+    assert!((1..10).all(|server| pool.headroom(server) >= 1_000 * MIB));
+    assert_eq!(pool.share(), 0);
+}
+
+#[test]
+fn a_disk_of_a_fixed_size_is_granted_whole_before_the_rest_is_shared() {
+    assert_eq!(Pool::new(1_000, &[None, Some(500), None]).headroom(1), 500 * MIB);
+}
+
+proptest! {
+    #[test]
+    fn all_headrooms_together_never_reach_the_end_of_the_pool(
+        total_mib in 300..1_000_000_u64,
+        disks in prop::collection::vec(prop::option::of(1..100_000_u64), 2..8),
+        writes in prop::collection::vec((1..8_usize, 0..=100_u64), 0..200),
+    ) {
+        let mut pool = Pool::new(total_mib, &disks);
+        let idle = pool.headroom(0).min(30 * MIB);
+        for (server, percent) in writes {
+            pool.write(server.min(disks.len() - 1), percent);
+            pool.share();
+            let (room, promised) = (pool.capacity(), (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>());
+            prop_assert!(promised + room.reserve_bytes() / 4 <= room.free_bytes, "{promised} of {room:?}");
+            prop_assert!(idle <= pool.headroom(0), "the idle server lost room: {:?}", pool.claims);
+            let is_within = |claim: &Claim| claim.disk_bytes.is_none() || claim.quota.limit_bytes <= claim.disk_bytes;
+            prop_assert!(pool.claims.iter().all(is_within));
+        }
+    }
+}
