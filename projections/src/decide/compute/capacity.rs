@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Capacity, CapacityMeasured, Event, JobKind, Mac, OverbookingSet, PoolJudged, PoolRef, PoolRoom,
-    Privilege, Topic, VpsOption, VpsSpec,
+    Privilege, StoreKind, Topic, VpsOption, VpsSpec,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -183,9 +183,14 @@ impl Rules<'_> {
         })
     }
 
-    /// Refuses a limit for the disk that is larger than the whole pool.
-    pub(super) fn need_pool_for_disk(&self, place: &PoolRef, spec: &VpsSpec) -> Result<(), Refused> {
-        match (VpsOption::disk_bytes(&spec.options), self.compute.room_in(place)) {
+    /// Refuses new limits that a pool cannot keep: a disk larger than itself, or I/O on ZFS.
+    pub(super) fn check_limits_in_pool(&self, place: &PoolRef, new: &[VpsOption]) -> Result<(), Refused> {
+        let is_zfs = self.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
+        if let Some(mbps) = VpsOption::io_mbps(new).filter(|_| is_zfs) {
+            let advice = "cannot be kept on ZFS, which reads and writes in threads of its own; leave it out";
+            return Err(Refused::invalid("io_mbps", &mbps.to_string(), advice));
+        }
+        match (VpsOption::disk_bytes(new), self.compute.room_in(place)) {
             (Some(&disk), Some(room)) if room.total_bytes < disk => {
                 let [disk, total] = [disk, room.total_bytes].map(bytes_in_words);
                 Err(self.no_room_error(place, &format!("holds {total}, less than a disk of {disk}")))

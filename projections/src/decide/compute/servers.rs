@@ -57,7 +57,7 @@ impl<'a> Rules<'a> {
         let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
         let host = new.host.unwrap_or(self.command.origin.host);
         let place = if may_move { self.place_near(host, needs) } else { self.place_on(host, needs) }?;
-        self.need_pool_for_disk(&place, &profile)?;
+        self.check_limits_in_pool(&place, &profile.options)?;
         self.need_image_on_active_host(&new.source)?;
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
@@ -219,9 +219,8 @@ impl<'a> Rules<'a> {
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
         self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
         self.set_options(&mut after, options)?;
-        if VpsOption::disk_bytes(&after.options) != VpsOption::disk_bytes(&before.options) {
-            self.need_pool_for_disk(&vps.place, &after)?;
-        }
+        let new = after.options.iter().filter(|option| !before.options.contains(option));
+        self.check_limits_in_pool(&vps.place, &Vec::from_iter(new.cloned()))?;
         after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
         after.exclusion = change.exclusion.unwrap_or(before.exclusion);
         if let Some(rules) = change.rules {

@@ -83,6 +83,15 @@ fn a_pool_that_fills_is_mailed_once_and_small_changes_are_not_logged() {
 }
 
 #[test]
+fn a_limit_for_io_is_refused_where_it_would_not_hold() {
+    let mut cluster = Cluster::new();
+    let mut on_zfs = survey();
+    on_zfs.pools[0].kind = StoreKind::Zfs;
+    cluster.report(ONE, Report::Survey(Some(on_zfs), 20));
+    cluster.refuse(set_option(cluster.pbx, VpsOption::Io(5)), "invalid_value", "cannot be kept on ZFS");
+}
+
+#[test]
 fn the_mac_address_of_a_host_or_a_router_is_taken() {
     let mut cluster = Cluster::new();
     cluster.measure(TWO, 8, 50);
