@@ -39,7 +39,7 @@ use self::launch::Launch;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
-use crate::network::{self, ports};
+use crate::network::{self, filter, ports};
 use crate::problem::{IoContext, failed, first_missing_program, invalid};
 use crate::process::{Process, wait_for};
 use crate::stores::{CallContext, VolumeStore, program};
@@ -84,9 +84,11 @@ impl VpsEngine for Lxc {
         crate::guest::update(volume, definition);
         seccomp::write(place, volume)?;
         let first = FirstProcess::of(&launch)?;
+        let port_lines = filter::lxc_lines(&place.name, definition);
         let config = config::render(&place.name, definition, &first.launch, &config::Machine::probe())
             + &config::text_of(
-                &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place)].concat(),
+                &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place), port_lines]
+                    .concat(),
             );
         let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
         for (file, text) in [
@@ -247,6 +249,7 @@ impl Guest for Container {
     }
 
     fn set_mac(&self, mac: Mac) -> Result<(), Problem> {
+        self.watch_for_reboot()?;
         self.in_network(|| {
             let primary = network::cards()?.into_iter().next();
             network::announce(&[(primary.ok_or_else(|| failed("the server has no card"))?.0, mac)])

@@ -2,9 +2,11 @@
 //! namespace of the calling thread.
 
 pub(crate) mod bridges;
+pub(crate) mod filter;
 pub(crate) mod macs;
 pub(crate) mod nat;
 pub(crate) mod netlink;
+mod nftables;
 pub(crate) mod ports;
 pub(crate) mod sip;
 

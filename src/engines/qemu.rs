@@ -27,6 +27,7 @@ use self::qmp::Qmp;
 use crate::engine::{
     FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, Pause, State, VolumeSource, VpsEngine,
 };
+use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::sip::SipProbe;
 use crate::network::{self, ports};
@@ -76,14 +77,21 @@ impl VpsEngine for Qemu {
     ) -> Result<Box<dyn Guest>, Problem> {
         let mut command = command(place, definition, volume)?;
         self.clean_up(place);
-        let bridges = || definition.cards().filter_map(|card| card.bridge.as_deref()).zip(taps(place));
+        let bridges = || {
+            definition
+                .cards()
+                .filter_map(|card| Some((card.number, card.bridge.as_deref()?)))
+                .zip(taps(place))
+        };
         // Attach the taps before QEMU starts, so that a killed service leaves no machine
         // unattached.
-        let made = bridges().try_for_each(|(bridge, tap)| make_port(place, &tap, bridge));
+        let made = bridges().try_for_each(|((number, bridge), tap)| make_port(place, number, &tap, bridge));
         made.and_then(|()| program::run(&mut command, &CallContext::default()))
             .inspect_err(|_| self.clean_up(place))?;
         // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
-        let _shown_as_impaired = bridges().try_for_each(|(bridge, tap)| plug(&tap, bridge));
+        let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
+            with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
+        });
         self.find(place).ok_or_else(|| failed("QEMU ended at once"))
     }
 
@@ -126,16 +134,16 @@ fn ports_among<'a>(place: &InstanceDir, links: &'a [Link]) -> Vec<&'a Link> {
     taps(place).filter_map(|tap| ports::named(links, &tap)).collect()
 }
 
-fn make_port(place: &InstanceDir, tap: &str, bridge: &str) -> Result<(), Problem> {
+fn make_port(place: &InstanceDir, number: u8, tap: &str, bridge: &str) -> Result<(), Problem> {
     std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
     network::ip(&format!("tuntap add dev {tap} mode tap"))?;
-    plug(tap, bridge)
+    with_port(tap, |links, port| PortFiles(&place.folder).attach(number, links, port, bridge))
 }
 
-fn plug(tap: &str, bridge: &str) -> Result<(), Problem> {
+fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>) -> Result<(), Problem> {
     let links = netlink::links().doing("look for the machine's port")?;
     let port = ports::named(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
-    ports::plug(&links, port, bridge)
+    work(&links, port)
 }
 
 fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result<Command, Problem> {

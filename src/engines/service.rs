@@ -11,6 +11,7 @@ mod connection;
 mod exec;
 mod fences;
 mod files;
+mod filters;
 mod fitness;
 pub(crate) mod folder;
 mod health;
@@ -47,6 +48,7 @@ use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use self::fences::Fences;
+use self::filters::Filters;
 use self::leases::Leases;
 use self::locks::ServerLocks;
 use self::session_limits::OpenSessions;
@@ -93,6 +95,7 @@ pub(crate) struct Service {
     meters: Meters,
     shares: Shares,
     nat: Nat,
+    filters: Filters,
     sessions: OpenSessions,
     activity: Mutex<Activity>,
 }
@@ -121,6 +124,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     places.recover();
     let service = Arc::new(Service {
         nat: Nat::new(&directory, &places.tag),
+        filters: Filters::new(&places),
         places,
         user,
         fences: Fences::new(directory.join(folder::FENCES)),
@@ -140,6 +144,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_limits)?;
     spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_nat)?;
+    spawn_background(&service, |service| service.filters.watch())?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
         service.accept(&listener);
@@ -170,7 +175,9 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
-    stopped.and(Nat::new(&directory, &places.tag).remove())
+    let nat_removed = Nat::new(&directory, &places.tag).remove();
+    // A server that could not be stopped keeps its filter.
+    stopped.and_then(|()| Filters::new(&places).remove()).and(nat_removed)
 }
 
 impl Service {

@@ -48,6 +48,8 @@ def prepare_bare(hosts):
     run("mount", "--no-mtab", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     folder.mkdir(parents=True)
     rootfs.mkdir()
+    # The bare container's port gets no filter.
+    config = re.sub(r"^lxc\.net\.\d+\.script\.up = .*\n", "", config, flags=re.MULTILINE)
     (folder / "config").write_text(config.replace(settings["rootfs.path"], f"dir:{rootfs}"))
     run("mount", "--bind", "-o", "nodev", next((hosts.pool(1) / "palisade/volumes").iterdir()) / "rootfs", rootfs)
     # LXC looks for the bridge in /sys, which still shows the machine's network.

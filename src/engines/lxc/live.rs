@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::Container;
 use super::config::{Card, LiveSettings};
 use crate::engine::Guest;
+use crate::network::filter::PortFiles;
 use crate::network::{ip, netlink, ports};
 use crate::problem::{IoContext, failed};
 use crate::process::Process;
@@ -39,6 +40,16 @@ impl Container {
         self.is_outdated()
             || self.last_change().is_some_and(|changed| !changed.is_done)
             || self.current_settings().is_some_and(|given| given != LiveSettings::from_definition(definition))
+    }
+
+    /// Makes sure that the next reboot shows as [`Self::is_outdated`].
+    pub(super) fn watch_for_reboot(&self) -> Result<(), Problem> {
+        let (None, Some(init), Some(given)) = (self.last_change(), self.init(), self.current_settings())
+        else {
+            return Ok(());
+        };
+        let unchanged = AppliedChange { init: init.id(), is_done: true, given };
+        records::replace_without_sync(&self.place.folder.join(FILE), &unchanged)
     }
 
     fn last_change(&self) -> Option<AppliedChange> {
@@ -92,7 +103,16 @@ impl Container {
     ) -> Result<Vec<Card>, Problem> {
         let links = || netlink::links().doing("list the host's interfaces");
         let before = links()?;
-        let found = self.ports(&before)?;
+        let (found, files) = (self.ports(&before)?, PortFiles(&self.place.folder));
+        // The guest can move a card into another namespace. Its port would lose its filter to the
+        // card's new port.
+        let mut moved = files.ports(&before);
+        moved.retain(|port| found.iter().all(|own| own.number != port.number));
+        for port in moved {
+            // After a reboot, the kernel may be removing the port at this moment.
+            let has_gone = || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
+            ports::remove(port).or_else(|problem| if has_gone() { Ok(()) } else { Err(problem) })?;
+        }
         let is_matched = found.len() == given.len();
         let (mut wanted, mut given, mut kept) =
             (definition.cards().peekable(), given.into_iter(), Vec::new());
@@ -109,10 +129,10 @@ impl Container {
             ports::add_card(init.id(), card, ports::mtu_of(&before, bridge)?)?;
         }
         let after = links()?;
-        let bridges = definition.cards().filter_map(|card| card.bridge.as_ref());
-        for (port, bridge) in self.ports(&after)?.into_iter().zip(bridges) {
+        let bridges = definition.cards().filter_map(|card| Some((card.number, card.bridge.as_ref()?)));
+        for (port, (number, bridge)) in self.ports(&after)?.into_iter().zip(bridges) {
             if !ports::is_plugged(&after, port, Some(bridge)) {
-                ports::plug(&after, port, bridge)?;
+                files.attach(number, &after, port, bridge)?;
             }
         }
         Ok(kept)

@@ -69,9 +69,10 @@ pub(super) fn is_marked_as_own(bridge: &Link, links: &[Link]) -> bool {
     bridge.alias == MARK && attached.all(ports::is_server_port)
 }
 
-/// Fails as a start would if a server's bridges or their NAT cannot be set up. It changes nothing.
+/// Fails as a start would if a server's bridges, NAT or filter cannot be set up. Changes nothing.
 pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
     super::nat::check(definition)?;
+    super::filter::check(definition)?;
     with_bridge_names(definition.addresses())
         .try_for_each(|(bridge, card)| HostNetwork::of(bridge, card)?.required_action(card).map(drop))
 }
@@ -204,8 +205,10 @@ impl<'a> HostNetwork<'a> {
         let (bridge, range) = (quoted(self.bridge), self.range);
         let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
         let way = || self.describe_route_to_range().doing("read the host's routes");
+        // A VLAN leads to a real network, so its bridge is always the administrator's.
+        let is_awaited = card.awaits_bridge || card.vlan.is_some();
         match self.link_named(self.bridge) {
-            None if card.awaits_bridge => waits("which this host lacks; make it in the host's network setup"),
+            None if is_awaited => waits("which this host lacks; make it in the host's network setup"),
             None => match way()? {
                 None => Ok(BridgeAction::Bridge),
                 Some(way) => waits(&format!(
@@ -216,7 +219,11 @@ impl<'a> HostNetwork<'a> {
             Some(link) if link.kind != "bridge" => {
                 Err(invalid(format!("the interface {bridge} is not a bridge; name one, such as br0")))
             }
-            Some(link) if card.awaits_bridge || !self.is_own(link) => match link.is_up {
+            Some(link) if card.vlan.is_some() && !link.filters_vlans => waits(&format!(
+                "which does not keep VLANs apart; run `ip link set {} type bridge vlan_filtering 1`",
+                self.bridge
+            )),
+            Some(link) if is_awaited || !self.is_own(link) => match link.is_up {
                 true => Ok(BridgeAction::Nothing),
                 false => waits(&format!("which is down; run `ip link set {} up`", self.bridge)),
             },

@@ -8,7 +8,7 @@ use std::os::fd::AsRawFd;
 use ipnet::IpNet;
 use log_format::event::Mac;
 use rustix::io::Errno;
-use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
+use rustix::net::{self, AddressFamily, Protocol, RecvFlags, SendFlags, SocketFlags, SocketType};
 
 /// The size of the receive buffer. The kernel sends at most 32 KiB in one datagram.
 const DATAGRAM_BYTES: usize = 32 << 10;
@@ -28,7 +28,7 @@ const RTM_GETNEIGH: u16 = 30;
 const RTM_GETNSID: u16 = 90;
 const NLM_F_REQUEST: u16 = 1;
 const NLM_F_DUMP_INTR: u16 = 0x10;
-const NLM_F_DUMP: u16 = 0x300;
+pub(super) const NLM_F_DUMP: u16 = 0x300;
 const IFF_UP: u32 = 1;
 const IFLA_ADDRESS: u16 = 1;
 const IFLA_IFNAME: u16 = 3;
@@ -41,6 +41,7 @@ const IFLA_LINK_NETNSID: u16 = 37;
 const IFLA_INFO_KIND: u16 = 1;
 const IFLA_INFO_DATA: u16 = 2;
 const IFLA_BR_FORWARD_DELAY: u16 = 1;
+const IFLA_BR_VLAN_FILTERING: u16 = 7;
 const RTEXT_FILTER_SKIP_STATS: u32 = 8;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
@@ -65,7 +66,7 @@ const FAMILY_BYTES: usize = 4;
 /// A network interface, as netlink lists it.
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
-    pub(super) number: u32,
+    pub(crate) number: u32,
     pub(super) name: String,
     /// The interface's type, such as `bridge`, `veth` or `tun`; empty for a physical card.
     pub(super) kind: String,
@@ -77,6 +78,8 @@ pub(crate) struct Link {
     pub(super) master: Option<u32>,
     /// The STP forward delay in hundredths of a second, if the interface is a bridge.
     pub(super) forward_delay: Option<u32>,
+    /// Whether the interface is a bridge that keeps VLANs apart.
+    pub(super) filters_vlans: bool,
     /// The namespace of a veth's other end, as [`namespace_number`] names it.
     pub(super) peer_namespace: Option<u32>,
 }
@@ -95,7 +98,7 @@ pub(crate) fn links() -> io::Result<Vec<Link>> {
         let attributes = body.get(LINK_BYTES..)?;
         let (of_link, info) = (|wanted| attribute(attributes, wanted), attribute(attributes, IFLA_LINKINFO));
         let of_kind = |wanted| attribute(info?, wanted);
-        let delay = of_kind(IFLA_INFO_DATA).and_then(|data| attribute(data, IFLA_BR_FORWARD_DELAY));
+        let of_bridge = |wanted| attribute(of_kind(IFLA_INFO_DATA)?, wanted);
         Some(Link {
             number: read_u32(body.get(4..))?,
             name: read_string(of_link(IFLA_IFNAME)),
@@ -105,7 +108,8 @@ pub(crate) fn links() -> io::Result<Vec<Link>> {
             mtu: read_u32(of_link(IFLA_MTU))?,
             is_up: read_u32(body.get(8..))? & IFF_UP != 0,
             master: read_u32(of_link(IFLA_MASTER)),
-            forward_delay: read_u32(delay),
+            forward_delay: read_u32(of_bridge(IFLA_BR_FORWARD_DELAY)),
+            filters_vlans: matches!(of_bridge(IFLA_BR_VLAN_FILTERING), Some([1])),
             peer_namespace: read_u32(of_link(IFLA_LINK_NETNSID)),
         })
     })
@@ -155,8 +159,14 @@ fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
     [vec![0; bytes], [8, name].map(u16::to_ne_bytes).concat(), value.to_ne_bytes().into()].concat()
 }
 
+/// Asks the kernel about its interfaces, addresses or routes.
+fn query_kernel<T>(kind: (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+    query(None, kind, body, read)
+}
+
 /// Sends a netlink request, and parses each message of the answer with `read`.
-fn query_kernel<T>(
+pub(super) fn query<T>(
+    protocol: Option<Protocol>,
     (kind, flags): (u16, u16),
     body: &[u8],
     read: impl Fn(&[u8]) -> Option<T>,
@@ -166,20 +176,21 @@ fn query_kernel<T>(
     request.resize(HEADER_BYTES, 0);
     request.extend(body);
     for _ in 0..MAX_DUMP_ATTEMPTS {
-        if let Some(found) = query_kernel_once(&request, flags == NLM_F_DUMP, &read)? {
+        if let Some(found) = query_once(protocol, &request, flags == NLM_F_DUMP, &read)? {
             return Ok(found);
         }
     }
-    Err(io::Error::other("the host's interfaces change too fast to be listed"))
+    Err(io::Error::other("the kernel's list changes too fast to be read"))
 }
 
 /// Makes one attempt at a netlink request; `None` if the list changed while it was read.
-fn query_kernel_once<T>(
+fn query_once<T>(
+    protocol: Option<Protocol>,
     request: &[u8],
     is_list: bool,
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> io::Result<Option<Vec<T>>> {
-    let socket = net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    let socket = net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, protocol)?;
     net::send(&socket, request, SendFlags::empty())?;
     let (mut datagram, mut found) = (vec![0; DATAGRAM_BYTES], Vec::new());
     for _ in 0..MAX_DATAGRAMS {
@@ -208,23 +219,26 @@ fn query_kernel_once<T>(
     Err(io::Error::other("the kernel's list is too long"))
 }
 
-fn attribute(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
-    loop {
-        let [a, b, c, d] = *attributes.first_chunk()?;
+/// The types and values of the attributes in these bytes.
+pub(super) fn attributes(mut bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let [a, b, c, d] = *bytes.first_chunk()?;
         let length = usize::from(u16::from_ne_bytes([a, b]));
-        let value = attributes.get(4..length)?;
-        if u16::from_ne_bytes([c, d]) & NLA_TYPE_MASK == wanted {
-            return Some(value);
-        }
-        attributes = attributes.get(length.next_multiple_of(4)..)?;
-    }
+        let value = bytes.get(4..length)?;
+        bytes = bytes.get(length.next_multiple_of(4)..).unwrap_or_default();
+        Some((u16::from_ne_bytes([c, d]) & NLA_TYPE_MASK, value))
+    })
+}
+
+pub(super) fn attribute(bytes: &[u8], wanted: u16) -> Option<&[u8]> {
+    attributes(bytes).find_map(|(kind, value)| (kind == wanted).then_some(value))
 }
 
 fn read_u32(bytes: Option<&[u8]>) -> Option<u32> {
     bytes?.first_chunk().copied().map(u32::from_ne_bytes)
 }
 
-fn read_string(bytes: Option<&[u8]>) -> String {
+pub(super) fn read_string(bytes: Option<&[u8]>) -> String {
     String::from_utf8_lossy(bytes.unwrap_or_default()).trim_end_matches('\0').to_owned()
 }
 

@@ -70,9 +70,15 @@ pub(crate) fn is_plugged(links: &[Link], port: &Link, bridge: Option<&str>) -> b
     port.is_up && master.is_some_and(|master| master.is_up && bridge.is_none_or(|name| master.name == name))
 }
 
-/// Puts a port into a bridge. A bridge takes the lowest MTU and the lowest MAC address of its
-/// ports, so the port first gets the bridge's MTU and an address above those of real cards.
-pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
+/// Takes a port out of its bridge, and sets it down.
+pub(crate) fn unplug(port: &Link) -> Result<(), Problem> {
+    ip(&format!("link set dev {} down nomaster", port.name)).map(drop)
+}
+
+/// Puts a port into a bridge, and sets it `up` or `down`. A bridge takes the lowest MTU and the
+/// lowest MAC address of its ports, so the port first gets the bridge's MTU and an address above
+/// those of real cards.
+pub(crate) fn join(links: &[Link], port: &Link, bridge: &str, state: &str) -> Result<(), Problem> {
     let mut settings = format!("mtu {}", mtu_of(links, bridge)?);
     if let Some(Mac([first, _, _, d, e, f])) = port.mac
         && (first != HIGHEST_UNICAST_MAC_BYTE || port.master.is_none())
@@ -80,5 +86,5 @@ pub(crate) fn plug(links: &[Link], port: &Link, bridge: &str) -> Result<(), Prob
         settings += &format!(" address {}", Mac([HIGHEST_UNICAST_MAC_BYTE, 0xff, 0xff, d, e, f]));
     }
     // One command is enough: the kernel applies `master` after the MTU and the address.
-    ip(&format!("link set dev {} {settings} master {bridge} up", port.name)).map(drop)
+    ip(&format!("link set dev {} {settings} master {bridge} {state}", port.name)).map(drop)
 }

@@ -7,6 +7,10 @@ use log_format::event::Filtered;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
+/// The bit in the kernel's packet mark on a frame that the address filter would drop if it were on.
+/// It does not leave the host, and a guest cannot set it or clear it.
+pub const FORGED_MARK: u32 = 0x0010_0000;
+
 /// The cluster's own ports and the customers' networks. The service keeps the last one that it was
 /// given, so the rules hold while the host's other processes do not run.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

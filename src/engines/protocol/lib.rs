@@ -17,7 +17,7 @@ use log_format::event::{
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
-pub use self::isolation::{FilterReport, Isolation, Reach};
+pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],

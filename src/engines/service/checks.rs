@@ -1,6 +1,7 @@
 //! Validates a request before anything else runs, so that no value can inject text into a
 //! configuration file or a command line. It does no IO.
 
+mod ports;
 mod setup;
 
 use std::net::IpAddr;
@@ -31,6 +32,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::TestBoot(_, given) => check_definition(given),
         EngineRequest::Check(needs) => check_definition(&needs.definition),
         EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
+        EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
         EngineRequest::MakeVolume { contents: Contents::Image(path), .. }
@@ -51,7 +53,6 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version
-        | EngineRequest::Isolate(_)
         | EngineRequest::Survey
         | EngineRequest::Observe
         | EngineRequest::Space
@@ -84,6 +85,7 @@ fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     definition.addresses().try_for_each(check_card)?;
     check_name_servers(&definition.name_servers)?;
     check_time_zone(definition)?;
+    ports::check_definition(definition)?;
     check_cards(definition)
 }
 

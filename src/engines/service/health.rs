@@ -1,5 +1,5 @@
-//! Finds and repairs impaired servers: those that run, but have lost a bridge, are paused, or have
-//! former settings.
+//! Finds and repairs impaired servers: those that run, but have lost a bridge, lack their filter,
+//! are paused, or have former settings.
 
 use std::{fs, thread};
 
@@ -10,6 +10,7 @@ use log_format::event::{EngineKind, Problem, ProblemCode};
 use super::test_boot::is_test_boot;
 use super::{Service, guest};
 use crate::engine::{Guest, InstanceDir, Pause};
+use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
 use crate::problem::{IoContext, failed, quoted};
@@ -51,11 +52,12 @@ fn running_state_with_links(place: &InstanceDir, guest: &dyn Guest, links: Optio
     // The list of links may predate a start that has just finished, so a fresh one confirms it.
     let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
+    let lacks_filter = PortFiles(&place.folder).needs_repair();
     let state = guest.state();
     Running {
         vps: place.vps,
         mac: state.mac,
-        is_impaired: is_cut || state.pause.is_some() || state.is_outdated,
+        is_impaired: is_cut || lacks_filter || state.pause.is_some() || state.is_outdated,
     }
 }
 
@@ -100,9 +102,29 @@ impl Service {
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        let plugged = reconfigure(place, guest, definition).and_then(|()| plug_in(place, guest, definition));
+        let plugged =
+            self.apply_changes(place, guest, definition).and_then(|()| plug_in(place, guest, definition));
         self.update_files(place, definition);
         self.resume(guest, &definition.pool).and(plugged).and(self.nat.apply(definition))
+    }
+
+    fn apply_changes(
+        &self,
+        place: &InstanceDir,
+        guest: &dyn Guest,
+        definition: &RunConfig,
+    ) -> Result<(), Problem> {
+        self.filters.follow(place, definition)?;
+        if guest.has_live_changes(definition) {
+            restore_mac(place, guest)?;
+            bridges::ensure_all(definition.addresses())?;
+            guest.reconfigure(definition)?;
+            tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
+            record_bridges(place, Some(definition))?;
+            // Only now does the filter stop passing the addresses that the server has lost.
+            self.filters.follow(place, definition)?;
+        }
+        Ok(())
     }
 
     fn update_files(&self, place: &InstanceDir, definition: &RunConfig) {
@@ -131,14 +153,13 @@ impl Service {
     }
 }
 
-fn reconfigure(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
-    if guest.has_live_changes(definition) {
-        bridges::ensure_all(definition.addresses())?;
-        guest.reconfigure(definition)?;
-        tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
-        record_bridges(place, Some(definition))?;
+/// A reboot brings back the MAC address of the start, which the filter may no longer pass.
+fn restore_mac(place: &InstanceDir, guest: &dyn Guest) -> Result<(), Problem> {
+    let (state, settings) = (guest.state(), PortFiles(&place.folder).settings());
+    match settings.and_then(|settings| Some(settings.cards.first()?.mac)) {
+        Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => guest.set_mac(given),
+        Some(_) | None => Ok(()),
     }
-    Ok(())
 }
 
 /// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
@@ -151,13 +172,15 @@ fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Re
     }
     let (noted, found) = (recorded_bridges(place), guest.ports(&before)?);
     let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
-    if found.len() != wanted.len() {
+    let files = PortFiles(&place.folder);
+    let cards = files.settings().map(|settings| settings.cards).unwrap_or_default();
+    if found.len() != wanted.len() || cards.len() < found.len() {
         return Err(failed("the server has lost its network card; stop it and start it again"));
     }
-    for (port, bridge) in found.into_iter().zip(&wanted) {
+    for ((port, bridge), card) in found.into_iter().zip(&wanted).zip(cards) {
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
             bridges::ensure_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
-            ports::plug(&links()?, port, bridge)?;
+            files.attach(card.number, &links()?, port, bridge)?;
             tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
         }
     }

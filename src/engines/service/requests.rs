@@ -14,6 +14,7 @@ use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, l
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
+use crate::network::filter::PortFiles;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::stores::{CallContext, Pools};
 use crate::{records, virtualization};
@@ -75,7 +76,9 @@ impl Service {
             EngineRequest::SetMac(fence, mac) => {
                 self.set_mac(fence, mac, context).map(EngineResponse::Started)
             }
-            EngineRequest::Isolate(_) => Err(invalid("this engine service cannot isolate guests")),
+            EngineRequest::Isolate(isolation) => {
+                self.filters.isolate(&isolation).map(EngineResponse::Filtered)
+            }
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::DropSnapshot { vps, pool, point } => {
@@ -219,7 +222,9 @@ impl Service {
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
         self.record_limits(&place, definition)?;
         health::record_bridges(&place, None)?;
-        let guest = engine(definition.engine).start(&place, definition, &volume)?;
+        let _starting = self.filters.prepare(&place, definition)?;
+        let started = engine(definition.engine).start(&place, definition, &volume);
+        let guest = started.map_err(|problem| PortFiles(&place.folder).explain(problem))?;
         limits::warn_of(&place, limits::apply(&place));
         if let Err(problem) = health::record_bridges(&place, Some(definition)) {
             tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
@@ -240,7 +245,7 @@ impl Service {
         let _lock = self.lock(fence, LockKind::Power, context)?;
         let place = self.places.of(fence.vps);
         let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
-        guest.set_mac(mac)?;
+        self.filters.set_mac(&place, guest.as_ref(), mac)?;
         Ok(health::running_state(&place, guest.as_ref()))
     }
 

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
-use log_format::event::{ProblemCode, StoreKind, Virtualization};
+use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, Virtualization};
 
 use crate::fitness::check;
 use crate::host::{
     Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running,
     vps, wait_until,
 };
+use crate::ports::{filtered, in_mode, reconfigure};
 
 /// Takes its address from the kernel, serves a shell, and waits for the power button.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -79,6 +80,8 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     host.start(1);
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
 
+    its_filter_follows_its_options(&host, &in_guest);
+
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     host.refuses(EngineRequest::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
@@ -88,6 +91,19 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     assert!(host.stop(1, 120).unwrap().is_graceful);
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
     assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
+}
+
+fn its_filter_follows_its_options(host: &Host, in_guest: &dyn Fn(&str) -> String) {
+    assert_eq!(filtered(host, 1), [], "an ordinary machine, and QEMU's announcements");
+    reconfigure(host, 1, in_mode(host, 1, AddressFilter::On));
+    in_guest("ip address add 10.9.0.99/24 dev eth0");
+    wait_until("the foreign address is reported", || {
+        assert!(!host.reaches("10.9.0.99"));
+        filtered(host, 1) == [Filtered::Address([10, 9, 0, 99].into())]
+    });
+    wait_until("its own address works", || host.reaches("10.9.0.1"));
+    reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
+    wait_until("the foreign address passes", || host.reaches("10.9.0.99"));
 }
 
 #[test]

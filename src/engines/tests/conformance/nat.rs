@@ -44,7 +44,7 @@ fn a_network_with_nat_reaches_the_outside_until_nat_is_turned_off() {
     assert_eq!(host.run(&format!("cat {settings}/uplink/accept_ra {settings}/br9/accept_ra")), "2\n1\n");
     host.ok(EngineRequest::Reconfigure(fence(1), with_nat(&host, false)));
     assert_eq!(host.shell(1, PINGS), "");
-    assert_eq!(host.run("nft list tables"), "table netdev palisade\n");
+    assert!(!host.run("nft list tables").contains("palisade_nat"));
 
     host.ok(EngineRequest::Reconfigure(fence(1), with_nat(&host, true)));
     host.run("nft flush ruleset");

@@ -1,0 +1,179 @@
+//! What a server's ports get before the guest can send: a filter, a VLAN and a bandwidth limit.
+//! docs/internals/ports.md gives the reasons.
+//!
+//! ```text
+//! server/port-up               the script that sets up a new port
+//! server/ports/settings.json   what the server may send
+//! server/ports/N.sh            the commands and rules for the port of card N
+//! server/ports/N.port          the name of that port
+//! server/ports/errors          what the script last printed
+//! server/ports/failed          exists while a filter that is needed cannot be loaded
+//! ```
+
+pub(crate) mod access;
+mod bandwidth;
+pub(crate) mod kernel;
+pub(crate) mod reports;
+pub(crate) mod rules;
+pub(crate) mod settings;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use engine_protocol::RunConfig;
+use log_format::event::Problem;
+
+use self::rules::PortRules;
+use self::settings::Settings;
+use super::netlink::Link;
+use super::{ip, ports};
+use crate::problem::{IoContext, failed, first_missing_program, missing};
+use crate::records;
+use crate::stores::{CallContext, program};
+
+const SCRIPT: &str = "port-up";
+const FOLDER: &str = "ports";
+const SETTINGS: &str = "settings.json";
+const ERRORS: &str = "errors";
+const FAILED: &str = "failed";
+
+/// Fails if a server must not run without its rules, and this host cannot load them.
+pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
+    match first_missing_program(&[("nft", "nftables")]) {
+        Some(lack) if Settings::of(definition).needs_rules() => {
+            Err(missing(format!("the server has an address filter or a bandwidth limit, but {lack}")))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// The lines of LXC's configuration that run the script for each card with a bridge.
+pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
+    let bridged = definition.cards().enumerate().filter(|(_, card)| card.bridge.is_some());
+    bridged
+        .map(|(at, card)| format!("net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}", card.number))
+        .collect()
+}
+
+/// The files about the ports of the server with this folder.
+#[derive(Clone, Copy)]
+pub(crate) struct PortFiles<'a>(pub(crate) &'a Path);
+
+impl PortFiles<'_> {
+    fn path(self, name: &str) -> PathBuf {
+        self.0.join(FOLDER).join(name)
+    }
+
+    /// `None` for a server that does not run, or that an earlier version has started.
+    pub(crate) fn settings(self) -> Option<Settings> {
+        records::read(&self.path(SETTINGS)).ok()?
+    }
+
+    /// Whether a running server lacks its filter until a request brings its definition.
+    pub(crate) fn needs_repair(self) -> bool {
+        !self.path(SETTINGS).exists() || self.path(FAILED).exists()
+    }
+
+    pub(crate) fn note_failure(self, has_failed: bool) {
+        let path = self.path(FAILED);
+        let _noted_at_the_next_repair = if has_failed { fs::write(path, "") } else { records::remove(&path) };
+    }
+
+    /// Writes the settings, and the script of each card. Unchanged files are left alone.
+    pub(crate) fn save(self, settings: &Settings, cards: &[PortRules]) -> Result<(), Problem> {
+        if !self.0.join(FOLDER).exists() {
+            fs::create_dir(self.0.join(FOLDER)).doing("make the folder of the server's ports")?;
+        }
+        records::provide(&self.0.join(SCRIPT), include_bytes!("filter/port-up.sh"))?;
+        for rules in cards {
+            records::provide(&self.path(&format!("{}.sh", rules.card.number)), script(rules).as_bytes())?;
+        }
+        for number in self.numbers("sh") {
+            if cards.iter().all(|rules| rules.card.number != number) {
+                records::remove(&self.path(&format!("{number}.sh"))).doing("remove a card's script")?;
+            }
+        }
+        let json = serde_json::to_vec(settings).doing("describe the server's filter")?;
+        records::provide(&self.path(SETTINGS), &json)
+    }
+
+    pub(crate) fn remove(self) -> Result<(), Problem> {
+        records::remove(&self.0.join(FOLDER)).doing("remove the files of a server's ports")
+    }
+
+    /// The numbers of the cards that have a file with this extension.
+    fn numbers(self, extension: &str) -> Vec<u8> {
+        let number = |entry: fs::DirEntry| {
+            entry.file_name().to_str()?.strip_suffix(extension)?.strip_suffix('.')?.parse().ok()
+        };
+        fs::read_dir(self.0.join(FOLDER)).into_iter().flatten().flatten().filter_map(number).collect()
+    }
+
+    /// The port that was last set up for a card, if it still exists.
+    pub(crate) fn port(self, number: u8, links: &[Link]) -> Option<&Link> {
+        ports::named(links, fs::read_to_string(self.path(&format!("{number}.port"))).ok()?.trim())
+    }
+
+    /// All ports of this run, wherever the guest has moved their other ends.
+    pub(crate) fn ports(self, links: &[Link]) -> Vec<&Link> {
+        self.numbers("port").into_iter().filter_map(|number| self.port(number, links)).collect()
+    }
+
+    /// Forgets the ports of the last run. Their files stay, since their rules may still be loaded.
+    pub(crate) fn forget_last_run(self) -> Result<(), Problem> {
+        records::remove(&self.path(ERRORS)).doing("remove a file of the last run")?;
+        let forget = |number| records::provide(&self.path(&format!("{number}.port")), b"");
+        self.numbers("port").into_iter().try_for_each(forget)
+    }
+
+    /// Matches the cards that have no port with the ports that the script has not seen, in order.
+    pub(crate) fn adopt(self, settings: &Settings, found: &[&Link], links: &[Link]) -> Result<(), Problem> {
+        let known = self.ports(links);
+        for (card, port) in settings.cards.iter().zip(found) {
+            let is_known = known.iter().any(|other| other.number == port.number);
+            if !is_known && self.port(card.number, links).is_none() {
+                records::provide(&self.path(&format!("{}.port", card.number)), port.name.as_bytes())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Puts the port of a card into a bridge. The port is down until it has its VLAN and its rules.
+    pub(crate) fn attach(self, number: u8, links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
+        if !self.path(&format!("{number}.sh")).exists() {
+            return Err(failed(format!(
+                "the server's card {number} has no filter; stop it and start it again"
+            )));
+        }
+        ports::join(links, port, bridge, "down")?;
+        let mut command = program::command("sh");
+        command.arg(self.0.join(SCRIPT)).arg(number.to_string()).arg(&port.name);
+        program::run(&mut command, &CallContext::default()).map_err(|problem| self.explain(problem))?;
+        ip(&format!("link set dev {} up", port.name)).map(drop)
+    }
+
+    /// Adds to the problem of a failed start what the script has printed, which LXC does not log.
+    pub(crate) fn explain(self, problem: Problem) -> Problem {
+        let printed = fs::read_to_string(self.path(ERRORS)).unwrap_or_default();
+        match printed.lines().next() {
+            Some(cause) => Problem::new(problem.code, format!("{}; its port: {cause}", problem.detail)),
+            None => problem,
+        }
+    }
+}
+
+/// The commands that `port-up` runs for a card, with the port's name in `$port`.
+fn script(rules: &PortRules) -> String {
+    let mut lines = Vec::new();
+    if let Some(vlan) = rules.card.vlan {
+        // A new port is a member of the bridge's default VLAN, whichever that is.
+        lines.push("bridge vlan delete dev $port vid 1-4094".to_owned());
+        lines.push(format!("bridge vlan add dev $port vid {vlan} pvid untagged"));
+    }
+    lines.extend(bandwidth::commands(rules, "$port"));
+    // A deletion makes `nft` wait for the kernel, so a card's first port goes without one.
+    lines.push(format!("detach=; [ ! -e ports/$card.port ] || detach='{}'", rules.detach()));
+    let or_go_on = if rules.is_needed { "" } else { " 2>/dev/null || true" };
+    lines.push(format!("nft --file - <<END{or_go_on}\n$detach\n{}END\n", rules.load("$port")));
+    lines.join("\n")
+}

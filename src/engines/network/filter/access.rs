@@ -1,0 +1,49 @@
+//! What the host's [`Isolation`] closes to one server.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use engine_protocol::Isolation;
+use ipnet::IpNet;
+use log_format::ids::VpsId;
+
+use super::settings::Settings;
+
+pub(crate) struct Access<'a> {
+    pub(super) isolation: &'a Isolation,
+    /// The private networks; none if the server may reach all of them.
+    pub(super) private: &'a [IpNet],
+    /// The networks that the server reaches although they are private.
+    pub(super) open: Vec<IpNet>,
+    pub(super) reaches_console: bool,
+}
+
+impl<'a> Access<'a> {
+    pub(crate) fn of(isolation: &'a Isolation, vps: VpsId, settings: &Settings) -> Self {
+        let reach = isolation.servers.iter().find(|reach| reach.vps == vps);
+        let is_all_open = reach.is_some_and(|reach| reach.networks.is_none());
+        let private = if is_all_open { &[] } else { isolation.private_networks.as_slice() };
+        let mut open = reach.and_then(|reach| reach.networks.clone()).unwrap_or_default();
+        for own in settings.addresses() {
+            open.push(own.trunc());
+            open.extend(private.iter().filter(|network| network.contains(&own.addr())));
+        }
+        let reaches_console = reach.is_some_and(|reach| reach.console);
+        Self { isolation, private, open: IpNet::aggregate(&open), reaches_console }
+    }
+
+    /// The ports of the hosts that the server must not reach.
+    pub(super) fn closed_ports(&self) -> BTreeSet<u16> {
+        let console = self.isolation.console_ports.iter().filter(|_| !self.reaches_console);
+        console.chain(&self.isolation.peer_ports).copied().collect()
+    }
+
+    pub(super) fn closed_networks(&self) -> impl Iterator<Item = &IpNet> {
+        self.private.iter().filter(|network| !self.open.iter().any(|open| open.contains(*network)))
+    }
+
+    pub(super) fn is_closed(&self, address: IpAddr) -> bool {
+        let is_in = |networks: &[IpNet]| networks.iter().any(|network| network.contains(&address));
+        is_in(self.private) && !is_in(&self.open)
+    }
+}

@@ -1,0 +1,118 @@
+//! Compares the kernel's chains and queues with the rules of the ports, and changes what differs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Seek, Write};
+
+use engine_protocol::Isolation;
+use log_format::event::Problem;
+use rustix::fs::{MemfdFlags, memfd_create};
+
+use super::bandwidth;
+use super::rules::{self, CardId, ISOLATION_CHAIN, PortRules, Table};
+use crate::network::netlink::{self, Link};
+use crate::network::nftables::{self, Chain};
+use crate::network::ports;
+use crate::problem::IoContext;
+use crate::stores::{CallContext, program};
+
+/// The first version of Linux with the hook `egress`.
+const EGRESS_SINCE: [u32; 2] = [5, 16];
+
+/// The service's table. `tag` tells it from those of other services on the machine.
+pub(crate) fn table(tag: &str) -> Table {
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+    let version =
+        release.split(|digit: char| !digit.is_ascii_digit()).map_while(|part| part.parse::<u32>().ok());
+    Table { name: format!("palisade_ports_{tag}"), has_egress: version.ge(EGRESS_SINCE) }
+}
+
+/// The chains of the service's table, and the host's interfaces, at one moment.
+pub(crate) struct Kernel {
+    table: String,
+    chains: BTreeMap<String, Chain>,
+    pub(crate) links: Vec<Link>,
+}
+
+impl Kernel {
+    pub(crate) fn read(table: &Table) -> Result<Self, Problem> {
+        let chains = nftables::chains(&table.name).doing("list the filters of the ports")?;
+        let links = netlink::links().doing("list the host's interfaces")?;
+        Ok(Self { table: table.name.clone(), chains, links })
+    }
+
+    /// Whether no chain has changed and no interface has come or gone since an earlier moment.
+    pub(crate) fn is_like(&self, earlier: &Self) -> bool {
+        let number = |link: &Link| link.number;
+        self.chains == earlier.chains && self.links.iter().map(number).eq(earlier.links.iter().map(number))
+    }
+
+    /// Loads the isolation and the rules of these ports in one transaction, unless they stand.
+    pub(crate) fn provide(
+        &self,
+        isolation: &Isolation,
+        wanted: &[(&PortRules, &Link)],
+    ) -> Result<(), Problem> {
+        let (shared, stamp) = rules::isolation(&self.table, isolation);
+        let has_shared = self.chains.get(ISOLATION_CHAIN).is_some_and(|chain| chain.has_comment(&stamp));
+        let mut script = if has_shared { String::new() } else { shared };
+        for (rules, port) in wanted {
+            // A rule names its queue by number, so it is written again if the queue may be new.
+            if bandwidth::apply(rules, &port.name, &self.links)? || !self.has(rules, port) {
+                script.extend([rules.detach(), rules.load(&port.name)]);
+            }
+        }
+        run(&script)?;
+        wanted.iter().try_for_each(|(rules, port)| bandwidth::lift(rules, &port.name, &self.links))
+    }
+
+    fn has(&self, rules: &PortRules, port: &Link) -> bool {
+        let stands =
+            |chain: &Chain| chain.rules > 0 && chain.device == port.name && chain.has_comment(&rules.stamp);
+        rules.hooked.iter().all(|name| self.chains.get(name).is_some_and(stands))
+    }
+
+    /// Removes the chains, sets and queues of all other cards whose ports have gone. A port that
+    /// still exists keeps its rules, whatever has become of its server.
+    pub(crate) fn remove_others(&self, wanted: &BTreeSet<CardId>) -> Result<(), Problem> {
+        let exists = |port: &str| ports::named(&self.links, port).is_some();
+        let mut others: BTreeMap<CardId, Vec<String>> = BTreeMap::new();
+        for name in self.chains.keys() {
+            if let Some(id) = CardId::of_chain(name).filter(|id| !wanted.contains(id)) {
+                others.entry(id).or_default().push(name.clone());
+            }
+        }
+        others.retain(|id, _| self.chains.get(&id.name("sent")).is_none_or(|chain| !exists(&chain.device)));
+        run(&String::from_iter(others.iter().map(|(id, chains)| rules::removal(&self.table, id, chains))))?;
+        let queues: BTreeSet<_> = wanted.iter().map(CardId::queue).collect();
+        let is_left = |link: &&Link| {
+            bandwidth::port_of(link, &self.table).is_some_and(|port| !exists(port))
+                && !queues.contains(&link.name)
+        };
+        self.links.iter().filter(is_left).try_for_each(ports::remove)
+    }
+
+    /// Removes the table and all queues.
+    pub(crate) fn remove_all(&self) -> Result<(), Problem> {
+        if !self.chains.is_empty() {
+            run(&format!("delete table netdev {}\n", self.table))?;
+        }
+        let mut queues = self.links.iter().filter(|link| bandwidth::port_of(link, &self.table).is_some());
+        queues.try_for_each(ports::remove)
+    }
+}
+
+/// Runs commands of `nft`. They are kept in memory, so that no repair waits for a busy disk.
+fn run(script: &str) -> Result<(), Problem> {
+    if script.is_empty() {
+        return Ok(());
+    }
+    let write = || -> io::Result<File> {
+        let mut file = File::from(memfd_create("rules", MemfdFlags::CLOEXEC)?);
+        file.write_all(script.as_bytes())?;
+        file.rewind().map(|()| file)
+    };
+    let input = write().doing("write the filters of the ports")?;
+    program::run(program::command("nft").args(["--file", "-"]).stdin(input), &CallContext::default())
+        .map(drop)
+}

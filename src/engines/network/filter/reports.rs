@@ -1,0 +1,109 @@
+//! Reads from the kernel's sets what the filters have met.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+
+use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered};
+
+use super::access::Access;
+use super::rules::{CardId, KINDS, Table};
+use super::settings::{Card, Settings};
+use crate::network::nftables;
+
+/// The cards whose filters have met something. Reading it spares the sets of all others.
+pub(crate) struct Noticed<'a> {
+    table: &'a str,
+    keys: BTreeSet<u32>,
+}
+
+impl<'a> Noticed<'a> {
+    pub(crate) fn read(table: &'a Table) -> io::Result<Self> {
+        let keys = nftables::elements(&table.name, "noticed")?;
+        Ok(Self { table: &table.name, keys: keys.iter().filter_map(|key| mark(key)).collect() })
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// What the filters of the server with this folder have met, except what it may send by now.
+    pub(crate) fn packets(
+        &self,
+        folder: &Path,
+        settings: &Settings,
+        access: &Access<'_>,
+    ) -> io::Result<Vec<Filtered>> {
+        let mut met = BTreeSet::new();
+        for card in &settings.cards {
+            let id = CardId::of(folder, card.number);
+            if self.keys.contains(&id.key()) {
+                met.extend(
+                    self.of_card(&id, access)?
+                        .into_iter()
+                        .filter(|packet| still_counts(*packet, card, settings, access)),
+                );
+            }
+        }
+        Ok(some_of_each_kind(&met))
+    }
+
+    fn of_card(&self, id: &CardId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
+        type Parse = fn(&[u8]) -> Option<Filtered>;
+        let sets: [(&str, Parse); 7] = [
+            ("kinds", |key| Some(KINDS.get(usize::try_from(mark(key)?).ok()?)?.1)),
+            ("macs", |key| Some(Filtered::Mac(Mac(*key.first_chunk()?)))),
+            ("sources4", |key| address(key).map(Filtered::Address)),
+            ("sources6", |key| address(key).map(Filtered::Address)),
+            ("ports", |key| Some(Filtered::PeerPort(u16::from_be_bytes(*key.first_chunk()?)))),
+            ("closed4", |key| address(key).map(Filtered::ClosedNetwork)),
+            ("closed6", |key| address(key).map(Filtered::ClosedNetwork)),
+        ];
+        let mut met = Vec::new();
+        for (set, parse) in sets {
+            met.extend(nftables::elements(self.table, &id.name(set))?.iter().filter_map(|key| parse(key)));
+        }
+        // One set holds both kinds of ports.
+        for packet in &mut met {
+            if let Filtered::PeerPort(port) = *packet
+                && !access.isolation.peer_ports.contains(&port)
+            {
+                *packet = Filtered::ConsolePort(port);
+            }
+        }
+        Ok(met)
+    }
+}
+
+fn still_counts(packet: Filtered, card: &Card, settings: &Settings, access: &Access<'_>) -> bool {
+    let is_watched = settings.mode != AddressFilter::Off;
+    match packet {
+        Filtered::Mac(mac) => is_watched && !settings.macs(card).contains(&mac),
+        Filtered::Address(source) => {
+            is_watched && !settings.sources(card).iter().any(|own| own.contains(&source))
+        }
+        Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_watched,
+        Filtered::PeerPort(port) | Filtered::ConsolePort(port) => access.closed_ports().contains(&port),
+        Filtered::ClosedNetwork(target) => access.is_closed(target),
+    }
+}
+
+/// Shortens a report so that many packets of one kind hide no other kind.
+fn some_of_each_kind(met: &BTreeSet<Filtered>) -> Vec<Filtered> {
+    let mut all: Vec<_> = met.iter().copied().collect();
+    all.sort_by_cached_key(|packet| {
+        met.range(..*packet).filter(|other| other.name() == packet.name()).count()
+    });
+    all.truncate(PacketsFiltered::MAX);
+    all.sort();
+    all
+}
+
+fn mark(key: &[u8]) -> Option<u32> {
+    key.first_chunk().copied().map(u32::from_ne_bytes)
+}
+
+fn address(key: &[u8]) -> Option<IpAddr> {
+    <[u8; 4]>::try_from(key).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from)).ok()
+}

@@ -1,0 +1,283 @@
+//! Writes the nftables commands for ports, from `port.nft`. It does no IO.
+
+mod fast_path;
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::net::IpAddr;
+use std::path::Path;
+
+use data_encoding::HEXLOWER;
+use engine_protocol::{FORGED_MARK, Isolation};
+use ipnet::IpNet;
+use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered};
+
+use self::fast_path::{Family, number};
+use super::access::Access;
+use super::settings::{Card, Settings};
+
+const TEMPLATE: &str = include_str!("port.nft");
+/// The most addresses in closed networks that a card may answer, and for how long.
+const CALLERS: (usize, &str) = (1_024, "12h");
+/// The most flows of UDP from closed networks that a card may answer, and for how long.
+const FLOWS: (usize, &str) = (2_048, "5m");
+/// How long a kind of packet is reported after it was last met.
+const REPORTED_FOR: &str = "1h";
+/// The most cards of a host that are reported at once.
+const MAX_NOTICED_CARDS: usize = 8_192;
+/// The kinds of packets without a value. A card's set `kinds` holds their places in this list.
+pub(super) const KINDS: [(&str, Filtered); 3] = [
+    ("$DHCP", Filtered::DhcpAnswer),
+    ("$ROUTER", Filtered::RouterAdvertisement),
+    ("$OTHER", Filtered::OtherProtocol),
+];
+/// The empty chain whose comment says which isolation the shared sets hold.
+pub(super) const ISOLATION_CHAIN: &str = "isolation";
+/// The sets that all ports share, with their types.
+const SHARED_SETS: [(&str, &str); 7] = [
+    ("hosts4", "ipv4_addr"),
+    ("hosts6", "ipv6_addr"),
+    ("private4", "ipv4_addr; flags interval"),
+    ("private6", "ipv6_addr; flags interval"),
+    ("peer_ports", "inet_service"),
+    ("console_ports", "inet_service"),
+    ("watched_ports", "inet_service"),
+];
+
+/// The service's table, in the family `netdev`.
+#[derive(Clone)]
+pub(crate) struct Table {
+    pub(crate) name: String,
+    /// Whether the kernel has the hook `egress`. Without it no guest answers a closed network.
+    pub(crate) has_egress: bool,
+}
+
+/// Names the chains and sets of one card: twelve hexadecimal digits.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CardId(String);
+
+impl CardId {
+    /// `folder` is that of the card's server.
+    pub(crate) fn of(folder: &Path, number: u8) -> Self {
+        Self(digest(&format!("{}/{number}", folder.display())))
+    }
+
+    pub(super) fn of_chain(name: &str) -> Option<Self> {
+        Some(Self(name.strip_prefix('p')?.split_once('_')?.0.to_owned()))
+    }
+
+    /// The name of one of the card's chains or sets.
+    pub(super) fn name(&self, part: &str) -> String {
+        format!("p{}_{part}", self.0)
+    }
+
+    /// The card's element in the set `noticed`.
+    pub(super) fn key(&self) -> u32 {
+        self.0.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok()).unwrap_or_default()
+    }
+
+    /// The name of the card's `ifb` interface.
+    pub(super) fn queue(&self) -> String {
+        format!("ifb{}", self.0)
+    }
+}
+
+/// The rules of one card, for whichever port it has.
+pub(crate) struct PortRules {
+    pub(super) table: String,
+    pub(super) id: CardId,
+    pub(crate) card: Card,
+    pub(super) mbps: Option<u32>,
+    /// Whether the port must not be used without these rules.
+    pub(super) is_needed: bool,
+    /// The names of the chains that hang on the port.
+    pub(super) hooked: Vec<String>,
+    /// The comment of these chains, which tells these rules from all others.
+    pub(super) stamp: String,
+    text: String,
+}
+
+impl PortRules {
+    pub(crate) fn new(
+        table: &Table,
+        id: CardId,
+        card: &Card,
+        settings: &Settings,
+        access: &Access<'_>,
+    ) -> Self {
+        let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
+        let received = Family::BOTH.map(|family| fast_path::received(family, access)).concat();
+        let mut hooked = vec![id.name("sent")];
+        let mut received_chain = String::new();
+        if table.has_egress && !received.is_empty() {
+            hooked.push(id.name("received"));
+            let hook = "type filter hook egress device \"$PORT\" priority 500; comment \"$STAMP\";";
+            received_chain = format!("chain $ID_received {{\n{hook}\n{}\n}}", received.join("\n"));
+        }
+        let mut words = vec![
+            ("$FAST_PATH", fast_path::sent(card, access).join("\n")),
+            ("$RECEIVED", received_chain),
+            ("$PASS", pass),
+            ("$SHARED_SETS", shared_sets(&Default::default())),
+            ("$KEY", id.key().to_string()),
+        ];
+        words.extend(source_words(card, settings));
+        words.extend(access_words(settings.mode, access));
+        let text = fill(TEMPLATE, &table.name, &id, words);
+        let (stamp, is_needed) = (digest(&text), settings.needs_rules());
+        let (table, card, mbps) = (table.name.clone(), card.clone(), settings.mbps);
+        Self { table, id, card, mbps, is_needed, hooked, stamp, text }
+    }
+
+    pub(super) fn queue(&self) -> String {
+        self.id.queue()
+    }
+
+    /// The commands that take the card's chains off their port. A chain cannot change its port.
+    pub(super) fn detach(&self) -> String {
+        let chains = ["sent", "received"].map(|part| self.id.name(part));
+        format!("add table netdev {}\n", self.table)
+            + &for_each(&["add", "flush", "delete"], &self.table, &chains)
+    }
+
+    /// The commands that replace the rules after [`Self::detach`]. The sets keep their elements.
+    pub(super) fn load(&self, port: &str) -> String {
+        let called = parts("chain").filter(|part| *part != "sent").map(|part| self.id.name(part));
+        let emptied = for_each(&["add", "flush"], &self.table, &Vec::from_iter(called));
+        let text = self.text.replace("$STAMP", &self.stamp).replace("$PORT", port);
+        format!("add table netdev {}\n{emptied}{text}", self.table)
+    }
+}
+
+/// The commands that remove a card's chains, which the kernel has listed, and its sets.
+pub(super) fn removal(table: &str, id: &CardId, chains: &[String]) -> String {
+    let sets = TEMPLATE.lines().filter_map(|line| line.trim().strip_prefix("set "));
+    // Adding a set first lets its deletion succeed if there is none.
+    let added: Vec<_> = sets.map(|set| format!("add set netdev $TABLE {set}")).collect();
+    let deleted: Vec<_> = parts("set").map(|part| format!("delete set netdev $TABLE $ID_{part}")).collect();
+    for_each(&["flush", "delete"], table, chains)
+        + &fill(&[added, deleted].concat().join("\n"), table, id, Vec::new())
+}
+
+/// The commands that fill the shared sets, and the comment that they give [`ISOLATION_CHAIN`].
+pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) {
+    let private = IpNet::aggregate(&isolation.private_networks);
+    let hosts = |is_ipv4| list(isolation.hosts.iter().filter(|host| host.is_ipv4() == is_ipv4));
+    let networks = |family: Family| list(private.iter().filter(|network| family.has(**network)));
+    let (peers, console) = (&isolation.peer_ports, &isolation.console_ports);
+    let filled = shared_sets(&[
+        hosts(true),
+        hosts(false),
+        networks(Family::V4),
+        networks(Family::V6),
+        list(peers),
+        list(console),
+        list(peers.iter().chain(console)),
+    ]);
+    let (empty, stamp) = (shared_sets(&Default::default()), digest(&filled));
+    let lines = [
+        format!("table netdev {table} {{\n{empty}\n}}"),
+        SHARED_SETS.map(|(name, _)| format!("flush set netdev {table} {name}")).join("\n"),
+        for_each(&["add", "delete"], table, &[ISOLATION_CHAIN.to_owned()]),
+        format!(
+            "table netdev {table} {{\n{filled}\nchain {ISOLATION_CHAIN} {{ comment \"{stamp}\"; }}\n}}\n"
+        ),
+    ];
+    (lines.join("\n"), stamp)
+}
+
+/// Declares the shared sets, with these elements in the order of [`SHARED_SETS`].
+fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
+    let mut lines =
+        vec![format!("set noticed {{ type mark; {} }}", timed((MAX_NOTICED_CARDS, REPORTED_FOR)))];
+    for ((name, kind), elements) in SHARED_SETS.iter().zip(elements) {
+        let elements = elements.as_ref().map(|list| format!("elements = {list};")).unwrap_or_default();
+        lines.push(format!("set {name} {{ type {kind}; {elements} }}"));
+    }
+    lines.join("\n")
+}
+
+/// The words of the template that say what the card may send.
+fn source_words(card: &Card, settings: &Settings) -> Vec<(&'static str, String)> {
+    let sources = settings.sources(card);
+    let of = |family: Family| sources.iter().filter(move |range| family.has(**range));
+    let raw_range = |range: &IpNet| match (raw_address(range.network()), raw_address(range.broadcast())) {
+        (first, last) if first == last => first,
+        (first, last) => format!("{first}-{last}"),
+    };
+    let macs = settings.macs(card).into_iter().map(|mac| format!("0x{}", raw_mac(mac)));
+    vec![
+        ("$MACS", list(macs).unwrap_or_default()),
+        ("$NOT_OWN4", list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |own| format!("!= {own}"))),
+        ("$OWN6", list(of(Family::V6)).unwrap_or_default()),
+        ("$RAW_OWN6", list(of(Family::V6).map(raw_range)).unwrap_or_default()),
+        ("$IF_FORGED", if settings.mode == AddressFilter::On { "drop" } else { "continue" }.to_owned()),
+        ("$MARK", "meta mark set meta mark | $FORGED".to_owned()),
+        ("$FORGED", format!("{FORGED_MARK:#x}")),
+    ]
+}
+
+/// The words of the template that say what the card may reach.
+fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, String)> {
+    let to_closed = Family::BOTH.into_iter().filter_map(|family| family.closed("daddr", access));
+    let unless_console = if access.reaches_console { "" } else { "th dport != @console_ports" };
+    vec![
+        ("$TO_CLOSED", to_closed.map(|test| test + " jump $ID_closed\n").collect()),
+        ("$UNLESS_CONSOLE", unless_console.to_owned()),
+        ("$IF_CLOSED", if mode == AddressFilter::Observe { "" } else { "drop" }.to_owned()),
+    ]
+}
+
+/// Replaces the words in their order, and then those that are the same for all settings.
+fn fill(template: &str, table: &str, id: &CardId, mut words: Vec<(&'static str, String)>) -> String {
+    words.extend(KINDS.iter().enumerate().map(|(place, (word, _))| (*word, place.to_string())));
+    words.extend([
+        ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),
+        ("$CALLER_SET", timed(CALLERS)),
+        ("$FLOW_SET", timed(FLOWS)),
+        ("$TABLE", table.to_owned()),
+        ("$ID_", id.name("")),
+    ]);
+    let lines = template.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+    let bare = Vec::from_iter(lines).join("\n") + "\n";
+    words.iter().fold(bare, |text, (word, value)| text.replace(word, value))
+}
+
+/// The last parts of the names of the template's chains, or of its sets.
+fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
+    let part =
+        move |line: &'static str| line.trim().strip_prefix(kind)?.strip_prefix(" $ID_")?.split(' ').next();
+    TEMPLATE.lines().filter_map(part)
+}
+
+/// Applies each verb to all of these chains.
+fn for_each(verbs: &[&str], table: &str, chains: &[String]) -> String {
+    let mut lines = String::new();
+    for verb in verbs {
+        lines.extend(chains.iter().map(|chain| format!("{verb} chain netdev {table} {chain}\n")));
+    }
+    lines
+}
+
+/// The properties of a bounded set that packets fill.
+fn timed((size, timeout): (usize, &str)) -> String {
+    format!("size {size}; flags dynamic,timeout; timeout {timeout}; gc-interval 1m;")
+}
+
+/// An anonymous set; `None` if it would be empty, which nftables does not allow.
+fn list(values: impl IntoIterator<Item = impl Display>) -> Option<String> {
+    let values: BTreeSet<_> = values.into_iter().map(|value| value.to_string()).collect();
+    (!values.is_empty()).then(|| format!("{{ {} }}", Vec::from_iter(values).join(", ")))
+}
+
+fn raw_address(address: IpAddr) -> String {
+    format!("{:#x}", number(address))
+}
+
+fn raw_mac(mac: Mac) -> String {
+    HEXLOWER.encode(&mac.0)
+}
+
+fn digest(text: &str) -> String {
+    HEXLOWER.encode(blake3::hash(text.as_bytes()).as_bytes()).chars().take(12).collect()
+}

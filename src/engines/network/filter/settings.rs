@@ -1,0 +1,164 @@
+//! What a running server may send. This can differ from its definition: a machine keeps its cards
+//! until its next start, and a container keeps its MAC addresses.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv6Addr};
+
+use engine_protocol::{NicConfig, RunConfig};
+use ipnet::IpNet;
+use log_format::event::{AddressFilter, AllowedAddress, EngineKind, Mac, VpsOption};
+use serde::{Deserialize, Serialize};
+
+/// The most former MAC addresses of a card that are kept for their link-local addresses.
+const MAX_FORMER_MACS: usize = 8;
+const LINK_LOCAL: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0);
+/// The length of the prefixes in which a guest derives an IPv6 address from its MAC address.
+const AUTOCONFIGURED_PREFIX_LEN: u8 = 64;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(super) mode: AddressFilter,
+    allowed: Vec<AllowedAddress>,
+    /// The limit of each card and direction, in Mbit/s.
+    pub(super) mbps: Option<u32>,
+    /// The cards that have a bridge, in order.
+    pub(crate) cards: Vec<Card>,
+    /// The addresses that a container is about to lose, or that a machine gets at its next start.
+    more_addresses: Vec<IpNet>,
+    /// Whether an earlier version has started the server, so that LXC runs no script for its ports.
+    pub(crate) is_adopted: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Card {
+    pub(crate) number: u8,
+    bridge: String,
+    pub(crate) vlan: Option<u16>,
+    pub(super) addresses: Vec<IpNet>,
+    /// The MAC address that the card was last given.
+    pub(crate) mac: Mac,
+    /// The MAC address in the server's definition, which the card gets when it is made again.
+    next_mac: Mac,
+    /// A card keeps its link-local IPv6 address when its MAC address changes.
+    former_macs: Vec<Mac>,
+}
+
+impl Settings {
+    /// The settings of a server that is about to start.
+    pub(crate) fn of(definition: &RunConfig) -> Self {
+        let card = |first: &NicConfig| {
+            let own = definition.addresses().filter(|own| own.number == first.number);
+            Some(Card {
+                number: first.number,
+                bridge: first.bridge.clone()?,
+                vlan: first.vlan,
+                addresses: own.map(|own| own.address).collect(),
+                mac: first.mac,
+                next_mac: first.mac,
+                former_macs: Vec::new(),
+            })
+        };
+        let options = &definition.options;
+        Self {
+            mode: VpsOption::address_filter(options).copied().unwrap_or_default(),
+            allowed: VpsOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
+            mbps: VpsOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
+            cards: definition.cards().filter_map(card).collect(),
+            more_addresses: Vec::new(),
+            is_adopted: false,
+        }
+    }
+
+    /// The settings of a server that an earlier version has started. That version had no VLANs.
+    pub(crate) fn adopted(definition: &RunConfig) -> Self {
+        let mut settings = Self { is_adopted: true, ..Self::of(definition) };
+        settings.cards.iter_mut().for_each(|card| card.vlan = None);
+        settings
+    }
+
+    /// The settings with which a running server follows a new definition. A container keeps its old
+    /// addresses until this is applied a second time.
+    pub(crate) fn following(&self, definition: &RunConfig) -> Self {
+        let mut new = Self { is_adopted: self.is_adopted, ..Self::of(definition) };
+        let other_cards = match definition.engine {
+            EngineKind::Qemu => std::mem::replace(&mut new.cards, self.cards.clone()),
+            EngineKind::Lxc => self.cards.clone(),
+        };
+        for card in &mut new.cards {
+            let Some(old) = self.cards.iter().find(|old| old.number == card.number) else { continue };
+            (card.mac, card.former_macs) = (old.mac, old.former_macs.clone());
+            if old.bridge != card.bridge {
+                card.change_mac(card.next_mac);
+            }
+        }
+        let others = other_cards.into_iter().flat_map(|card| card.addresses);
+        new.more_addresses = others.filter(|other| new.addresses().all(|own| own != *other)).collect();
+        new
+    }
+
+    /// Lets the primary card send with this MAC address too. Once the card has it, with no other.
+    pub(crate) fn with_mac(mut self, mac: Mac, is_given: bool) -> Self {
+        if let Some(primary) = self.cards.first_mut() {
+            primary.next_mac = mac;
+            if is_given {
+                primary.change_mac(mac);
+            }
+        }
+        self
+    }
+
+    /// Whether the server must not run without its rules.
+    pub(crate) fn needs_rules(&self) -> bool {
+        !self.cards.is_empty() && (self.mode == AddressFilter::On || self.mbps.is_some())
+    }
+
+    /// The addresses of all cards, with the prefixes of their networks.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = IpNet> {
+        self.cards.iter().flat_map(|card| &card.addresses).chain(&self.more_addresses).copied()
+    }
+
+    /// The MAC addresses with which a card may send.
+    pub(super) fn macs(&self, card: &Card) -> BTreeSet<Mac> {
+        let allowed = self.allowed.iter().filter_map(|allowed| match allowed {
+            AllowedAddress::Mac(mac) => Some(*mac),
+            AllowedAddress::Range(_) => None,
+        });
+        allowed.chain([card.mac, card.next_mac]).collect()
+    }
+
+    /// The IP addresses with which a card may send. They include those of the other cards, since
+    /// Linux answers through its default route whichever card the request came by.
+    pub(super) fn sources(&self, card: &Card) -> Vec<IpNet> {
+        let mut sources: Vec<_> = self.addresses().map(|own| IpNet::from(own.addr())).collect();
+        sources.extend(self.allowed.iter().filter_map(|allowed| match allowed {
+            AllowedAddress::Range(range) => Some(range.trunc()),
+            AllowedAddress::Mac(_) => None,
+        }));
+        let mut prefixes = vec![LINK_LOCAL];
+        prefixes.extend(card.addresses.iter().filter_map(|own| match own {
+            IpNet::V6(own) if own.prefix_len() == AUTOCONFIGURED_PREFIX_LEN => Some(own.network()),
+            IpNet::V4(_) | IpNet::V6(_) => None,
+        }));
+        for mac in self.macs(card).iter().chain(&card.former_macs) {
+            sources.extend(prefixes.iter().map(|prefix| IpNet::from(derived_address(*prefix, *mac))));
+        }
+        IpNet::aggregate(&sources)
+    }
+}
+
+impl Card {
+    fn change_mac(&mut self, mac: Mac) {
+        if mac != self.mac && !self.former_macs.contains(&self.mac) {
+            // The first one stays, since the link-local address mostly stems from the start.
+            self.former_macs.truncate(MAX_FORMER_MACS - 1);
+            self.former_macs.push(self.mac);
+        }
+        self.mac = mac;
+    }
+}
+
+/// The address that a card derives from its MAC address: modified EUI-64, as in RFC 4291.
+fn derived_address(prefix: Ipv6Addr, Mac([a, b, c, d, e, f]): Mac) -> IpAddr {
+    let own = u64::from_be_bytes([a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
+    IpAddr::V6(Ipv6Addr::from_bits(prefix.to_bits() | u128::from(own)))
+}

@@ -1,0 +1,83 @@
+//! Lists chains and elements of nftables over netlink. With hundreds of servers, a call of `nft`
+//! would take too long to be made every second.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use rustix::net::netlink::NETFILTER;
+
+use super::netlink::{NLM_F_DUMP, attribute, attributes, query, read_string};
+
+// These constants are from linux/netfilter/nf_tables.h. A message's type begins with 10, the number
+// of nftables among the parts of netfilter.
+const NFT_MSG_GETCHAIN: u16 = 0x0a04;
+const NFT_MSG_GETSETELEM: u16 = 0x0a0d;
+const NFTA_CHAIN_TABLE: u16 = 1;
+const NFTA_CHAIN_NAME: u16 = 3;
+const NFTA_CHAIN_HOOK: u16 = 4;
+const NFTA_CHAIN_USE: u16 = 6;
+const NFTA_CHAIN_USERDATA: u16 = 12;
+const NFTA_HOOK_DEV: u16 = 3;
+const NFTA_SET_ELEM_LIST_TABLE: u16 = 1;
+const NFTA_SET_ELEM_LIST_SET: u16 = 2;
+const NFTA_SET_ELEM_LIST_ELEMENTS: u16 = 3;
+const NFTA_SET_ELEM_KEY: u16 = 1;
+const NFTA_DATA_VALUE: u16 = 1;
+/// The `nfgenmsg` that selects the family `netdev`.
+const NETDEV: [u8; 4] = [5, 0, 0, 0];
+
+#[derive(PartialEq, Eq)]
+pub(super) struct Chain {
+    /// The interface that the chain hangs on; empty if there is none.
+    pub(super) device: String,
+    /// The number of its rules, and of the rules that lead to it.
+    pub(super) rules: u32,
+    notes: String,
+}
+
+impl Chain {
+    pub(super) fn has_comment(&self, comment: &str) -> bool {
+        self.notes.contains(comment)
+    }
+}
+
+/// The chains of a table of the family `netdev`, by name.
+pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
+    let read = |body: &[u8]| {
+        let of_chain = |wanted| attribute(body.get(NETDEV.len()..)?, wanted);
+        if read_string(of_chain(NFTA_CHAIN_TABLE)) != table {
+            return None;
+        }
+        let chain = Chain {
+            device: read_string(of_chain(NFTA_CHAIN_HOOK).and_then(|hook| attribute(hook, NFTA_HOOK_DEV))),
+            rules: u32::from_be_bytes(*of_chain(NFTA_CHAIN_USE)?.first_chunk()?),
+            notes: read_string(of_chain(NFTA_CHAIN_USERDATA)),
+        };
+        Some((read_string(of_chain(NFTA_CHAIN_NAME)), chain))
+    };
+    Ok(query(Some(NETFILTER), (NFT_MSG_GETCHAIN, NLM_F_DUMP), &NETDEV, read)?.into_iter().collect())
+}
+
+/// The keys in a set of the family `netdev`; none if there is no such set.
+pub(super) fn elements(table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
+    let request = [NETDEV.into(), text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
+    let read = |body: &[u8]| {
+        let listed = attributes(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
+        let keys = listed
+            .filter_map(|(_, element)| attribute(attribute(element, NFTA_SET_ELEM_KEY)?, NFTA_DATA_VALUE));
+        Some(Vec::from_iter(keys.map(<[u8]>::to_vec)))
+    };
+    match query(Some(NETFILTER), (NFT_MSG_GETSETELEM, NLM_F_DUMP), &request.concat(), read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        found => found.map(|lists| lists.concat()),
+    }
+}
+
+/// An attribute that holds a string with its final zero.
+fn text(name: u16, value: &str) -> Vec<u8> {
+    let length = 4 + value.len() + 1;
+    let mut bytes = [length as u16, name].map(u16::to_ne_bytes).concat();
+    bytes.extend(value.as_bytes());
+    bytes.resize(length.next_multiple_of(4), 0);
+    bytes
+}

@@ -1,0 +1,264 @@
+//! Keeps the filters of all ports in step with their servers and with the host's isolation.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine_protocol::{FilterReport, Isolation, RunConfig};
+use log_format::event::{Mac, Problem};
+use log_format::ids::VpsId;
+
+use super::{InstanceDirs, guest};
+use crate::engine::{Guest, InstanceDir};
+use crate::network::filter::access::Access;
+use crate::network::filter::kernel::{self, Kernel};
+use crate::network::filter::reports::Noticed;
+use crate::network::filter::rules::{CardId, PortRules, Table};
+use crate::network::filter::settings::Settings;
+use crate::network::filter::{self, PortFiles};
+use crate::network::netlink::{self, Link};
+use crate::network::ports;
+use crate::problem::IoContext;
+use crate::records::{self, held};
+
+/// The file in the service's folder with the last isolation.
+const ISOLATION_FILE: &str = "isolation.json";
+/// How often the service looks whether chains or interfaces have changed.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often all filters are checked without such a change, which also retries a failed repair.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
+
+pub(super) struct Filters {
+    places: InstanceDirs,
+    table: Table,
+    /// The lock also guards the table, and the files of all ports.
+    state: Mutex<State>,
+}
+
+struct State {
+    isolation: Isolation,
+    /// The servers that have no process yet, and whose filters must stay all the same.
+    starting: BTreeSet<VpsId>,
+}
+
+/// Marks a server as starting until it is dropped.
+pub(super) struct Starting<'a>(&'a Filters, VpsId);
+
+impl Drop for Starting<'_> {
+    fn drop(&mut self) {
+        held(&self.0.state).starting.remove(&self.1);
+    }
+}
+
+/// A server with the rules of its cards.
+struct Server {
+    place: InstanceDir,
+    settings: Settings,
+    cards: Vec<PortRules>,
+}
+
+impl Filters {
+    pub(super) fn new(places: &InstanceDirs) -> Self {
+        let isolation = records::read(&places.directory.join(ISOLATION_FILE))
+            .inspect_err(|problem| tracing::warn!("guests are isolated again when the host asks: {problem}"));
+        let state =
+            State { isolation: isolation.ok().flatten().unwrap_or_default(), starting: BTreeSet::new() };
+        Self { places: places.clone(), table: kernel::table(&places.tag), state: Mutex::new(state) }
+    }
+
+    /// Writes what the ports of a server get as soon as its engine makes them.
+    pub(super) fn prepare(
+        &self,
+        place: &InstanceDir,
+        definition: &RunConfig,
+    ) -> Result<Starting<'_>, Problem> {
+        let mut state = held(&self.state);
+        PortFiles(&place.folder).forget_last_run()?;
+        self.apply(&state.isolation, place, Settings::of(definition))?;
+        state.starting.insert(place.vps);
+        Ok(Starting(self, place.vps))
+    }
+
+    /// Gives a running server the filter of a definition; see [`Settings::following`].
+    pub(super) fn follow(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
+        filter::check(definition)?;
+        let (state, files) = (held(&self.state), PortFiles(&place.folder));
+        let old = files.settings().unwrap_or_else(|| Settings::adopted(definition));
+        let new = old.following(definition);
+        let links = netlink::links().doing("list the host's interfaces")?;
+        if old.is_adopted {
+            self.saved(&state.isolation, place, old.clone())?.adopt_ports(&links)?;
+        }
+        // A port gets its VLAN when it is attached, which follows for every port without a bridge.
+        for card in &new.cards {
+            let has_moved = old.cards.iter().any(|old| old.number == card.number && old.vlan != card.vlan);
+            if let Some(port) = files.port(card.number, &links).filter(|_| has_moved) {
+                ports::unplug(port)?;
+            }
+        }
+        self.apply(&state.isolation, place, new)
+    }
+
+    /// Changes the MAC address of a running server. Meanwhile its filter passes the old one too.
+    pub(super) fn set_mac(&self, place: &InstanceDir, guest: &dyn Guest, mac: Mac) -> Result<(), Problem> {
+        let Some(old) = PortFiles(&place.folder).settings() else { return guest.set_mac(mac) };
+        let apply = |settings| self.apply(&held(&self.state).isolation, place, settings);
+        apply(old.clone().with_mac(mac, false))?;
+        let changed = guest.set_mac(mac);
+        let applied = apply(if changed.is_ok() { old.with_mac(mac, true) } else { old });
+        changed.and(applied)
+    }
+
+    /// Stores and applies an isolation, and returns what the filters have met.
+    pub(super) fn isolate(&self, isolation: &Isolation) -> Result<Vec<FilterReport>, Problem> {
+        let mut state = held(&self.state);
+        if state.isolation != *isolation {
+            records::write(&self.places.directory.join(ISOLATION_FILE), isolation)?;
+            state.isolation.clone_from(isolation);
+            self.repair(&state)?;
+        }
+        drop(state);
+        self.reports(isolation).doing("read what the filters have met")
+    }
+
+    fn reports(&self, isolation: &Isolation) -> std::io::Result<Vec<FilterReport>> {
+        let (noticed, mut reports) = (Noticed::read(&self.table)?, Vec::new());
+        if noticed.is_empty() {
+            return Ok(reports);
+        }
+        for place in self.places.all() {
+            let Some(settings) = PortFiles(&place.folder).settings() else { continue };
+            let packets =
+                noticed.packets(&place.folder, &settings, &Access::of(isolation, place.vps, &settings))?;
+            if !packets.is_empty() && guest(&place).is_some() {
+                reports.push(FilterReport { vps: place.vps, packets });
+            }
+        }
+        Ok(reports)
+    }
+
+    /// Restores rules that another program has removed, and removes those of ports that have gone.
+    pub(super) fn watch(&self) {
+        let (mut seen, mut repaired) = (None::<Kernel>, Instant::now());
+        loop {
+            let now = Kernel::read(&self.table).ok();
+            let has_changed =
+                now.as_ref().is_some_and(|now| seen.as_ref().is_none_or(|seen| !now.is_like(seen)));
+            if has_changed || repaired.elapsed() >= REPAIR_INTERVAL {
+                if let Err(problem) = self.repair(&held(&self.state)) {
+                    tracing::warn!("cannot restore the filters of the ports: {problem}");
+                }
+                (seen, repaired) = (now, Instant::now());
+            }
+            thread::sleep(WATCH_INTERVAL);
+        }
+    }
+
+    /// Removes the table and the queues, once no server runs.
+    pub(super) fn remove(&self) -> Result<(), Problem> {
+        // A kernel whose chains cannot be listed has no nftables.
+        Kernel::read(&self.table).map_or(Ok(()), |kernel| kernel.remove_all())
+    }
+
+    fn repair(&self, state: &State) -> Result<(), Problem> {
+        let (mut servers, mut ended, mut wanted, mut outcome) =
+            (Vec::new(), Vec::new(), BTreeSet::new(), Ok(()));
+        for place in self.places.all() {
+            let Some(settings) = PortFiles(&place.folder).settings() else { continue };
+            if !state.starting.contains(&place.vps) && guest(&place).is_none() {
+                ended.push(place);
+                continue;
+            }
+            wanted.extend(settings.cards.iter().map(|card| CardId::of(&place.folder, card.number)));
+            // A full disk must not keep the rules from the kernel.
+            let server = self.server(&state.isolation, &place, settings);
+            outcome = outcome.and(server.save());
+            servers.push(server);
+        }
+        // One transaction is much faster, but a port that goes meanwhile makes all of it fail.
+        if self.load(&state.isolation, &servers).is_err() {
+            for server in servers.chunks(1) {
+                outcome = outcome.and(self.load(&state.isolation, server));
+            }
+        }
+        let kernel = Kernel::read(&self.table)?;
+        kernel.remove_others(&wanted)?;
+        let all_files = ended.iter().map(|place| PortFiles(&place.folder));
+        all_files
+            .filter(|files| files.ports(&kernel.links).is_empty())
+            .try_for_each(PortFiles::remove)
+            .and(outcome)
+    }
+
+    /// Saves and loads the filter of one server. An observed server goes on without its rules.
+    fn apply(&self, isolation: &Isolation, place: &InstanceDir, settings: Settings) -> Result<(), Problem> {
+        let needs_rules = settings.needs_rules();
+        match self.load(isolation, &[self.saved(isolation, place, settings)?]) {
+            Err(problem) if !needs_rules => {
+                tracing::warn!(vps = %place.vps, "a server runs without its filter: {problem}");
+                Ok(())
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn server(&self, isolation: &Isolation, place: &InstanceDir, settings: Settings) -> Server {
+        let access = Access::of(isolation, place.vps, &settings);
+        let cards = settings.cards.iter().map(|card| {
+            PortRules::new(&self.table, CardId::of(&place.folder, card.number), card, &settings, &access)
+        });
+        let cards = cards.collect();
+        Server { place: place.clone(), settings, cards }
+    }
+
+    fn saved(
+        &self,
+        isolation: &Isolation,
+        place: &InstanceDir,
+        settings: Settings,
+    ) -> Result<Server, Problem> {
+        let server = self.server(isolation, place, settings);
+        server.save().map(|()| server)
+    }
+
+    /// Loads the rules for the ports that these servers have now.
+    fn load(&self, isolation: &Isolation, servers: &[Server]) -> Result<(), Problem> {
+        let load = || {
+            if servers.iter().all(|server| server.cards.is_empty()) {
+                return Ok(());
+            }
+            let (kernel, mut wanted) = (Kernel::read(&self.table)?, Vec::new());
+            for server in servers {
+                server.adopt_ports(&kernel.links)?;
+                let port = |rules: &PortRules| server.files().port(rules.card.number, &kernel.links);
+                wanted.extend(server.cards.iter().filter_map(|rules| Some((rules, port(rules)?))));
+            }
+            kernel.provide(isolation, &wanted)
+        };
+        let outcome = load();
+        if outcome.is_ok() || servers.len() == 1 {
+            for server in servers {
+                server.files().note_failure(outcome.is_err() && server.settings.needs_rules());
+            }
+        }
+        outcome
+    }
+}
+
+impl Server {
+    fn files(&self) -> PortFiles<'_> {
+        PortFiles(&self.place.folder)
+    }
+
+    fn save(&self) -> Result<(), Problem> {
+        self.files().save(&self.settings, &self.cards)
+    }
+
+    /// Finds the ports of a server that an earlier version has started, also after its reboot.
+    fn adopt_ports(&self, links: &[Link]) -> Result<(), Problem> {
+        let guest = self.settings.is_adopted.then(|| guest(&self.place)).flatten();
+        let found = guest.and_then(|guest| guest.ports(links).ok()).unwrap_or_default();
+        if found.is_empty() { Ok(()) } else { self.files().adopt(&self.settings, &found, links) }
+    }
+}

@@ -1,0 +1,156 @@
+//! Guests reach no port of the cluster, and no network that is closed to them.
+
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, Isolation, Reach, RunConfig};
+use log_format::event::{AddressFilter, Filtered, StoreKind};
+
+use crate::host::{Host, fence, make_template, need_root, vps, wait_until};
+use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
+
+/// How long one attempt waits. A packet that must arrive gets many attempts.
+const ATTEMPT: Duration = Duration::from_millis(100);
+const PEERS: u16 = 7_100;
+const CONSOLE: u16 = 8_443;
+/// The place of the host among the numbers of its servers.
+const HOST: u8 = 0;
+
+/// Server 1 is in 10.9.0.0/24 and fd09::/64, and server 2 in 10.8.0.0/24 and fd08::/64.
+fn definition(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
+    let text = serde_json::to_string(&in_mode(host, number, mode)).unwrap();
+    let moved = text.replace("10.9.", "10.8.").replace("fd09:", "fd08:").replace("br9", "br8");
+    serde_json::from_str(if number == 1 { &text } else { &moved }).unwrap()
+}
+
+fn at<T: Send>(host: &Host, place: u8, work: impl FnOnce() -> T + Send) -> T {
+    if place == HOST { host.as_user(work) } else { in_guest(host, place, work) }
+}
+
+fn socket(host: &Host, place: u8, port: u16) -> UdpSocket {
+    let socket = at(host, place, || UdpSocket::bind(("::", port)).unwrap());
+    socket.set_read_timeout(Some(ATTEMPT)).unwrap();
+    socket
+}
+
+fn address(text: &str, port: u16) -> SocketAddr {
+    let host = if text.contains(':') { format!("[{text}]") } else { text.to_owned() };
+    format!("{host}:{port}").parse().unwrap()
+}
+
+/// Whether a datagram that is too large for one frame arrives.
+fn carries(from: &UdpSocket, to: &UdpSocket, address: SocketAddr) -> bool {
+    from.send_to(&[0; 2_000], address).unwrap();
+    to.recv(&mut [0; 8]).is_ok()
+}
+
+/// Whether a server reaches an address by UDP, and by TCP. `to` listens there.
+fn reaches(host: &Host, (from, to): (u8, u8), address: SocketAddr) -> [bool; 2] {
+    let _listener = at(host, to, || TcpListener::bind(("::", address.port())).unwrap());
+    [
+        carries(&socket(host, from, 0), &socket(host, to, address.port()), address),
+        at(host, from, || TcpStream::connect_timeout(&address, ATTEMPT).is_ok()),
+    ]
+}
+
+#[track_caller]
+fn is_open(host: &Host, ends: (u8, u8), address: SocketAddr) {
+    wait_until(&format!("{address} is reached"), || reaches(host, ends, address) == [true; 2]);
+}
+
+#[track_caller]
+fn is_closed(host: &Host, ends: (u8, u8), address: SocketAddr) {
+    assert_eq!(reaches(host, ends, address), [false; 2], "{address}");
+}
+
+fn two_customers(reach: Option<Reach>) -> Isolation {
+    let networks = ["10.9.0.0/24", "fd09::/64", "10.8.0.0/24", "fd08::/64"];
+    Isolation {
+        hosts: vec!["10.9.0.254".parse().unwrap()],
+        peer_ports: vec![PEERS],
+        console_ports: vec![CONSOLE],
+        private_networks: networks.map(|network| network.parse().unwrap()).to_vec(),
+        servers: Vec::from_iter(reach),
+    }
+}
+
+#[test]
+fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    host.run("busybox sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
+    host.run("ip link set lo up");
+    host.run("ip address add 192.0.2.7/32 dev lo");
+    let isolation = two_customers(Some(Reach { vps: vps(2), networks: None, console: true }));
+    host.ok(EngineRequest::Isolate(isolation.clone()));
+    // The next service knows the isolation without being told.
+    host.start_engine_service(&[]);
+    for number in [1, 2] {
+        host.ok(make_template(fence(number), "busybox"));
+        host.ok(EngineRequest::Start(fence(number), definition(&host, number, AddressFilter::On)));
+    }
+    the_ports_of_the_host_are_closed(&host);
+    a_closed_network_is_only_answered(&host);
+    let closed = |text: &str| Filtered::ClosedNetwork(text.parse().unwrap());
+    let met =
+        [Filtered::PeerPort(PEERS), Filtered::ConsolePort(CONSOLE), closed("10.8.0.2"), closed("fd08::2")];
+    assert_eq!(filtered_under(&host, &isolation, 1), met);
+
+    reconfigure(&host, 1, definition(&host, 1, AddressFilter::Off));
+    is_closed(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    is_closed(&host, (1, 2), address("10.8.0.2", 5_060));
+    reconfigure(&host, 1, definition(&host, 1, AddressFilter::Observe));
+    is_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    is_open(&host, (1, 2), address("10.8.0.2", 5_060));
+    is_closed(&host, (1, HOST), address("10.9.0.254", PEERS));
+    assert_eq!(filtered_under(&host, &isolation, 1), met);
+
+    reconfigure(&host, 1, definition(&host, 1, AddressFilter::On));
+    let networks = Some(vec!["10.8.0.0/24".parse().unwrap()]);
+    let mut opened = two_customers(Some(Reach { vps: vps(1), networks, console: true }));
+    // So many networks and ports that they are looked up, not compared.
+    opened
+        .private_networks
+        .extend((1..9).map(|n| format!("100.{n}.0.0/24").parse::<ipnet::IpNet>().unwrap()));
+    opened.peer_ports.extend(7_101..7_110);
+    assert_eq!(filtered_under(&host, &opened, 1), [met[0], met[3]]);
+    is_open(&host, (1, 2), address("10.8.0.2", 5_061));
+    is_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    is_closed(&host, (1, 2), address("fd08::2", 5_061));
+    is_closed(&host, (1, HOST), address("192.0.2.7", 7_105));
+}
+
+fn the_ports_of_the_host_are_closed(host: &Host) {
+    host.run("ip address add fe80::7/64 dev br9 nodad");
+    let card = host.shell(1, "cat /sys/class/net/eth0/ifindex");
+    for own in ["10.9.0.254", "192.0.2.7", "fd09::fe", &format!("fe80::7%{}", card.trim())] {
+        is_open(host, (1, HOST), address(own, 5_060));
+        is_closed(host, (1, HOST), address(own, PEERS));
+        is_closed(host, (1, HOST), address(own, CONSOLE));
+    }
+    is_open(host, (2, HOST), address("10.8.0.254", CONSOLE));
+    is_closed(host, (2, HOST), address("10.8.0.254", PEERS));
+}
+
+fn a_closed_network_is_only_answered(host: &Host) {
+    for (customer, caller) in [("10.9.0.1", "10.8.0.2"), ("fd09::1", "fd08::2")] {
+        is_closed(host, (1, 2), address(caller, 5_060));
+        // A guest's own port may have the number of one of the hosts'.
+        is_open(host, (2, 1), address(customer, PEERS));
+        let (asks, answers) = (socket(host, 2, 6_000), socket(host, 1, 5_060));
+        wait_until("a question comes", || carries(&asks, &answers, address(customer, 5_060)));
+        wait_until("its answer comes", || carries(&answers, &asks, address(caller, 6_000)));
+        drop((asks, answers));
+
+        let listener = at(host, 1, || TcpListener::bind(address(customer, 22)).unwrap());
+        let mut stream = at(host, 2, || TcpStream::connect(address(customer, 22)).unwrap());
+        listener.accept().unwrap().0.write_all(b"hello").unwrap();
+        stream.read_exact(&mut [0; 5]).unwrap();
+        wait_until("a ping is answered", || {
+            host.shell(2, &format!("ping -c 1 -W 1 {customer} >/dev/null; echo $?")) == "0\n"
+        });
+        // None of this lets the customer begin.
+        is_closed(host, (1, 2), address(caller, 5_060));
+    }
+}
