@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
@@ -28,6 +28,7 @@ help:
 	@echo 'make bench-sensors  the sensor, stage by stage, and beside other programs;  make linearity  hostile messages of twice the length'
 	@echo 'make bench-idle  memory and disk of an idle host;  make bench-live  what 100,000 wrong passwords cost it'
 	@echo 'make bench-drops  what it costs to drop a frame, beside one bare rule and one bare XDP program'
+	@echo 'make bench-filter  what the filter of a port costs the packets of a call, beside a bare bridge'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
 	@echo 'make bench-guests  a further server from an image, a command and a snapshot, beside LXD'
@@ -184,6 +185,11 @@ bench-live: measured
 bench-drops:
 	CARGO_TARGET_DIR=target/bench cargo build --locked --release --manifest-path tests/bench/drops/Cargo.toml
 	unshare --net target/bench/release/drops
+
+# Needs root. The packets of a call through the filters of two containers, beside a bare bridge.
+bench-filter: measured
+	scripts/packages.sh lxc busybox-static btrfs-progs
+	tests/bench/filter.py --palisade $(MEASURED)
 
 # The same questions to the attack log, SQLite and PostgreSQL (`apt-get install postgresql`), and a host that starts with these attacks.
 bench-query: measured
