@@ -30,18 +30,22 @@ struct Caller {
 }
 
 pub(crate) struct Callers {
+    key: Key,
     table: Table<(Subject, Subject), Caller>,
 }
 
 impl Callers {
     pub(crate) fn new(key: Key) -> Self {
-        Self { table: Table::new(CAPACITY, key) }
+        Self { key, table: Table::new(CAPACITY, key) }
     }
 
     /// Notes that the source acknowledged an answered call. Returns whether to report it as a
     /// trunk.
     pub(crate) fn answered(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let Some(caller) = self.table.entry((Subject::of(source), Subject::of(victim))) else { return false };
+        let Some(caller) = self.table.entry((Subject::of(source), Subject::of_system(victim, self.key)))
+        else {
+            return false;
+        };
         let calls = if caller.until <= now { 1 } else { caller.calls.saturating_add(1) };
         (caller.until, caller.calls) = (now.after(LASTS), calls);
         caller.is_due(now)
@@ -50,7 +54,7 @@ impl Callers {
     /// Notes that the source has long checked the victim at a steady pace, as trunks do. Then one
     /// answered call is enough. Returns whether to report it as a trunk.
     pub(crate) fn checks_steadily(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let caller = self.table.get_mut(&(Subject::of(source), Subject::of(victim)));
+        let caller = self.table.get_mut(&(Subject::of(source), Subject::of_system(victim, self.key)));
         caller.filter(|caller| now < caller.until).is_some_and(|caller| {
             caller.calls = caller.calls.max(CALLS);
             caller.is_due(now)
@@ -59,7 +63,7 @@ impl Callers {
 
     /// Takes over a trunk that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, source: IpAddr, victim: IpAddr, until: Timestamp) {
-        if let Some(caller) = self.table.entry((Subject::of(source), Subject::of(victim))) {
+        if let Some(caller) = self.table.entry((Subject::of(source), Subject::of_system(victim, self.key))) {
             (caller.until, caller.calls) = (caller.until.max(until), caller.calls.max(CALLS));
         }
     }
@@ -74,7 +78,7 @@ impl Callers {
 
     /// Whether the victim answered enough calls of the source lately.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let known = self.table.get(&(Subject::of(source), Subject::of(victim)));
+        let known = self.table.get(&(Subject::of(source), Subject::of_system(victim, self.key)));
         known.is_some_and(|caller| CALLS <= caller.calls && now < caller.until)
     }
 

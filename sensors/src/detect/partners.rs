@@ -58,6 +58,7 @@ struct Asked {
 
 /// The partners of telephone systems.
 pub(crate) struct Partners {
+    key: Key,
     asked: Table<Pair, Asked>,
     /// The networks of the registrars of each system, with the time of their last response.
     networks: Table<(Subject, u64), Timestamp>,
@@ -67,6 +68,7 @@ pub(crate) struct Partners {
 impl Partners {
     pub(crate) fn new(key: Key) -> Self {
         Self {
+            key,
             asked: Table::new(ASKED, key),
             networks: Table::new(NETWORKS, key),
             partners: Table::new(CAPACITY, key),
@@ -75,7 +77,10 @@ impl Partners {
 
     /// Notes a request of a system to this address, outside a dialog, by the hash of its branch.
     pub(crate) fn asked(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
-        let Some(asked) = self.asked.entry((Subject::of(system), Subject::of(address))) else { return };
+        let Some(asked) = self.asked.entry((Subject::of_system(system, self.key), Subject::of(address)))
+        else {
+            return;
+        };
         let [first, second, third, _] = asked.branches;
         asked.at = now;
         if first != branch {
@@ -90,13 +95,13 @@ impl Partners {
         (branch, is_registrar): (u32, bool),
         now: Timestamp,
     ) -> bool {
-        let pair = (Subject::of(system), Subject::of(address));
+        let pair = (Subject::of_system(system, self.key), Subject::of(address));
         let is_answer = |asked: &Asked| now.since(asked.at) < ANSWER && asked.branches.contains(&branch);
         if !self.asked.get(&pair).is_some_and(is_answer) {
             return false;
         }
         if is_registrar {
-            self.networks.insert((Subject::of(system), Subject::network(address)), now);
+            self.networks.insert((Subject::of_system(system, self.key), Subject::network(address)), now);
         }
         let Some(partner) = self.partners.entry(pair) else { return false };
         partner.answered_at = now;
@@ -109,21 +114,24 @@ impl Partners {
 
     /// Notes that the partner was reported to the cluster.
     pub(crate) fn reported(&mut self, system: IpAddr, address: IpAddr, now: Timestamp) {
-        if let Some(partner) = self.partners.get_mut(&(Subject::of(system), Subject::of(address))) {
+        if let Some(partner) =
+            self.partners.get_mut(&(Subject::of_system(system, self.key), Subject::of(address)))
+        {
             partner.due_at = now.after(REPORT_EVERY);
         }
     }
 
     /// Whether the address is a partner of the system.
     pub(crate) fn has(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
-        let partner = self.partners.get(&(Subject::of(system), Subject::of(address)));
+        let partner = self.partners.get(&(Subject::of_system(system, self.key), Subject::of(address)));
         partner.is_some_and(|partner| now.since(partner.answered_at) < LASTS)
     }
 
     /// Whether the system registers in the network of this address. A carrier's calls often come
     /// from other machines than its registrar.
     pub(crate) fn has_beside(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
-        let answered_at = self.networks.get(&(Subject::of(system), Subject::network(address)));
+        let answered_at =
+            self.networks.get(&(Subject::of_system(system, self.key), Subject::network(address)));
         answered_at.is_some_and(|answered_at| now.since(*answered_at) < LASTS)
     }
 
@@ -163,6 +171,16 @@ mod tests {
         assert!(partners.has(address(1), address(2), at(100)));
         assert!(!partners.has(address(2), address(1), at(100)), "a request alone makes no partner");
         assert!(!partners.has(address(1), address(2), at(100).after(LASTS)));
+    }
+
+    #[test]
+    fn the_partner_of_one_system_is_none_of_another_in_the_same_64() {
+        let mut partners = Partners::new(Key::new([1; 16]));
+        let [one, other, partner]: [IpAddr; 3] =
+            ["fd77::2", "fd77::3", "2001:db8::1"].map(|text| text.parse().unwrap());
+        partners.asked(one, partner, 7, at(0));
+        assert!(partners.answered((one, partner), (7, false), at(0)));
+        assert!(partners.has(one, partner, at(0)) && !partners.has(other, partner, at(0)));
     }
 
     #[test]

@@ -72,6 +72,7 @@ pub(crate) struct Neighbours {
 }
 
 pub(crate) struct Protected {
+    key: Key,
     table: Table<(Subject, Subject), Successes>,
     unreported: Vec<IpAddr>,
     /// Pairs of source and victim whose standing the log should learn.
@@ -83,6 +84,7 @@ pub(crate) struct Protected {
 impl Protected {
     pub(crate) fn new(key: Key) -> Self {
         Self {
+            key,
             table: Table::new(CAPACITY, key),
             unreported: Vec::new(),
             unrecorded: Vec::new(),
@@ -93,7 +95,7 @@ impl Protected {
     /// Starts to load the entry that the response to a source's credentials will need.
     #[inline]
     pub(crate) fn prefetch(&mut self, source: IpAddr, victim: IpAddr) {
-        self.table.prefetch(&pair(source, victim));
+        self.table.prefetch(&pair(source, victim, self.key));
     }
 
     /// Notes a success of the source at the victim. Only one that cannot be forged goes into the
@@ -105,7 +107,7 @@ impl Protected {
         (account, name): (u64, Name),
         now: Timestamp,
     ) -> bool {
-        let Some(known) = self.table.entry(pair(source, victim)) else { return true };
+        let Some(known) = self.table.entry(pair(source, victim, self.key)) else { return true };
         let (account, now) = (account as u32, seconds(now));
         let is_news = known.account != account || LASTS <= now.saturating_sub(known.at);
         if REPORT_EVERY <= now.saturating_sub(known.reported_at) && self.unreported.len() < MAX_UNREPORTED {
@@ -144,7 +146,8 @@ impl Protected {
         if is_trunk {
             self.callers.restore(source, system, until);
         }
-        let Some(known) = (0 < accounts).then(|| self.table.entry(pair(source, system))).flatten() else {
+        let Some(known) = (0 < accounts).then(|| self.table.entry(pair(source, system, self.key))).flatten()
+        else {
             return;
         };
         let now = seconds(now);
@@ -174,7 +177,7 @@ impl Protected {
         victim: IpAddr,
         now: Timestamp,
     ) -> Neighbours {
-        self.table.get(&pair(source, victim)).map_or(Neighbours::default(), |known| {
+        self.table.get(&pair(source, victim, self.key)).map_or(Neighbours::default(), |known| {
             let accounts = known.working(seconds(now)).max(known.restored(seconds(now)));
             Neighbours { accounts, share_port: 1 < accounts && known.shared_port == port }
         })
@@ -190,7 +193,7 @@ impl Protected {
     ) -> bool {
         let is_it =
             |known: &Account| (known.login, known.port) == (name.login, port) && known.works(seconds(now));
-        let known = self.table.get(&pair(source, victim));
+        let known = self.table.get(&pair(source, victim, self.key));
         name.login != 0 && known.is_some_and(|known| known.accounts.iter().any(is_it))
     }
 
@@ -205,7 +208,7 @@ impl Protected {
         pairs.sort_unstable();
         pairs.dedup();
         let standing = |(source, system)| {
-            let known = self.table.get(&pair(source, system));
+            let known = self.table.get(&pair(source, system, self.key));
             let accounts = known.map_or(0, |known| known.working(seconds(now)));
             let shared_port = known.map(|known| known.shared_port).filter(|port| *port != 0 && 1 < accounts);
             Standing {
@@ -222,7 +225,7 @@ impl Protected {
     /// Whether an account works from the source.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         let now = seconds(now);
-        let known = self.table.get(&pair(source, victim));
+        let known = self.table.get(&pair(source, victim, self.key));
         known.is_some_and(|known| now.saturating_sub(known.at) < LASTS || 0 < known.restored(now))
     }
 
@@ -241,8 +244,8 @@ impl Protected {
     }
 }
 
-fn pair(source: IpAddr, victim: IpAddr) -> (Subject, Subject) {
-    (Subject::of(source), Subject::of(victim))
+fn pair(source: IpAddr, victim: IpAddr, key: Key) -> (Subject, Subject) {
+    (Subject::of(source), Subject::of_system(victim, key))
 }
 
 impl Successes {

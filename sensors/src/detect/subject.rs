@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+use crate::keyed::{Key, Purpose};
+
 /// An IPv4 address, or the /64 of an IPv6 address, which belongs to one customer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Subject(u64);
@@ -14,6 +16,18 @@ impl Subject {
             // These numbers stand for the prefix ::/32, which is not assigned (RFC 4291, 2.5.5).
             IpAddr::V4(v4) => Self(u64::from(v4.to_bits())),
             IpAddr::V6(v6) => Self((v6.to_bits() >> 64) as u64),
+        }
+    }
+
+    /// The subject of a telephone system, which is its whole address. The systems of many customers
+    /// share a /64, and standing at one of them must not count at the others.
+    #[inline]
+    pub(crate) fn of_system(address: IpAddr, key: Key) -> Self {
+        match address {
+            IpAddr::V4(_) => Self::of(address),
+            IpAddr::V6(v6) => {
+                Self(key.hash(Purpose::Source).long(Self::of(address).0).long(low_half(v6)).finish())
+            }
         }
     }
 
